@@ -218,12 +218,15 @@ function readBody(reader: ByteReader, tag: number, head: Head): RaftMessage | un
   }
 }
 
+/** What comes with every round names the head's members one by one: V8 of Node 20 spreads between others slowly. */
 function readAnswer(reader: ByteReader, tag: number, head: Head): RaftMessage | undefined {
   switch (tag) {
     case TAGS["append-accepted"]:
       return {
         kind: "append-accepted",
-        ...head,
+        from: head.from,
+        to: head.to,
+        term: head.term,
         match: readIndex(reader),
         identity: readIdentity(reader),
       };
@@ -273,7 +276,17 @@ function readAppend(reader: ByteReader, head: Head): AppendRequest | undefined {
     if (kind === undefined || !reader.ok) return undefined;
     entries.push({ term: entryTerm, index: logIndex(prevIndex + i), kind, data });
   }
-  return { kind: "append-request", ...head, prevIndex, prevTerm, entries, commit };
+  const { from, to } = head;
+  return {
+    kind: "append-request",
+    from,
+    to,
+    term: head.term,
+    prevIndex,
+    prevTerm,
+    entries,
+    commit,
+  };
 }
 
 function readVote(reader: ByteReader): { granted: boolean; identity: Identity } {

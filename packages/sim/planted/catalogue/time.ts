@@ -65,8 +65,8 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/remembered/request-hash.ts",
-        find: "view.setUint32(0, view.getUint32(0) ^ content);",
-        replace: "view.setUint32(0, view.getUint32(0) ^ (content & 0));",
+        find: "(hash[at] ?? 0) ^ (content >>> (8 * byte));",
+        replace: "(hash[at] ?? 0) ^ (content & 0);",
       },
     ],
     caughtBy: ["scenario"],
