@@ -315,6 +315,11 @@ export class QueueMachine {
     return this.#core.requests.late.finished();
   }
 
+  /** Brings the next age a chunk nearer to being finished; entries do so, too, but a quiet log has few. */
+  takeOverRequests(): void {
+    this.#core.requests.late.takeOver();
+  }
+
   /** Takes that in again; false for what is none. */
   recallRequests(age: RequestAge): boolean {
     return this.#core.requests.late.recall(age);

@@ -87,10 +87,7 @@ export class KeptRequests {
 
   /** Writes down the next age that is not on disk, or removes one that nobody asks for any more. */
   keep(machine: QueueMachine): void {
-    // Whoever asks for the ages has one chunk taken over.
-    for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) {
-      machine.finishedRequests()[Symbol.iterator]().next();
-    }
+    for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) machine.takeOverRequests();
     if (this.#isBusy) return;
     const past = new Set(this.#kept);
     for (const age of machine.finishedRequests()) {
