@@ -8,6 +8,7 @@
 
 import {
   KQueueyError,
+  METHOD,
   type Method,
   REQUEST_ID_WINDOW_MS,
   type WireWriter,
@@ -157,12 +158,34 @@ interface RunningOptions<A> {
   readonly onEnd: () => void;
 }
 
+/** What is left of a call that has ended. */
+const NO_CALL: Call<never> = {
+  method: METHOD.send,
+  queue: "",
+  mutates: false,
+  waits: false,
+  write: nothing,
+  read: () => {
+    throw new KQueueyError("INTERNAL", "the call has ended");
+  },
+};
+const NO_OPTIONS: RunningOptions<unknown> = {
+  timeoutMs: 0,
+  isTimedByTurn: false,
+  signal: undefined,
+  turns: { acquire: () => nothing, release: nothing },
+  stuck: undefined,
+  resolve: nothing,
+  reject: nothing,
+  onEnd: nothing,
+};
+
 /** One call on its way through tries. */
 class RunningCall<A> implements AnswerSink, StuckCall, Poll {
-  readonly #call: Call<A>;
+  #call: Call<A>;
   readonly #pool: Pool;
   readonly #transport: Transport;
-  readonly #options: RunningOptions<A>;
+  #options: RunningOptions<A>;
   #ended = false;
   #hasTurn = false;
   #tries = 0;
@@ -236,8 +259,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   fail(error: KQueueyError): void {
     if (this.#ended) return;
     this.#abandon();
-    this.#end();
-    this.#options.reject(error);
+    this.#end().reject(error);
   }
 
   response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void {
@@ -246,14 +268,13 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     if (leaderUrl !== undefined) this.#pool.learnLeader(this.#call.queue, leaderUrl);
     let answer: A;
     try {
-      answer = this.#read(bytes, start, connection);
+      answer = this.#call.read(bytes, start, this.#facts(connection));
     } catch (cause) {
       const message = "the node answered with bytes that are no answer to the call";
       this.fail(new KQueueyError("INTERNAL", message, { cause }));
       return;
     }
-    this.#end();
-    this.#options.resolve(answer);
+    this.#end().resolve(answer);
   }
 
   failed(error: KQueueyError, mayHaveHappened: boolean): void {
@@ -337,12 +358,12 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     return this.#transport.timers.nowMs() - this.#firstSentMs > RETRY_WINDOW_MS;
   }
 
-  #read(bytes: Uint8Array, start: number, connection: Connection | undefined): A {
+  #facts(connection: Connection | undefined): AnswerFacts {
     const nowMs = this.#transport.timers.nowMs();
     const firstSentMs = this.#firstSentMs ?? nowMs;
     // No answer is older than its call.
     const roundTripMs = Math.min(connection?.answerAgeMs ?? 0, nowMs - firstSentMs);
-    return this.#call.read(bytes, start, { firstSentMs, roundTripMs });
+    return { firstSentMs, roundTripMs };
   }
 
   #timeOver(): void {
@@ -375,23 +396,29 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
       call.late === undefined
         ? undefined
         : (bytes: Uint8Array | undefined, start: number) =>
-            call.late?.(bytes && this.#read(bytes, start, connection));
+            call.late?.(bytes && call.read(bytes, start, this.#facts(connection)));
     call.abandoned?.();
     connection.cancel(this.#id, late);
     this.#id = undefined;
   }
 
-  #end(): void {
+  /** Gives who is to be told. */
+  #end(): Pick<RunningOptions<A>, "resolve" | "reject"> {
+    const options = this.#options;
     this.#ended = true;
     this.#cancelWait();
     this.#cancelDeadline();
     this.#endAbort();
     if (this.#hasTurn) {
       this.#hasTurn = false;
-      this.#options.turns.release(this);
+      options.turns.release(this);
     }
-    this.#options.stuck?.delete(this);
-    this.#options.onEnd();
+    options.stuck?.delete(this);
+    options.onEnd();
+    // Maps and sets that it was in keep it until a full collection: it must not keep its messages for as long.
+    this.#call = NO_CALL;
+    this.#options = NO_OPTIONS;
+    return options;
   }
 }
 

@@ -18,6 +18,8 @@ export interface Leased {
   place: number;
   /** Whether somebody works on the message. */
   isBegun: boolean;
+  /** Its place among the handlers that run, while it has one. */
+  runsAt: number;
   /** Whether a tombstone or a release was asked for: its answer says what became of the lease. */
   readonly settled: boolean;
 }

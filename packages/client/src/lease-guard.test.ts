@@ -18,6 +18,7 @@ function hold(guard: LeaseGuard, nowMs: number): void {
     batch: undefined,
     place: 0,
     isBegun: true,
+    runsAt: 0,
     settled: false,
   };
   const terms = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };

@@ -58,6 +58,7 @@ test("a lease that is cut counts as no longer than it was", () => {
     batch: undefined,
     place: 0,
     isBegun: true,
+    runsAt: 0,
     settled: false,
   });
   const leases = [lease(32_000), lease(60_000)];

@@ -36,6 +36,7 @@ export class DeliveredMessage implements Message, Leased {
   #batch: LeaseBatch | undefined;
   place = 0;
   isBegun = false;
+  runsAt = 0;
   /** Private for the same reason. */
   #tellSettled: (isDeleted: boolean) => void = nothing;
 

@@ -1,6 +1,7 @@
 /** A message whose handler runs, and what the handler is told. */
 import { KQueueyError } from "@kqueuey/contract";
 import { isRecord } from "./arguments.ts";
+import type { Leased } from "./lease-batch.ts";
 import type { LeaseKeeper } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
 import type { HandlerContext } from "./types.ts";
@@ -43,5 +44,44 @@ export class Running implements HandlerContext {
     if (this.lost !== undefined) return;
     this.lost = reason;
     this.#controller?.abort(reason);
+  }
+}
+
+/**
+ * The handlers that run, each found by its message's `runsAt`. Not in a `Map`: with so much coming and going that makes
+ * table after table, and one that has grown old keeps all later ones, and their messages, from young collections.
+ */
+export class RunningHandlers {
+  readonly #all: Running[] = [];
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /** In no order; valid until the next change. */
+  get all(): readonly Running[] {
+    return this.#all;
+  }
+
+  of(message: Leased): Running | undefined {
+    const running = this.#all[message.runsAt];
+    return running?.message === message ? running : undefined;
+  }
+
+  add(running: Running): void {
+    running.message.runsAt = this.#all.length;
+    this.#all.push(running);
+  }
+
+  delete({ message }: Running): void {
+    if (this.of(message) === undefined) return;
+    const last = this.#all.pop();
+    if (last === undefined || last.message === message) return;
+    last.message.runsAt = message.runsAt;
+    this.#all[message.runsAt] = last;
+  }
+
+  clear(): void {
+    this.#all.length = 0;
   }
 }

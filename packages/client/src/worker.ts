@@ -2,33 +2,29 @@
  * A worker: polls fill a bounded hand of messages; handlers take from it; the lease of everything in the hand is kept.
  * Stopping ends the polls, gives back what no handler began, and waits for the handlers that run.
  *
- * One poll at a time brings as much as there is. While messages come singly a few wait side by side: the next message
- * then finds one at the leader, and is delivered by the very write that stores it.
- *
  *   polled -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
  *                 \-> released (stop), dropped (lease lost)
  */
 
-import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
 import { DeadLetter, type DeadLetters, finalReason } from "./dead-letters.ts";
 import { FailedWork } from "./failed-work.ts";
 import { FetchAhead, SURPLUS_MS } from "./fetch-ahead.ts";
-import { GROUP_POLLS_MAX, GroupPolls } from "./group-polls.ts";
+import { GroupPolls } from "./group-polls.ts";
 import { GroupTurns } from "./group-turns.ts";
 import type { Leased } from "./lease-batch.ts";
 import { type KeeperParts, LeaseKeeper } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
 import { nothing } from "./nothing.ts";
-import { PollPauses, pauseAfterEmpty } from "./poll-pauses.ts";
 import { isPromiseLike } from "./promise-like.ts";
 import type { Receipts } from "./receipts.ts";
 import type { Receiver } from "./receiver.ts";
-import { isAbort, Running } from "./running.ts";
+import { isAbort, Running, RunningHandlers } from "./running.ts";
 import { Settlements } from "./settlements.ts";
-import { Spacing } from "./spacing.ts";
 import type { Handler, Message, Worker, WorkerStats, WorkOptions } from "./types.ts";
 import { warn } from "./warning.ts";
+import { WorkerPolls } from "./worker-polls.ts";
 import { type Settings, settingsOf } from "./worker-settings.ts";
 
 /** How long a message is held back whose handler still runs: given back at once, it would come again at once. */
@@ -37,10 +33,6 @@ const HOLD_MS = 1_000;
 const ABORT_GRACE_MS = 1_000;
 /** Shorter leases can't be kept. */
 const LEASE_MIN_MS = 1_000;
-/** Polls that wait side by side while messages come singly. */
-const POLLS_MAX = 3;
-/** Workers that hold fewer messages than this have one poll. */
-const SIDE_BY_SIDE_MIN = 10;
 /** How long `stop` waits for a node's last word on the poll that it ended. */
 export const LAST_POLL_MS = 1_000;
 /** What the next worker reads of a handler that was ended so. */
@@ -66,8 +58,8 @@ export class QueueWorker implements Worker {
   readonly #settings: Settings;
   readonly #parts: WorkerParts;
   readonly #keeper: LeaseKeeper;
-  readonly #pollEnds = new AbortController();
-  readonly #running = new Map<Leased, Running>();
+  readonly #polls: WorkerPolls;
+  readonly #running = new RunningHandlers();
   /** Those among them that lost their message. */
   readonly #overdue = new Set<Running>();
   readonly #failedWork: FailedWork;
@@ -83,19 +75,10 @@ export class QueueWorker implements Worker {
   #completed = 0;
   #failed = 0;
   #lost = 0;
-  /** Polls under way, and the messages that they may bring. */
-  #polls = 0;
-  #asked = 0;
-  /** While polls fail, or bring nothing at once, there is a pause. */
-  #isPausing = false;
   readonly #ahead: FetchAhead;
   #cancelSurplus: (() => void) | undefined;
-  readonly #spacing = new Spacing();
-  #comeSingly = false;
   /** While it stops: what the last poll was granted may be on its way here. */
   #awaitsLastPoll = false;
-  readonly #pollPauses = new PollPauses();
-  #cancelPollPause: () => void = nothing;
   #starting = false;
   #stopping = false;
   #stopped = false;
@@ -127,6 +110,18 @@ export class QueueWorker implements Worker {
       tombstoned: (message, isDeleted) => this.#endTurn(message, isDeleted),
       ended: () => this.#finishIfDone(),
     });
+    this.#polls = new WorkerPolls(this.#settings, parts, {
+      ahead: this.#ahead,
+      turns: this.#turns,
+      groupPolls: this.#groupPolls,
+      running: () => this.#running.size,
+      waiting: () => this.#waiting.length,
+      done: () => this.#completed + this.#failed,
+      hasLastTry: () => this.#hasLastTry(),
+      firstLeaseMs: () => this.#keeper.firstLeaseMs,
+      deliver: (messages, asked) => this.#deliver(messages, asked),
+      failed: (error) => this.#pollFailed(error),
+    });
     this.finished = new Promise((resolve) => {
       this.#finish = resolve;
     });
@@ -136,9 +131,7 @@ export class QueueWorker implements Worker {
       return;
     }
     this.#endSignal = whenAborted(signal, () => this.#beginStop());
-    // Polls come and go; with a listener that stays, theirs cost nothing.
-    whenAborted(this.#pollEnds.signal, nothing);
-    this.#poll();
+    this.#polls.fill();
   }
 
   stats(): WorkerStats {
@@ -160,112 +153,12 @@ export class QueueWorker implements Worker {
     return this.stop();
   }
 
-  /** Polls that may wait side by side. */
-  get #pollsMax(): number {
-    if (!this.#comeSingly) return 1;
-    if (this.#turns !== undefined) return GROUP_POLLS_MAX;
-    return this.#settings.concurrency + this.#ahead.count >= SIDE_BY_SIDE_MIN ? POLLS_MAX : 1;
-  }
-
-  #poll(): void {
-    const most = this.#pollsMax;
-    while (this.#polls < most && this.#pollOnce(most - this.#polls)) {}
-  }
-
-  /** One of `parts` polls' part of the room in the hand; 0: it has none, or none is needed yet. */
-  #wanted(parts: number): number {
-    const { concurrency } = this.#settings;
-    const capacity = concurrency + this.#ahead.count;
-    const held = this.#running.size + this.#waiting.length + this.#asked;
-    // Small polls cost as much as large ones: wait until half of what is fetched ahead is used up.
-    const plenty = this.#waiting.length > (capacity - concurrency) / 2;
-    if (held >= capacity || plenty) return 0;
-    // Looks at every message that is held, so it is asked last.
-    const isCareful = this.#hasLastTry();
-    if (isCareful && (held >= concurrency || this.#waiting.length > 0)) return 0;
-    return Math.ceil(((isCareful ? concurrency : capacity) - held) / parts);
-  }
-
-  /** The same of a FIFO queue. */
-  #wantedOfGroups({ behind }: GroupTurns): number {
-    const { concurrency, prefetch } = this.#settings;
-    const first = this.#running.size + this.#waiting.length;
-    const polls = { polls: this.#polls, asked: this.#asked };
-    const ahead = { ahead: this.#ahead.count, isTold: prefetch !== undefined };
-    const wanted = this.#groupPolls.wanted({ concurrency, first, behind, ...ahead, ...polls });
-    if (wanted === 0 || !this.#hasLastTry()) return wanted;
-    return first + this.#polls < concurrency ? 1 : 0;
-  }
-
-  /** False: nothing is asked for now. */
-  #pollOnce(parts: number): boolean {
-    if (this.#stopping || this.#isPausing) return false;
-    const turns = this.#turns;
-    const wanted = turns === undefined ? this.#wanted(parts) : this.#wantedOfGroups(turns);
-    if (wanted === 0) return false;
-    const { waitMs } = this.#settings;
-    const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? this.#keeper.firstLeaseMs;
-    const maxMessages = Math.min(wanted, RELAXED_LIMITS.receiveMessages.max);
-    const options = { maxMessages, visibilityTimeoutMs, waitMs, signal: this.#pollEnds.signal };
-    const { timers } = this.#parts;
-    const begunMs = timers.nowMs();
-    const messages = this.#parts.receiver.receive(options, this.#polls > 0);
-    this.#polls += 1;
-    this.#asked += maxMessages;
-    const ended = (): void => {
-      this.#polls -= 1;
-      this.#asked -= maxMessages;
-    };
-    messages.then(
-      (brought) => {
-        ended();
-        this.#pollPauses.reset();
-        this.#comeSingly = this.#areSingle(brought.length, maxMessages);
-        const nowMs = timers.nowMs();
-        this.#ahead.look(this.#completed + this.#failed, nowMs);
-        if (brought.length === 0) this.#pause(pauseAfterEmpty(begunMs, nowMs));
-        this.#deliver(brought, maxMessages);
-        this.#poll();
-      },
-      (error: unknown) => {
-        ended();
-        this.#pollFailed(error);
-      },
-    );
-    return true;
-  }
-
-  #areSingle(brought: number, asked: number): boolean {
-    if (this.#turns !== undefined) return brought > 0;
-    if (brought > 0) this.#spacing.note(brought, this.#parts.timers.nowMs());
-    return brought === 1 && asked > 1 && this.#spacing.isWide;
-  }
-
   #pollFailed(error: unknown): void {
-    if (this.#stopping) {
-      this.#finishIfDone();
-      return;
-    }
-    if (this.#parts.isClosed()) {
+    if (this.#stopping) this.#finishIfDone();
+    else if (this.#parts.isClosed()) {
       this.#report(error, undefined);
       this.#beginStop();
-      return;
-    }
-    // One side by side with it told the same trouble.
-    if (this.#isPausing) return;
-    this.#comeSingly = false;
-    const { pauseMs, isNews } = this.#pollPauses.after(error, this.#parts.timers.nowMs());
-    this.#pause(pauseMs);
-    if (isNews) this.#report(error, undefined);
-  }
-
-  #pause(pauseMs: number): void {
-    if (pauseMs <= 0 || this.#isPausing || this.#stopping) return;
-    this.#isPausing = true;
-    this.#cancelPollPause = this.#parts.timers.schedule(pauseMs, () => {
-      this.#isPausing = false;
-      this.#poll();
-    });
+    } else if (this.#polls.pauseAfter(error)) this.#report(error, undefined);
   }
 
   #deliver(messages: readonly DeliveredMessage[], asked: number): void {
@@ -332,15 +225,14 @@ export class QueueWorker implements Worker {
   /** Then nothing is fetched ahead: should that message end the process, few others go with it. */
   #hasLastTry(): boolean {
     const { deadLetters } = this.#parts;
-    for (const { message } of this.#running.values())
-      if (deadLetters.isLastTry(message)) return true;
+    for (const { message } of this.#running.all) if (deadLetters.isLastTry(message)) return true;
     return this.#waiting.some((message) => deadLetters.isLastTry(message));
   }
 
   #lose(message: Leased, error: KQueueyError): void {
     this.#lost += 1;
     this.#leaveTurn(message);
-    const running = this.#running.get(message);
+    const running = this.#running.of(message);
     if (running !== undefined) {
       this.#overdue.add(running);
       running.abort(error);
@@ -353,7 +245,7 @@ export class QueueWorker implements Worker {
     process.nextTick(() => {
       this.#losesWaiting = false;
       this.#waiting = this.#waiting.filter(({ batch }) => batch !== undefined);
-      this.#poll();
+      this.#polls.fill();
     });
   }
 
@@ -366,7 +258,7 @@ export class QueueWorker implements Worker {
       this.#waiting.push(next);
       this.#startHandlers();
     }
-    this.#poll();
+    this.#polls.fill();
   }
 
   #giveBackBehind(): void {
@@ -395,7 +287,7 @@ export class QueueWorker implements Worker {
 
   #startHandler(message: DeliveredMessage): void {
     const running = new Running(message, this.#keeper, this.#turns && this.#parts.timers.nowMs());
-    this.#running.set(message, running);
+    this.#running.add(running);
     message.isBegun = true;
     if (this.#turns !== undefined) {
       message.whenSettled((isDeleted) => this.#endTurn(message, isDeleted));
@@ -499,7 +391,7 @@ export class QueueWorker implements Worker {
   #handlerEnded(running: Running): void {
     running.cancelTimeout?.();
     this.#keeper.drop(running.message);
-    this.#running.delete(running.message);
+    this.#running.delete(running);
     this.#overdue.delete(running);
     if (this.#stopping) {
       this.#finishIfDone();
@@ -510,7 +402,7 @@ export class QueueWorker implements Worker {
       if (this.#groupPolls.isSlow) this.#giveBackBehind();
     }
     this.#startHandlers();
-    this.#poll();
+    this.#polls.fill();
   }
 
   #release(message: DeliveredMessage, delayMs: number, failure?: string): void {
@@ -545,9 +437,8 @@ export class QueueWorker implements Worker {
     if (this.#stopping) return;
     this.#stopping = true;
     this.#endSignal();
-    this.#cancelPollPause();
     this.#cancelSurplus?.();
-    this.#pollEnds.abort();
+    this.#polls.stop();
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const end of this.#heldBack.values()) end();
@@ -574,7 +465,7 @@ export class QueueWorker implements Worker {
 
   #abortRunning(): void {
     const text = `the worker stops, and its ${this.#settings.stopTimeoutMs} ms are nearly over`;
-    for (const running of this.#running.values())
+    for (const running of [...this.#running.all])
       running.abort(new KQueueyError("CANCELLED", text));
   }
 
