@@ -341,6 +341,17 @@ describe("bounds", () => {
     expect(answer).toContain("408");
   });
 
+  test.each([
+    ["one request", 1, "keep-alive", ["200", "400"]],
+    ["three that do not wait for each other", 3, "keep-alive", ["200", "200", "200", "400"]],
+    ["the last request of a connection", 1, "close", ["200"]],
+  ])("bytes after %s take no answer away", async (_title, count, connection, statuses) => {
+    const { port } = await start(plain(async () => text("stored")));
+    const request = `POST / HTTP/1.1\r\nHost: a\r\nConnection: ${connection}\r\nContent-Length: 2\r\n\r\n{}`;
+    const answers = await exchangeBytes(port, `${request.repeat(count)}\0\0 more`);
+    expect(answers.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(statuses);
+  });
+
   test("random bytes never stop it", async () => {
     const { base, port, failures } = await start(plain(async () => text("ok")));
     let state = 12345;
