@@ -18,6 +18,7 @@ import {
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../call-id.ts";
+import { BodyBudget } from "../../http/body.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
@@ -122,27 +123,6 @@ async function serve(exchange: Exchange): Promise<void> {
 function malformedHead(error: unknown): KQueueyError {
   const text = error instanceof Error ? error.message : String(error);
   return new KQueueyError("MALFORMED_REQUEST", `the request's head can't be read: ${text}`);
-}
-
-/** Bytes of bodies in hand, over all calls. */
-class BodyBudget {
-  readonly #bytesMax: number;
-  #bytes = 0;
-
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
-  }
-
-  /** Takes `bytes`, or nothing and answers false. */
-  take(bytes: number): boolean {
-    if (this.#bytes + bytes > this.#bytesMax) return false;
-    this.#bytes += bytes;
-    return true;
-  }
-
-  give(bytes: number): void {
-    this.#bytes -= bytes;
-  }
 }
 
 /** The body's chunks, as long as the budget lasts; what they took is given back when the exchange is over. */

@@ -1,0 +1,45 @@
+/** What is left of a request whose sender gave up half-way may read like a whole one. */
+import { once } from "node:events";
+import { connect } from "node:http2";
+import { create, toBinary } from "@bufbuild/protobuf";
+import { SendRequestSchema } from "@kqueuey/contract";
+import { expect, onTestFinished, test } from "vitest";
+import { HangUp } from "../../call-signal.ts";
+import { MemoryCluster } from "../../testing/memory-cluster.ts";
+import { startRpcServer } from "../../testing/rpc-server.ts";
+
+const CALLER = { principal: "tester", signal: new HangUp() };
+
+function sendOf(value: string): Uint8Array {
+  const messages = [{ body: { case: "text", value } } as const];
+  return toBinary(SendRequestSchema, create(SendRequestSchema, { queue: "q", messages }));
+}
+
+test("an upload by HTTP/2 that is cancelled between two messages stores neither", async () => {
+  const { broker } = new MemoryCluster();
+  await broker.createQueue(CALLER, "q", { attributes: {}, extra: {}, tags: {} });
+  await using server = await startRpcServer(broker);
+  const session = connect(server.url);
+  onTestFinished(() => session.destroy());
+  const head = {
+    ":method": "POST",
+    ":path": "/kqueuey.v1.QueueService/Send",
+    "content-type": "application/proto",
+  };
+  const sendWhole = (value: string): Promise<unknown> =>
+    once(session.request(head).end(sendOf(value)).resume(), "end");
+
+  const givingUp = new AbortController();
+  const cut = session.request(head, { signal: givingUp.signal }).on("error", () => undefined);
+  cut.write(sendOf("the first of two"));
+  // Frames of one connection are read in their order.
+  await sendWhole("before");
+  givingUp.abort();
+  await sendWhole("after");
+  await sendWhole("last");
+
+  const { messages } = await broker.receive(CALLER, "q", { maxMessages: 10, waitMs: 0 });
+  const texts = messages.map(({ body }) => Buffer.from(body).toString());
+  expect(texts).toEqual(["before", "after", "last"]);
+  expect(server.faults).toEqual([]);
+});
