@@ -87,3 +87,23 @@ test("a newcomer that was removed before it came is not taken in again", async (
   const { membership } = new MemberChanges(cluster.leader.engine).status();
   expect(membership.members.map(({ id }) => id)).not.toContain(newcomer);
 });
+
+test("of two newcomers that come at once with one address, one is taken in", async () => {
+  const cluster = new MemoryCluster({ nodes: 5 });
+  const { engine, settings } = cluster.leader;
+  const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
+  const newcomers = cluster.nodes.filter(({ leads }) => !leads).slice(0, 2);
+  const asked = [];
+  for (const { id } of newcomers) {
+    await new MemberChanges(engine).make([{ kind: "remove", id: nodeId(id) }]);
+    const token = await invitations.make({ node: id, endsMs: cluster.nowMs() + 60_000 });
+    asked.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
+  }
+  // Until the leader has forgotten both.
+  cluster.advance(5_000);
+  const members = membersOf(cluster);
+  expect(await Promise.allSettled(asked.map((each) => members.join(each)))).toMatchObject([
+    { value: { nodeId: newcomers[0]?.id } },
+    { reason: { message: expect.stringContaining("is at 127.0.0.4:9325 already") } },
+  ]);
+});

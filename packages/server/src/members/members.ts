@@ -46,6 +46,13 @@ export interface Plan {
   readonly risk: string | undefined;
 }
 
+/** What a node says that joins. */
+interface Newcomer {
+  readonly token: string;
+  readonly directory: string;
+  readonly peerAddress: string;
+}
+
 /** What a node is told that joins. */
 export interface Welcome {
   readonly clusterId: string;
@@ -70,8 +77,12 @@ export class Members {
   readonly #invitations: Invitations;
   /** The last id that was promised here: the cluster hears of its invitation a moment later. */
   #promisedId = 0;
-  /** The last drain: of several at once each would count on the others' nodes. */
-  #drains: Promise<void> = Promise.resolve();
+  /** Of several at once each would count on the others' nodes. */
+  readonly #drains = new OneByOne();
+  /** Of several at once each would find its address free. */
+  readonly #joins = new OneByOne();
+  /** Where newcomers said here that they are: the engine lists a new member a moment after it is one. */
+  readonly #introduced = new Map<NodeId, string>();
 
   constructor(ports: MembersPorts) {
     this.#ports = ports;
@@ -152,31 +163,43 @@ export class Members {
   }
 
   /** Takes a node in that shows a token. It may ask again when the answer was lost. */
-  async join(newcomer: {
-    readonly token: string;
-    readonly directory: string;
-    readonly peerAddress: string;
-  }): Promise<Welcome> {
+  join(newcomer: Newcomer): Promise<Welcome> {
+    return this.#joins.run(() => this.#join(newcomer));
+  }
+
+  async #join(newcomer: Newcomer): Promise<Welcome> {
     const { clusterId, engine } = this.#ports;
     const { directory, peerAddress, token } = newcomer;
-    const taken = engine.members.find(({ address }) => address === peerAddress);
+    const taken = this.#whoIsAt(peerAddress);
     const invitation = await this.#invitations.take(token, directory);
     const id = nodeId(invitation.node);
     if (this.#isRemoved(id)) {
       const why = `the invitation was for node ${id}, which was removed since`;
       throw new KQueueyError("ACCESS_DENIED", `${why}: make another with kqueuey cluster invite`);
     }
-    if (taken !== undefined && taken.id !== id && taken.id !== invitation.replaces) {
-      const why = `node ${taken.id} is at ${peerAddress} already`;
+    if (taken !== undefined && taken !== id && taken !== invitation.replaces) {
+      const why = `node ${taken} is at ${peerAddress} already`;
       throw new KQueueyError("INVALID_ARGUMENT", `${why}: give this one its own --peer-listen`);
     }
     engine.roster.introduce({ id, address: peerAddress });
+    this.#introduced.set(id, peerAddress);
     await this.#admit(id, invitation);
     if (invitation.replaces !== undefined) await this.#forget(invitation.replaces);
     const others = engine.members.filter((each) => each.id !== id);
     const all = [...others, { id, address: peerAddress }];
     const members = all.map((each) => ({ id: each.id, peerAddress: each.address }));
     return { clusterId, nodeId: id, members };
+  }
+
+  #whoIsAt(peerAddress: string): NodeId | undefined {
+    const listed = this.#ports.engine.members;
+    const unlisted = this.#changes
+      .status()
+      .membership.members.filter(({ id }) => !listed.some((each) => each.id === id));
+    const found =
+      listed.find(({ address }) => address === peerAddress) ??
+      unlisted.find(({ id }) => this.#introduced.get(id) === peerAddress);
+    return found?.id;
   }
 
   /** What the removal of a node comes to. Throws when it can't be. */
@@ -219,9 +242,7 @@ export class Members {
 
   /** Keeps clients and leadership away from a node, or lets them come again. */
   drain(id: number, isDrained: boolean): Promise<void> {
-    const done = this.#drains.then(() => this.#drain(id, isDrained));
-    this.#drains = done.catch(() => undefined);
-    return done;
+    return this.#drains.run(() => this.#drain(id, isDrained));
   }
 
   async #drain(id: number, isDrained: boolean): Promise<void> {
@@ -300,6 +321,17 @@ export class Members {
     const promised = [this.#promisedId, ...this.#invitations.promisedIds];
     this.#promisedId = Math.max(...known, ...removed, ...promised) + 1;
     return this.#promisedId;
+  }
+}
+
+/** Runs each task when the one before it has ended, however that did. */
+class OneByOne {
+  #last: Promise<unknown> = Promise.resolve();
+
+  run<T>(task: () => Promise<T>): Promise<T> {
+    const done = this.#last.then(task);
+    this.#last = done.catch(() => undefined);
+    return done;
   }
 }
 
