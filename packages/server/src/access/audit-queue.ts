@@ -1,4 +1,5 @@
 /** Sends what was done and refused to a queue, so that it can be read, kept and searched elsewhere. */
+import { randomUUID } from "node:crypto";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../broker.ts";
@@ -39,23 +40,14 @@ export class AuditQueue {
   async #sendAll(): Promise<void> {
     while (this.#waiting.length > 0) {
       const some = this.#waiting.slice(0, AT_ONCE_MAX);
-      const why = await this.#send(some);
-      if (why === undefined) {
-        this.#waiting.splice(0, some.length);
-        this.#tellLost();
-      } else if (why.retryable) {
-        await new Promise<void>((resolve) => {
-          // A node that stops does not wait for it.
-          setTimeout(resolve, AGAIN_MS).unref();
-        });
-      } else {
-        this.#logger.error("audit.lost", {
-          queue: this.#queue,
-          records: some.length,
-          why: why.message,
-        });
-        this.#waiting.splice(0, some.length);
+      const refusals = await this.#store(some);
+      this.#waiting.splice(0, some.length);
+      const [first] = refusals;
+      if (first !== undefined) {
+        const lost = { queue: this.#queue, records: refusals.length, why: first.message };
+        this.#logger.error("audit.lost", lost);
       }
+      this.#tellLost();
     }
     // At once: a record that comes a moment later has to begin anew.
     this.#isSending = false;
@@ -68,23 +60,35 @@ export class AuditQueue {
     this.#lost = 0;
   }
 
-  /** Why nothing was sent; undefined when it was. */
-  async #send(messages: readonly NewMessage[]): Promise<KQueueyError | undefined> {
-    const context: CallContext = { principal: "cluster", signal: new HangUp() };
-    try {
-      const results = await this.#broker.send(context, this.#queue, messages);
-      const failed = results.find((result) => !result.ok);
-      return failed?.ok === false ? failed.error : undefined;
-    } catch (error) {
-      const known = KQueueyError.from(error);
-      if (known.code !== "QUEUE_NOT_FOUND") return known;
+  /** Tries for as long as that may help. Gives a reason for each record that was not stored. */
+  async #store(messages: readonly NewMessage[]): Promise<readonly KQueueyError[]> {
+    // One id for all tries: a call whose answer was lost may have stored them.
+    const context = { principal: "cluster", signal: new HangUp(), requestId: randomUUID() };
+    for (;;) {
+      try {
+        const results = await this.#send(context, messages);
+        return results.flatMap((result) => (result.ok ? [] : [result.error]));
+      } catch (error) {
+        const why = KQueueyError.from(error);
+        if (!why.retryable) return messages.map(() => why);
+      }
+      await new Promise<void>((resolve) => {
+        // A node that stops does not wait for it.
+        setTimeout(resolve, AGAIN_MS).unref();
+      });
     }
+  }
+
+  /** Makes the queue when it is not there. */
+  async #send(context: CallContext, messages: readonly NewMessage[]): ReturnType<Broker["send"]> {
     try {
-      const nothing = { attributes: {}, extra: {}, tags: {} };
-      await this.#broker.createQueue(context, this.#queue, nothing);
-      return await this.#send(messages);
+      return await this.#broker.send(context, this.#queue, messages);
     } catch (error) {
-      return KQueueyError.from(error);
+      if (KQueueyError.from(error).code !== "QUEUE_NOT_FOUND") throw error;
     }
+    const { principal, signal } = context;
+    const nothing = { attributes: {}, extra: {}, tags: {} };
+    await this.#broker.createQueue({ principal, signal }, this.#queue, nothing);
+    return await this.#send(context, messages);
   }
 }

@@ -1,0 +1,48 @@
+import { KQueueyError } from "@kqueuey/contract";
+import { expect, test, vi } from "vitest";
+import type { Broker } from "../broker.ts";
+import { HangUp } from "../call-signal.ts";
+import { createLogger } from "../observe/log.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { AuditQueue } from "./audit-queue.ts";
+
+const CALLER = { principal: "tester", signal: new HangUp() };
+const RECORD = { at: "", node: 1, who: "shop", from: undefined, what: "purge", answer: "done" };
+
+/** An audit queue of messages up to 1 KiB; `after` is told of each send that was carried out. */
+async function setUp(after: () => void = () => undefined) {
+  const { broker } = new MemoryCluster();
+  const options = { attributes: { maximumMessageBytes: 1_024 }, extra: {}, tags: {} };
+  await broker.createQueue(CALLER, "audit", options);
+  const logger = createLogger({ level: "silent", format: "json", fields: {} });
+  const complaints = vi.spyOn(logger, "error");
+  const send: Broker["send"] = async (...call) => {
+    const results = await broker.send(...call);
+    after();
+    return results;
+  };
+  const createQueue = broker.createQueue.bind(broker);
+  const stored = async (): Promise<number> =>
+    (await broker.describeQueue(CALLER, "audit")).available;
+  return { queue: new AuditQueue("audit", { send, createQueue }, logger), stored, complaints };
+}
+
+test("a record that is refused is the only one that is called lost", async () => {
+  const { queue, stored, complaints } = await setUp();
+  for (const who of ["a", "b", "x".repeat(2_000), "c"]) queue.keep({ ...RECORD, who });
+  await expect
+    .poll(() => complaints.mock.calls)
+    .toEqual([["audit.lost", expect.objectContaining({ records: 1 })]]);
+  expect(await stored()).toBe(3);
+});
+
+test("a record whose answer was lost is stored once", async () => {
+  let sends = 0;
+  const { queue, stored } = await setUp(() => {
+    sends += 1;
+    if (sends === 1) throw new KQueueyError("UNAVAILABLE", "no leader answered");
+  });
+  queue.keep(RECORD);
+  await expect.poll(() => sends, { timeout: 20_000 }).toBe(2);
+  expect(await stored()).toBe(1);
+});
