@@ -77,7 +77,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 409,
     rpc: "failed_precondition",
     retryable: true,
-    doc: "The name is in its quarantine after a delete. Wait, or choose another name.",
+    doc: "No node answers with it: a name is free as soon as its queue is deleted.",
   },
   INVALID_ARGUMENT: {
     http: 400,

@@ -864,8 +864,8 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
   groupId?: string | undefined;
 
   /**
-   * 1 to 128 characters from ! to ~. FIFO queues alone: a message with the id of one of the last five minutes is
-   * answered with that one's id and sequence, and not stored.
+   * 1 to 128 characters from ! to ~. A message with the id of an earlier one is answered with that one's id and
+   * sequence, and not stored: for five minutes on a FIFO queue, for a day on a standard one.
    *
    * @generated from field: optional string deduplication_id = 7;
    */
@@ -1300,7 +1300,7 @@ export type ReceivedMessage = Message<"kqueuey.v1.ReceivedMessage"> & {
   sequenceNumber?: string | undefined;
 
   /**
-   * Of a FIFO queue: what the message was sent under, its content's digest included.
+   * What the message was sent under; of a FIFO queue that may be its content's digest.
    *
    * @generated from field: optional string deduplication_id = 16;
    */
@@ -1641,7 +1641,7 @@ export const ReleaseResponseSchema: GenMessage<ReleaseResponse> = /*@__PURE__*/
 export const QueueService: GenService<{
   /**
    * Creates a queue; one that exists with the same attributes is left as it is.
-   * Errors: INVALID_QUEUE_NAME, INVALID_ATTRIBUTE, QUEUE_EXISTS, QUEUE_DELETED_RECENTLY, LIMIT_REACHED.
+   * Errors: INVALID_QUEUE_NAME, INVALID_ATTRIBUTE, QUEUE_EXISTS, LIMIT_REACHED.
    *
    * @generated from rpc kqueuey.v1.QueueService.CreateQueue
    */
