@@ -47,7 +47,6 @@ export interface Status {
     readonly id: number;
     readonly role: string;
     readonly appliedIndex: number;
-    readonly healthy: boolean;
   }[];
 }
 
@@ -188,7 +187,6 @@ export class Cluster {
         id: numberAt(node, "id"),
         role: textAt(node, "role"),
         appliedIndex: numberAt(node, "appliedIndex"),
-        healthy: typeof node === "object" && node !== null && "healthy" in node,
       })),
     };
   }
@@ -231,6 +229,13 @@ export class Cluster {
     const signal = AbortSignal.timeout(2_000);
     const asked = ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
     return (await asked.catch(() => undefined))?.status === 200;
+  }
+
+  /** What node `id` says is wrong with it though it goes on. */
+  async conditions(id: number): Promise<readonly unknown[]> {
+    const signal = AbortSignal.timeout(2_000);
+    const { text } = await ask(`${this.url(id)}/readyz`, { signal, ca: this.#ca });
+    return listAt(JSON.parse(text), "conditions");
   }
 
   /** A node that runs and is not `id`. */

@@ -29,8 +29,9 @@ export interface ArenaOptions {
 
 const MIB = 1_048_576;
 const BULK_QUEUE = "bulk";
-/** Messages of 1 MiB sent between two looks for checkpoints. */
-const BULK_PART = 20;
+/** Messages sent between two looks at whether it is enough: a node tells of a full disk once a second. */
+const BULK_PART = 16;
+const BULK_BODY_BYTES = MIB / 4;
 const WALL_CLOCK = fileURLToPath(new URL("../lab/wall-clock.mjs", import.meta.url));
 
 export class Arena {
@@ -195,19 +196,29 @@ export class Arena {
    * there are files of every kind to damage.
    */
   async checkpointAll(): Promise<void> {
+    // How much makes a checkpoint due differs from node to node, and is more for the leader.
+    const isEnough = (): boolean => this.#allHold("manifest") && this.#allHold("pages");
+    await this.withBulk({ what: "a checkpoint on every node", isEnough });
+  }
+
+  /** Sends to a queue of its own until that is enough, has it wait while `meanwhile` lasts, and deletes it again. */
+  async withBulk(
+    { what, isEnough }: { readonly what: string; isEnough: () => boolean | Promise<boolean> },
+    meanwhile?: () => Promise<void>,
+  ): Promise<void> {
     const client = createClient({ endpoints: this.cluster.endpoints, timeoutMs: 60_000 });
     try {
       await client.createQueue(BULK_QUEUE);
-      const part = Array.from({ length: BULK_PART }, () => new Uint8Array(MIB - 1_024));
-      // How much makes a checkpoint due differs from node to node, and is more for the leader.
+      const part = Array.from({ length: BULK_PART }, () => new Uint8Array(BULK_BODY_BYTES));
       await until(
         async () => {
-          if (this.#allHold("manifest") && this.#allHold("pages")) return true;
+          if (await isEnough()) return true;
           await client.queue(BULK_QUEUE).sendBatch(part);
           return false;
         },
-        { what: "a checkpoint on every node", timeoutMs: 60_000 },
+        { what, timeoutMs: 60_000 },
       );
+      await meanwhile?.();
       await client.purgeQueue(BULK_QUEUE);
     } finally {
       await client.close();

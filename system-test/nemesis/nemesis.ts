@@ -147,9 +147,16 @@ export class Nemesis {
 
   async #fillDisk({ who, lastsMs }: Of<"full-disk">): Promise<void> {
     const id = await this.#arena.resolve(who);
+    const isFull = async (): Promise<boolean> =>
+      (await this.#arena.cluster.conditions(id)).includes("disk.full");
     await this.#disks().fill(id);
-    await pause(lastsMs);
+    // A node goes on with the log that it has, which outlasts a strike: so that is used up first.
+    await this.#arena.withBulk(
+      { what: `node ${id} to say that its disk is full`, isEnough: isFull },
+      () => pause(lastsMs),
+    );
     this.#disks().empty(id);
+    await until(async () => !(await isFull()), { what: `node ${id} to have room again` });
   }
 
   async #slowDisk({ who, writesPerSecond, lastsMs }: Of<"slow-disk">): Promise<void> {
