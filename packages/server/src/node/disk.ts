@@ -177,7 +177,7 @@ export class NodeDisk implements Disk {
   makeDirectory(name: string, done: DiskDone<undefined>): void {
     const full = this.#directory(name);
     this.#background(done, (answer) => {
-      fs.mkdir(full, { recursive: true, mode: 0o750 }, answerNothing(answer));
+      makeFolder(full, answerNothing(answer));
     });
   }
 
@@ -435,5 +435,22 @@ function statAll(
     }
     if (error === null) found.push({ name, kind: "file", bytes: stats.size });
     statAll(folder, { names, at: at + 1, found }, answer);
+  });
+}
+
+/** With its parents. Node's own `recursive` says ENOENT of a disk that is full, which would end the node. */
+function makeFolder(full: string, done: fs.NoParamCallback): void {
+  const mode = 0o750;
+  fs.mkdir(full, { mode }, (error) => {
+    const parent = path.dirname(full);
+    // That tells a folder from a file.
+    if (error?.code === "EEXIST") fs.mkdir(full, { mode, recursive: true }, done);
+    else if (error?.code !== "ENOENT" || parent === full) done(error);
+    else {
+      makeFolder(parent, (ofParent) => {
+        if (ofParent !== null) done(ofParent);
+        else fs.mkdir(full, { mode }, (again) => done(again?.code === "EEXIST" ? null : again));
+      });
+    }
   });
 }
