@@ -8,6 +8,8 @@ import { startField, testNeeding } from "../nemesis/fixture.ts";
 
 const DISK_BYTES = 160 * 1_048_576;
 const BODY_BYTES = 200_000;
+/** Entries. */
+const FAR_BEHIND = 200;
 
 /** What came of one message sent to the leader: "stored", or the code of the refusal. */
 async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<string> {
@@ -29,7 +31,7 @@ async function sendOne(arena: Arena, queue = "bulk", groupId?: string): Promise<
 describe("disks of the nodes' own", () => {
   testNeeding(
     diskReason(),
-    "a full one: sends are refused until there is room, and the rest goes on",
+    "two full ones: sends are refused until there is room, and the rest goes on",
     async () => {
       const { arena, load, finish } = await startField({ diskBytes: DISK_BYTES });
       const leader = await arena.findLeader();
@@ -38,7 +40,8 @@ describe("disks of the nodes' own", () => {
         queue: "bulk.fifo",
         attributes: { fifo: {} },
       });
-      await arena.disks?.fill(leader);
+      const followers = arena.ids.filter((id) => id !== leader);
+      for (const id of followers) await arena.disks?.fill(id);
       // The log has room that was taken ahead; when that is used up, it says so.
       let bytes = 0;
       while ((await sendOne(arena)) !== "STORAGE_FULL") {
@@ -51,12 +54,31 @@ describe("disks of the nodes' own", () => {
       await until(() => load.histories.native.tombstonedCount > done, {
         what: "a tombstone while the disk is full",
       });
-      arena.disks?.empty(leader);
+      for (const id of followers) arena.disks?.empty(id);
       await until(async () => (await sendOne(arena)) === "stored", {
         what: "a send to be stored when there is room",
       });
       expect(await finish()).toEqual([]);
       expect(arena.cluster.running).toEqual(arena.ids);
+    },
+  );
+
+  testNeeding(
+    diskReason(),
+    "a full leader: another leads and takes sends, and it is back when they were purged",
+    async () => {
+      const { arena, finish } = await startField({ diskBytes: 4 * DISK_BYTES });
+      const { cluster } = arena;
+      const full = await arena.findLeader();
+      const applied = async (id: number): Promise<number> =>
+        (await cluster.status(id)).nodes.find((node) => node.id === id)?.appliedIndex ?? 0;
+      await arena.disks?.fill(full);
+      const isFarBehind = async (): Promise<boolean> =>
+        (await applied(cluster.otherThan(full))) - (await applied(full)) > FAR_BEHIND;
+      await arena.withBulk({ what: "the full node to fall behind", isEnough: isFarBehind });
+      expect(await arena.findLeader()).not.toBe(full);
+      await arena.whole();
+      expect(await finish()).toEqual([]);
     },
   );
 

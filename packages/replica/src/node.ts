@@ -97,6 +97,7 @@ export class NodeEngine {
       features: this.#features,
       status: () => this.#replicas.get(groupId(0))?.raft.status(),
       isDead: () => this.#dead,
+      isStorageFull: () => this.isStorageFull,
       members: () => this.#roster.members,
     });
     this.#roster = this.#makeRoster();
@@ -320,7 +321,7 @@ export class NodeEngine {
       replica.tick(this.#nowMs, this.#wallMs);
       replica.pump(PUMP_BYTES);
     }
-    if (this.#nowMs < this.#nextStatusMs) return;
+    if (this.#nowMs < this.#nextStatusMs && !this.#self.hasNews) return;
     this.#nextStatusMs = this.#nowMs + STATUS_EVERY_MS;
     this.#self.tell(this.#roster.others);
     this.#tellReadiness();
@@ -369,6 +370,7 @@ export class NodeEngine {
       keepAnchor: (anchor, done) => writeAnchor(this.#ports, { group, anchor }, done),
       slowDisk: () => this.#slowDisk.tell(this.#nowMs, this.#events),
       isStorageFull: () => this.isStorageFull,
+      fullPeers: this.#peers.full,
       randomBytes: (count) => this.#ports.randomBytes(count),
       roleChanged: (state) => {
         this.#events.roleChanged(group, state);

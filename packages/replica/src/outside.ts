@@ -44,6 +44,8 @@ export interface ReplicaOutside extends AgeExchangeOutside {
   slowDisk(): void;
   /** The log cannot be made longer: what is left is for tombstones and for what frees space. */
   isStorageFull(): boolean;
+  /** Other nodes that say so of their logs. */
+  readonly fullPeers: ReadonlySet<NodeId>;
   /** Random bytes for a secret. */
   randomBytes(count: number): Uint8Array;
   /** Role, leader or term changed. */

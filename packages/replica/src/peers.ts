@@ -1,4 +1,4 @@
-/** What each node last said of itself: for people and for load balancers, never for decisions. */
+/** What each node last said of itself: for people and for load balancers. Nothing that is promised rests on it. */
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
@@ -7,6 +7,8 @@ import type { NodeRole } from "./wire/frame.ts";
 
 /** Twice a second every node tells the others. */
 export const STATUS_EVERY_MS = 500;
+/** Among the conditions of a node whose log has no room. */
+export const DISK_FULL = "disk.full";
 /** A node not heard from for this long is called unhealthy. */
 const HEALTHY_WITHIN_MS = 2_000;
 
@@ -37,6 +39,7 @@ export class Peers {
   readonly trips: RoundTrips = new RoundTrips();
   readonly #heard = new Map<NodeId, Heard>();
   readonly #conditions = new Map<NodeId, readonly string[]>();
+  readonly #full = new Set<NodeId>();
   readonly #about = new Map<NodeId, string>();
   /** Who said anything of itself over this connection. */
   readonly #told = new Set<NodeId>();
@@ -52,7 +55,14 @@ export class Peers {
     if (status.role !== "unknown") this.#open.add(from);
   }
 
+  /** Those whose disks are full; it changes as they say. */
+  get full(): ReadonlySet<NodeId> {
+    return this.#full;
+  }
+
   onConditions(from: NodeId, names: readonly string[]): void {
+    if (names.includes(DISK_FULL)) this.#full.add(from);
+    else this.#full.delete(from);
     this.#conditions.set(from, names);
   }
 
@@ -69,6 +79,7 @@ export class Peers {
     this.#told.delete(peer);
     this.#open.delete(peer);
     this.#conditions.delete(peer);
+    this.#full.delete(peer);
     this.trips.forget(peer);
     this.#about.delete(peer);
   }

@@ -33,6 +33,7 @@ import { AnchorKeeper } from "./anchor-keeper.ts";
 import { Applying } from "./applying.ts";
 import { ClusterClock } from "./cluster-clock.ts";
 import type { EngineRequest } from "./engine-request.ts";
+import { FullDisks } from "./full-disks.ts";
 import { LeaderDuties } from "./leader-duties.ts";
 import { LostBodies } from "./lost-bodies.ts";
 import type { ReplicaParts } from "./opening.ts";
@@ -83,6 +84,7 @@ export class Replica {
   readonly #window: RequestWindow;
   readonly #duties: LeaderDuties;
   readonly #upkeep: Upkeep;
+  readonly #fullDisks: FullDisks;
   readonly #sending: SnapshotSending;
   readonly #receiving: SnapshotReceiving;
   readonly #watch: StateWatch;
@@ -145,6 +147,7 @@ export class Replica {
       isLevelCommon: () => this.#window.isCommon(LEVEL_2),
     });
     this.#upkeep = new Upkeep(limits, parts);
+    this.#fullDisks = new FullDisks(parts, outside);
     const later = (task: () => void): void => outside.later(task);
     const failed = (what: StoreFailure): void => this.#storeFailed(what);
     this.#sending = new SnapshotSending({
@@ -199,7 +202,7 @@ export class Replica {
       machine: () => this.machine,
       proposedBytes: () => this.#proposals.bytes,
       propose: (command, operations, pending) => this.#propose(command, operations, pending),
-      isStorageFull: () => this.#outside.isStorageFull(),
+      isStorageFull: () => !this.#fullDisks.takesSends,
       isLevelCommon: () => this.#window.isCommon(LEVEL_2),
     });
   }
@@ -256,6 +259,7 @@ export class Replica {
     this.#sending.tick(nowMs);
     this.#receiving.tick(nowMs);
     this.#watch.tick(nowMs);
+    this.#fullDisks.tick(nowMs, this.isLeader);
     this.ages.tick(nowMs);
     this.#anchors.tick(nowMs, wallMs);
     this.#startsAreNews =
@@ -274,7 +278,10 @@ export class Replica {
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
-    this.#raft.step(nowMs, message);
+    const taken =
+      message.kind === "append-request" ? this.#fullDisks.admit(message, nowMs) : message;
+    if (taken === undefined) this.#raft.heardFrom(nowMs, message.from);
+    else this.#raft.step(nowMs, taken);
     if (ANSWERS.has(message.kind) && message.term === this.#role.term) {
       this.#clock.hearReckoning(message.from, reckoned, nowMs);
     }
@@ -355,6 +362,7 @@ export class Replica {
       if (this.isLeader) this.#lead();
       const had = this.#raft.hasReady();
       if (had) this.#handle(this.#raft.ready());
+      this.#fullDisks.handedOver();
       const applied = this.#applySome();
       if (!had && !applied) {
         if (!this.#applying.isInstalling && this.#upkeep.isDue(nowMs)) {
@@ -362,6 +370,7 @@ export class Replica {
             machine: this.machine,
             appliedTerm: this.#applying.lastTerm,
             isLeader: this.isLeader,
+            fullPeers: this.#outside.fullPeers,
             began: () => this.#outside.checkpointing(true),
             done: (result) => this.#outside.later(() => this.#checkpointed(result)),
           });

@@ -27,12 +27,16 @@ export interface RequestsOutside {
   /** Bytes of commands taken and not yet applied. */
   proposedBytes(): number;
   propose(command: Uint8Array, operations: number, pending: Pending | undefined): void;
+  /** Here, or on so many nodes that no majority has room. */
   isStorageFull(): boolean;
   /** All members read what comes with the newest level of features. */
   isLevelCommon(): boolean;
 }
 
-const STORAGE_FULL = failure("STORAGE_FULL", "the leader's disk is full: free space or add some");
+const STORAGE_FULL = failure(
+  "STORAGE_FULL",
+  "the disk of the leader or of a node that it needs is full: drain queues, free space or add some",
+);
 /** What a request that waits takes beside its command, roughly. */
 const REQUEST_BYTES = 200;
 /** From this level of features on, every member's program reads why work on a message failed. */
@@ -145,7 +149,9 @@ export class Requests {
     if (stores && this.#outside.isStorageFull()) {
       // The same send may be among those, and must not be called refused. They are few: no more are taken.
       const isSure = this.#storing === 0;
-      ticket.reply(isSure ? STORAGE_FULL : failure("THROTTLED", "the leader's disk is filling up"));
+      ticket.reply(
+        isSure ? STORAGE_FULL : failure("THROTTLED", "the cluster's disks are filling up"),
+      );
       return;
     }
     if (stores) this.#storing += 1;

@@ -8,7 +8,10 @@ import { decodeFrame, type Frame } from "./wire/frame.ts";
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const MEMBERS = [{ id: one, address: "a:1" }];
 
-function bench(more: Partial<NodeConfig>): {
+function bench(
+  more: Partial<NodeConfig>,
+  disk = { isFull: false },
+): {
   readonly self: SelfReport;
   readonly sent: (readonly [NodeId, Frame | undefined])[];
 } {
@@ -26,6 +29,7 @@ function bench(more: Partial<NodeConfig>): {
       features,
       status: () => undefined,
       isDead: () => false,
+      isStorageFull: () => disk.isFull,
       members: () => MEMBERS,
     },
   );
@@ -62,4 +66,20 @@ test("one whose host says nothing about it tells no more than its program unders
     { kind: "features", names: ["old"], about: "" },
     { kind: "status" },
   ]);
+});
+
+test("a log that is full, or has room again, is news whatever the host has noticed", () => {
+  const disk = { isFull: true };
+  let ofHost = ["clock.set"];
+  const { self, sent } = bench({ conditions: () => ofHost }, disk);
+  const news = (): unknown => {
+    if (!self.hasNews) return undefined;
+    self.tell([two]);
+    return sent.at(-1)?.[1];
+  };
+  expect(news()).toEqual({ kind: "conditions", names: ["disk.full", "clock.set"] });
+  expect(news()).toBeUndefined();
+  ofHost = ["clock.set", "disk.full"];
+  disk.isFull = false;
+  expect(news()).toEqual({ kind: "conditions", names: ["clock.set"] });
 });

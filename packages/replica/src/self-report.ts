@@ -3,7 +3,7 @@ import { logIndex, type NodeId, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { NodeConfig } from "./node-config.ts";
-import { type NodeReport, roleOf } from "./peers.ts";
+import { DISK_FULL, type NodeReport, roleOf } from "./peers.ts";
 import type { Net } from "./ports.ts";
 import { CONDITIONS, FEATURES, type PeerFeatures } from "./wire/features.ts";
 import { controlFrame } from "./wire/frame.ts";
@@ -14,6 +14,7 @@ export interface SelfReportParts {
   /** Of group 0, once it is open. */
   status(): RaftStatus | undefined;
   isDead(): boolean;
+  isStorageFull(): boolean;
   /** Where all nodes are reached, as far as this one knows. */
   members(): readonly MemberAddress[];
 }
@@ -23,6 +24,8 @@ type Told = Pick<NodeConfig, "id" | "clientUrl" | "conditions" | "features" | "a
 export class SelfReport {
   readonly #config: Told;
   readonly #parts: SelfReportParts;
+  /** What the others were told of this node's disk; undefined while it was never full. */
+  #toldFull: boolean | undefined;
 
   constructor(config: Told, parts: SelfReportParts) {
     this.#config = config;
@@ -38,12 +41,26 @@ export class SelfReport {
       applied: status?.applied ?? logIndex(0),
       clientUrl: this.#config.clientUrl(),
       healthy: !this.#parts.isDead(),
-      conditions: this.#config.conditions?.(),
+      conditions: this.#conditions(),
       about: this.#config.about?.() ?? "",
     };
   }
 
+  /** The disk has become full, or has room again: under load a leader can't wait half a second for that. */
+  get hasNews(): boolean {
+    return this.#parts.isStorageFull() !== (this.#toldFull ?? false);
+  }
+
+  /** The host's; it learns of the log's room later than the engine. */
+  #conditions(): readonly string[] | undefined {
+    const names = this.#config.conditions?.();
+    if (this.#toldFull === undefined) return names;
+    const others = names?.filter((name) => name !== DISK_FULL) ?? [];
+    return this.#toldFull ? [DISK_FULL, ...others] : others;
+  }
+
   tell(peers: readonly NodeId[]): void {
+    if (this.hasNews) this.#toldFull = this.#parts.isStorageFull();
     const { net, features: known } = this.#parts;
     const { role, term: at, applied, clientUrl, conditions: names, about } = this.make();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });

@@ -11,6 +11,8 @@ import type { SnapshotMessage } from "./wire/snapshot-message.ts";
 const WINDOW_PIECES = 4;
 /** A piece that did not come for this long is asked for again. */
 const PATIENCE_MS = 2_000;
+/** After one that found no room, no offer is taken for so long. */
+const NO_ROOM_REST_MS = 2_000;
 
 export interface SnapshotReceivingOutside {
   readonly store: Pick<GroupStore, "beginInstall">;
@@ -45,6 +47,8 @@ export class SnapshotReceiving {
   readonly #outside: SnapshotReceivingOutside;
   #transfer: Transfer | undefined;
   #opening = false;
+  #nowMs = 0;
+  #restUntilMs = 0;
 
   constructor(outside: SnapshotReceivingOutside) {
     this.#outside = outside;
@@ -86,6 +90,7 @@ export class SnapshotReceiving {
   }
 
   tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.installing) return;
     for (const [piece, askedMs] of transfer.asked) {
@@ -99,7 +104,7 @@ export class SnapshotReceiving {
     manifest: Uint8Array,
     now: { readonly ms: MonotonicMs; readonly applied: number },
   ): void {
-    if (this.#opening) return;
+    if (this.#opening || now.ms < this.#restUntilMs) return;
     if (this.#transfer?.installing === true) {
       this.#sayIfInstalled(this.#transfer, from, manifest);
       return;
@@ -154,8 +159,7 @@ export class SnapshotReceiving {
         if (this.#transfer !== transfer) return;
         transfer.taking.delete(piece);
         if (!result.ok) {
-          this.#transfer = undefined;
-          this.#outside.failed(result.failure);
+          this.#failed(transfer, result.failure);
           return;
         }
         if (result.value.accepted) transfer.asked.delete(piece);
@@ -194,9 +198,8 @@ export class SnapshotReceiving {
     installer.install((result) => {
       this.#outside.later(() => {
         if (!result.ok) {
-          this.#transfer = undefined;
           this.#outside.aborted();
-          this.#outside.failed(result.failure);
+          this.#failed(transfer, result.failure);
           return;
         }
         transfer.isInstalled = true;
@@ -204,6 +207,16 @@ export class SnapshotReceiving {
         this.#outside.send(transfer.from, { kind: "done", id: installer.id, installed: true });
       });
     });
+  }
+
+  #failed({ from, installer }: Transfer, failure: StoreFailure): void {
+    this.#transfer = undefined;
+    if (failure.code === "no-space") {
+      // A leader that hears nothing offers the same for ever, also when its queues were drained since.
+      this.#outside.send(from, { kind: "done", id: installer.id, installed: false });
+      this.#restUntilMs = this.#nowMs + NO_ROOM_REST_MS;
+    }
+    this.#outside.failed(failure);
   }
 
   /** Who offers what is installed here has not heard of that. */

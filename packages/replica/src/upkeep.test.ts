@@ -74,6 +74,7 @@ class Bench {
       machine: this.machine,
       appliedTerm: term(4),
       isLeader: this.isLeader,
+      fullPeers: new Set(),
       began: () => this.log.push("began"),
       done: (failure) => this.log.push(failure?.message ?? "done"),
     });

@@ -1,5 +1,5 @@
 /** What every replica does in quiet moments: checkpoints, giving up log that nobody needs, freeing memory. */
-import type { LogIndex, MonotonicMs, Term } from "@kqueuey/base";
+import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { PeerStatus, Raft, RaftStatus } from "@kqueuey/raft";
@@ -16,11 +16,15 @@ import { encodeGroupMeta } from "./wire/group-meta.ts";
 const LOOK_EVERY_MS = 200;
 /** Pages of purged messages freed at a time. */
 const SWEEP_PAGES = 64;
+/** A full follower that took no entry for so long has no room for the next. */
+const STUCK_AFTER_MS = 5_000;
 
 export interface UpkeepContext {
   readonly machine: QueueMachine;
   readonly appliedTerm: Term;
   readonly isLeader: boolean;
+  /** Other nodes whose disks are full. */
+  readonly fullPeers: ReadonlySet<NodeId>;
   readonly began: () => void;
   /** A checkpoint ended; undefined when it went well. Called inside a completion. */
   readonly done: (result: StoreFailure | undefined) => void;
@@ -52,6 +56,8 @@ export class Upkeep {
   readonly #raft: UpkeepParts["raft"];
   readonly #keptRequests: UpkeepParts["keptRequests"];
   #nextLookMs = 0;
+  /** How far the logs of full followers are, and since when. */
+  #full = new Map<NodeId, { readonly match: LogIndex; readonly sinceMs: MonotonicMs }>();
   #compactedTo: LogIndex = logIndex(0);
   /** Snapshots that somebody waits for, and where each has to end at least. */
   #wanted: { readonly from: LogIndex; readonly done: StoreDone<SnapshotSender> }[] = [];
@@ -77,7 +83,7 @@ export class Upkeep {
     this.#nextLookMs = nowMs + LOOK_EVERY_MS;
     context.machine.sweep(SWEEP_PAGES);
     context.machine.drainBodyDeaths((entry, count) => this.#store.bodiesDied(entry, count));
-    this.#giveUpLog(context);
+    this.#giveUpLog(context, nowMs);
     this.#keptRequests.keep(context.machine);
     const stats = this.#store.stats();
     if (stats.checkpointRunning) return;
@@ -117,15 +123,21 @@ export class Upkeep {
     return this.#wanted.some(({ from }) => from <= applied);
   }
 
-  #giveUpLog(context: UpkeepContext): void {
+  #giveUpLog(context: UpkeepContext, nowMs: MonotonicMs): void {
     const status = this.#raft.status();
     let needed: number = status.applied + 1;
-    if (context.isLeader) {
-      for (const peer of status.peers) {
-        if (peer.active && peer.id !== status.id) needed = Math.min(needed, peer.match + 1);
-      }
+    let lacked: LogIndex | undefined;
+    const before = this.#full;
+    this.#full = new Map();
+    for (const { id, active, match } of context.isLeader ? status.peers : []) {
+      if (!active || id === status.id) continue;
+      const known = before.get(id);
+      const sinceMs = known?.match === match ? known.sinceMs : nowMs;
+      if (context.fullPeers.has(id)) this.#full.set(id, { match, sinceMs });
+      if (nowMs - sinceMs < STUCK_AFTER_MS) needed = Math.min(needed, match + 1);
+      else lacked = logIndex(Math.min(lacked ?? match + 1, match + 1));
     }
-    this.#store.setNeededFrom(logIndex(needed));
+    this.#store.setNeededFrom(logIndex(needed), lacked);
     const upTo = logIndex(Math.max(0, this.#store.firstIndex() - 1));
     if (upTo <= this.#compactedTo || upTo > status.applied) return;
     this.#compactedTo = upTo;

@@ -265,6 +265,7 @@ export class PlayedReplica {
       },
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
+      fullPeers: new Set(),
       randomBytes: (count) => new Uint8Array(count).fill(1),
       roleChanged: ({ role }) => this.log.push(role),
       checkpointing: (isRunning) => this.log.push(`checkpointing ${isRunning}`),

@@ -15,6 +15,7 @@ export type ScenarioName =
   | "damaged-on-its-way"
   | "late-answer"
   | "full-then-drained"
+  | "uneven-disks"
   | "one-of-three-alone"
   | "odd-leader"
   | "old-copies-in-turn"

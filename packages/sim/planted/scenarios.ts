@@ -21,6 +21,7 @@ import { replacedSuffix } from "./scenarios/replaced-suffix.ts";
 import { sameId } from "./scenarios/same-id.ts";
 import { killedThenUnplugged, slowThenUnplugged } from "./scenarios/sound-disk.ts";
 import { twoCandidates } from "./scenarios/two-candidates.ts";
+import { unevenDisks } from "./scenarios/uneven-disks.ts";
 
 export const SCENARIOS: Readonly<Record<ScenarioName, Direction>> = {
   "two-candidates": twoCandidates,
@@ -38,6 +39,7 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Direction>> = {
   "damaged-on-its-way": damagedOnItsWay,
   "late-answer": lateAnswer,
   "full-then-drained": fullThenDrained,
+  "uneven-disks": unevenDisks,
   "one-of-three-alone": oneOfThreeAlone,
   "odd-leader": oddLeader,
   "old-copies-in-turn": oldCopiesInTurn,

@@ -26,6 +26,7 @@ export interface ClusterOptions {
   readonly walSegmentBytes?: number;
   readonly retainedBytesMax?: number;
   readonly cacheBytesMax?: number;
+  readonly reserveBytes?: number;
   readonly requestTimeoutMs?: number;
   /** Every node is started with the operator's word that it may begin a cluster. */
   readonly bootstrap?: boolean;
@@ -309,6 +310,7 @@ export class SimCluster {
       store: {
         retainedBytesMax: options.retainedBytesMax ?? 64 * 1024,
         cacheBytesMax: options.cacheBytesMax ?? 64 * 1024,
+        ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
         // Compaction is to happen in short runs.
         sparseLastsMs: 0,
       },

@@ -49,3 +49,14 @@ test("a full disk takes sends again soon after the queue was drained", () => {
   hurt.send(["after"]);
   expect(hurt.drain()).toEqual(["after"]);
 });
+
+test("after a purge the log goes also when a checkpoint had all of it already", () => {
+  const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
+  hurt.send(NAMES);
+  hurt.cluster.world.runFor(10_000);
+  hurt.stopAll();
+  hurt.cluster.startAll();
+  hurt.purge();
+  hurt.cluster.world.runFor(30_000);
+  expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+});

@@ -74,6 +74,7 @@ export class GroupEngine implements GroupStore {
   #compactor: Compactor | undefined;
   #live: LiveBodies | undefined;
   #neededFrom: number = Number.MAX_SAFE_INTEGER;
+  #lackedFrom: number = Number.MAX_SAFE_INTEGER;
   #nowMs = 0;
   #restUntilMs = 0;
   #noSpace = false;
@@ -240,8 +241,13 @@ export class GroupEngine implements GroupStore {
     return this.#parts.mender.lost();
   }
 
-  setNeededFrom(index: LogIndex): void {
+  setNeededFrom(index: LogIndex, lacked?: LogIndex): void {
     this.#neededFrom = index;
+    this.#lackedFrom = lacked ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  logRoomBytes(): number {
+    return this.#ports.wal.roomBytes();
   }
 
   firstIndex(): LogIndex {
@@ -301,7 +307,9 @@ export class GroupEngine implements GroupStore {
     if (this.#compactor === undefined) return false;
     const covered = index <= (this.#parts.generation.meta?.index ?? 0);
     const follows = this.#senders.neededFrom <= index;
-    const wanted = follows || this.#neededFrom <= index;
+    const isShorter =
+      this.#lackedFrom <= index && bytesBehind <= this.#parts.map.ledger.allLiveBytes;
+    const wanted = follows || isShorter || this.#neededFrom <= index;
     const { wal, limits } = this.#ports;
     const more = follows && !wal.isFull ? this.#senders.logBytes : 0;
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));

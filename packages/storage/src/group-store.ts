@@ -111,8 +111,13 @@ export interface GroupStore {
    */
   loadCheckpoint(visit: (unit: CheckpointUnit) => void, done: StoreDone<CheckpointMeta>): void;
 
-  /** Followers need the log from `index` on; held back only as far as the configured bytes allow. */
-  setNeededFrom(index: LogIndex): void;
+  /**
+   * Followers need the log from `index` on; held back only as far as the configured bytes allow. `lacked`: where it is
+   * needed from by those who have no room for it, and only while it is less than a snapshot.
+   */
+  setNeededFrom(index: LogIndex, lacked?: LogIndex): void;
+  /** As `Wal.roomBytes`. */
+  logRoomBytes(): number;
   /** The log's first readable index: call `raft.compact` with the one before when it moves. */
   firstIndex(): LogIndex;
 

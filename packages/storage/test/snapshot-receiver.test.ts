@@ -69,7 +69,7 @@ describe("a snapshot that follows another", () => {
     expect(receiver.state()).toEqual(sender.expected());
   });
 
-  test("leaves the older one to go on when there is no room, and none of its files open later", () => {
+  test("takes the room of the older one when there is no other, and leaves none of its files open later", () => {
     const sender = new Sender();
     const first = sender.created();
     const receiver = new Receiver();
@@ -82,7 +82,8 @@ describe("a snapshot that follows another", () => {
       request === "write" ? { code: "no-space", message: "full" } : undefined;
     expect(receiver.begin(next.manifest)).toMatchObject({ failure: { code: "no-space" } });
     receiver.disk.fault = undefined;
-    expect(receiver.begun(first.manifest).missingCount).toBe(first.pieceCount - 1);
+    receiver.disk.run();
+    expect(receiver.names()).toEqual([]);
     receiver.begun(next.manifest).abort();
     receiver.disk.run();
     expect([openFiles(), receiver.names()]).toEqual([[], []]);

@@ -49,6 +49,51 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     seedsMax: 1,
   },
   {
+    name: "a-full-leader-leads-on",
+    promise: "a full disk takes sends again once there is room",
+    patches: [
+      {
+        file: "replica/src/full-disks.ts",
+        find: "raft.transferLeadership(successor.id);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => quiet(plan),
+    scenario: "uneven-disks",
+    seedsMax: 1,
+  },
+  {
+    name: "sends-take-the-last-room-of-a-majority",
+    promise: "a full disk takes sends again once there is room",
+    patches: [
+      {
+        file: "replica/src/full-disks.ts",
+        find: "return !isAnyFull || roomy.length + 1 >= needed;",
+        replace: "return true;",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => quiet(plan),
+    scenario: "uneven-disks",
+    seedsMax: 1,
+  },
+  {
+    name: "a-full-follower-takes-what-has-no-room",
+    promise: "a full disk takes sends again once there is room",
+    patches: [
+      {
+        file: "replica/src/full-disks.ts",
+        find: "if (bytes <= room) {",
+        replace: "if (bytes >= 0) {",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => quiet(plan),
+    scenario: "uneven-disks",
+    seedsMax: 1,
+  },
+  {
     name: "a-directory-of-other-members-is-taken",
     promise: "there is one cluster",
     patches: [

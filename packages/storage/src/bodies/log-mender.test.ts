@@ -82,7 +82,7 @@ function unused(): never {
 const UNUSED: Wal = {
   ...{ append: unused, tick: unused, read: unused, mend: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
-  ...{ compacted: unused, stats: unused, close: unused, isFull: false },
+  ...{ compacted: unused, roomBytes: unused, stats: unused, close: unused, isFull: false },
 };
 
 describe("a log with damaged entries", () => {

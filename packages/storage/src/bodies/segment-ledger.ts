@@ -36,6 +36,7 @@ export interface SegmentUse {
 /** Counts per segment; a segment that nothing refers to has no row. */
 export class SegmentLedger {
   readonly #uses = new Map<SegmentRef, SegmentUse>();
+  #allLiveBytes = 0;
 
   /** Changes a segment's counts; a row appears and disappears by itself. */
   add(ref: SegmentRef, bodyEntries: number, liveBytes: number): void {
@@ -46,6 +47,7 @@ export class SegmentLedger {
     }
     use.bodyEntries += bodyEntries;
     use.liveBytes += liveBytes;
+    this.#allLiveBytes += liveBytes;
     assert(use.bodyEntries >= 0 && use.liveBytes >= 0, "a segment's counts are never negative");
     if (use.bodyEntries === 0) {
       assert(use.liveBytes === 0, "no bytes live without an entry");
@@ -59,6 +61,11 @@ export class SegmentLedger {
 
   liveBytes(ref: SegmentRef): number {
     return this.#uses.get(ref)?.liveBytes ?? 0;
+  }
+
+  /** Of all segments. */
+  get allLiveBytes(): number {
+    return this.#allLiveBytes;
   }
 
   /** Segments that something refers to. */

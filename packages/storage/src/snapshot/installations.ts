@@ -224,6 +224,11 @@ export class Installations {
     incoming.create((failure) => {
       if (failure !== undefined) {
         incoming.abort();
+        // The older one may have taken the last room, and is offered no more.
+        if (failure.code === "no-space" && !this.#stopped) {
+          if (older === undefined) this.#ports.reserve.giveUp(() => undefined);
+          else older.abort();
+        }
         done({ ok: false, failure });
       } else if (older === undefined) {
         done({ ok: true, value: incoming });
@@ -245,7 +250,13 @@ export class Installations {
         return incoming.missing;
       },
       nextMissing: (from) => incoming.nextMissing(from),
-      accept: (number, bytes, done) => incoming.accept(number, bytes, done),
+      accept: (number, bytes, done) =>
+        incoming.accept(number, bytes, (result) => {
+          // For the next try: a node that is behind on a full disk gets room by nothing but a snapshot.
+          const isFull = !result.ok && result.failure.code === "no-space";
+          if (isFull && !this.#stopped) this.#ports.reserve.giveUp(() => undefined);
+          done(result);
+        }),
       install: (done) => this.#install(incoming, done),
       abort: () => {
         if (this.#installing === incoming) return;

@@ -68,6 +68,11 @@ export class PieceList {
     return must(this.#firsts.at(-1), "the end of the pieces");
   }
 
+  get bodyBytes(): number {
+    const bodies = this.#root.files.filter(({ kind }) => kind === "bodies");
+    return bodies.reduce((sum, { length }) => sum + length, 0);
+  }
+
   get bytes(): number {
     return this.#root.files.reduce((sum, file) => sum + file.length, 0);
   }

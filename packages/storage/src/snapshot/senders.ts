@@ -43,6 +43,8 @@ export class SnapshotSenders {
   #mending: object | undefined;
   #waiting: StoreDone<SnapshotSender>[] = [];
   #isForFollower = false;
+  /** Senders of what is prepared that were not released. */
+  #holders = 0;
   #readers = 0;
   #usedAtMs = 0;
   #nowMs = 0;
@@ -81,7 +83,8 @@ export class SnapshotSenders {
       return;
     }
     this.#usedAtMs = this.#nowMs;
-    if (this.#prepared !== undefined && this.#prepared.meta.index < least) this.#drop();
+    const from = this.#isMostlyDead(state) ? Math.max(least, meta.index) : least;
+    if (this.#prepared !== undefined && this.#prepared.meta.index < from) this.#drop();
     if (this.#prepared?.ready === true) {
       done({ ok: true, value: this.#sender(this.#prepared) });
       return;
@@ -111,6 +114,12 @@ export class SnapshotSenders {
     this.#drop();
   }
 
+  /** Then a later checkpoint takes its place: who had no room for it may have some for that. */
+  #isMostlyDead({ map }: SoundState): boolean {
+    if (this.#prepared?.ready !== true || this.#holders > 0) return false;
+    return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;
+  }
+
   #prepare(state: SoundState, known: Damaged): void {
     const { partial, blank } = known;
     const parts = { ...state, partial, blank, earlier: this.#earlier };
@@ -124,6 +133,7 @@ export class SnapshotSenders {
       } else this.#finished(prepared, result);
     });
     this.#prepared = prepared;
+    this.#holders = 0;
     prepared.pump();
   }
 
@@ -193,6 +203,7 @@ export class SnapshotSenders {
   #sender(prepared: PreparedSnapshot): SnapshotSender {
     const { bytes, id, list } = prepared.root;
     let released = false;
+    this.#holders += 1;
     return {
       meta: prepared.meta,
       id,
@@ -209,6 +220,7 @@ export class SnapshotSenders {
       release: () => {
         if (released) return;
         released = true;
+        if (this.#prepared === prepared) this.#holders -= 1;
         this.#usedAtMs = this.#nowMs;
       },
     };

@@ -207,6 +207,11 @@ export interface Wal {
   compacted(group: GroupId): LogPoint;
   /** The disk has no room for more. Asked at every turn of the engine; `stats` adds up all segments. */
   readonly isFull: boolean;
+  /**
+   * Bytes of entries that are sure to be written without another segment, behind what waits. Some blocks are left
+   * over then, for votes and for a snapshot's marker. Below 0 once those are being used.
+   */
+  roomBytes(): number;
   stats(): WalStats;
   /** Waits for what was accepted, then closes every file. Later appends fail. */
   close(done: WalDone<undefined>): void;

@@ -94,6 +94,8 @@ interface InFlight {
 
 /** Appends that may wait, however small they are. */
 const QUEUE_MAX = 65_536;
+/** What `roomBytes` leaves out: enough for some dozens of elections and starts, and a quarter of a segment at most. */
+const KEPT_BYTES = 256 * BLOCK_BYTES;
 
 export class WalWriter implements Wal {
   readonly #ports: WalPorts;
@@ -267,6 +269,18 @@ export class WalWriter implements Wal {
 
   get isFull(): boolean {
     return this.#supply.full;
+  }
+
+  roomBytes(): number {
+    const { segmentBytes } = this.#config;
+    const active = this.#active;
+    const left = active === undefined ? 0 : active.segment.bytes - active.position;
+    // Where a record does not fit, the rest of a segment stays empty: only one is counted on.
+    const hasNext = this.#supply.ready > 0 || this.#phase === "switching";
+    const kept = Math.min(KEPT_BYTES, segmentBytes / 4);
+    // Each may be a group of its own, which is filled up to whole blocks.
+    const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
+    return (hasNext ? segmentBytes : left) - waiting - kept;
   }
 
   stats(): WalStats {

@@ -1,0 +1,79 @@
+/** Disks are seldom full all at once. Nobody frees anything here: the queue is drained, and that has to do. */
+import type { NodeId } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { UnevenDisks } from "./uneven-disks.ts";
+
+const SEEDS = [1, 2, 3];
+
+test.each(SEEDS)("a leader whose disk is full lets one lead that has room (seed %i)", (seed) => {
+  const disks = new UnevenDisks(seed);
+  const full = disks.leader;
+  disks.fill([full]);
+  disks.sendMany();
+  expect(disks.leader).not.toBe(full);
+  expect(disks.hurt.drain()).toHaveLength(disks.sent);
+});
+
+test.each(SEEDS)("sends end while a majority can still be drained (seed %i)", (seed) => {
+  const disks = new UnevenDisks(seed);
+  disks.fill(disks.followers);
+  const sent = disks.hurt.sendUntilFull();
+  expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+  disks.hurt.send(["after"]);
+  expect(disks.hurt.drain()).toEqual(["after"]);
+});
+
+test.each(SEEDS)("the one node that a dead one leaves is not sent to its end (seed %i)", (seed) => {
+  const disks = new UnevenDisks(seed);
+  const [dead, full] = disks.followers;
+  disks.hurt.cluster.crash(dead, "process");
+  disks.hurt.cluster.world.runFor(2_000);
+  disks.fill([full]);
+  const sent = disks.hurt.sendUntilFull();
+  expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+});
+
+const MEANWHILE: Record<string, (disks: UnevenDisks, full: NodeId) => void> = {
+  nothing: () => undefined,
+  "it starts anew": ({ hurt: { cluster } }, full) => {
+    cluster.crash(full, "process");
+    cluster.start(full);
+  },
+  "all start anew": ({ hurt }) => {
+    hurt.stopAll();
+    hurt.cluster.startAll();
+  },
+  "snapshots that are too large are offered": ({ hurt }) => hurt.cluster.world.runFor(30_000),
+};
+
+const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
+  [64 * 1024, 2 ** 28].flatMap((retainedBytesMax) =>
+    SEEDS.map((seed) => ({ what, happens, retainedBytesMax, seed })),
+  ),
+);
+
+test.each(CASES)(
+  "a follower without room for the backlog is back once that is drained: $what, $retainedBytesMax bytes kept (seed $seed)",
+  ({ happens, retainedBytesMax, seed }) => {
+    const disks = new UnevenDisks(seed, { retainedBytesMax });
+    const [full] = disks.followers;
+    disks.fill([full]);
+    disks.sendMany();
+    expect(disks.isBack(full)).toBe(false);
+    happens(disks, full);
+    expect(disks.hurt.drain()).toHaveLength(disks.sent);
+    expect(disks.comesBack(full)).toBe(true);
+  },
+);
+
+test("a follower that is given room goes on by the log, which is less than the backlog", () => {
+  const disks = new UnevenDisks(1, { retainedBytesMax: 2 ** 28 });
+  const { cluster } = disks.hurt;
+  const [full] = disks.followers;
+  disks.fill([full]);
+  disks.sendMany();
+  cluster.world.runFor(30_000);
+  cluster.disk(full).faults.capacityBytes = Number.MAX_SAFE_INTEGER;
+  expect(disks.comesBack(full)).toBe(true);
+  expect(cluster.replica(full)?.storeStats.bodySegments).toBe(0);
+});
