@@ -161,7 +161,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 507,
     rpc: "resource_exhausted",
     retryable: true,
-    doc: "The disk of the leader is full. Receives and tombstones go on; free space or add some.",
+    doc: "So many disks are full that no majority of the nodes has room. Receives and tombstones go on; free space or add some.",
   },
   UNAVAILABLE: {
     http: 503,

@@ -27,6 +27,7 @@ class Bench {
   readonly checkpoints: StoreDone<CheckpointMeta>[] = [];
   peers: { id: NodeId; active: boolean; match: LogIndex }[] = [];
   isLeader = false;
+  readonly fullPeers = new Set<NodeId>();
   isWorthIt = false;
   bytes = 0;
   isRunning = false;
@@ -55,7 +56,10 @@ class Bench {
                 membership: new Uint8Array(0),
                 hardState: undefined,
               },
-        setNeededFrom: (index) => this.log.push(`needed from ${index}`),
+        setNeededFrom: (index, lacked) =>
+          this.log.push(
+            `needed from ${index}${lacked === undefined ? "" : `, lacked from ${lacked}`}`,
+          ),
         stats: () => ({ checkpointRunning: this.isRunning, uncheckpointedBytes: this.bytes }),
       },
       raft: {
@@ -69,12 +73,12 @@ class Bench {
   );
 
   /** Runs it, and gives what it did. */
-  run(): string[] {
-    this.upkeep.run(monotonic(0), {
+  run(nowMs = 0): string[] {
+    this.upkeep.run(monotonic(nowMs), {
       machine: this.machine,
       appliedTerm: term(4),
       isLeader: this.isLeader,
-      fullPeers: new Set(),
+      fullPeers: this.fullPeers,
       began: () => this.log.push("began"),
       done: (failure) => this.log.push(failure?.message ?? "done"),
     });
@@ -169,4 +173,25 @@ test("has snapshots made of checkpoints that are new enough, once the state is t
   expect(snapshots()).toEqual(["snapshot from 3"]);
   bench.covered = 4;
   expect([snapshots(), snapshots()]).toEqual([["snapshot from 4"], []]);
+});
+
+test("a full follower that takes nothing for five seconds is no longer waited for like the others", () => {
+  const three = nodeId(3);
+  const neededAt = (nowMs: number, matches: readonly [number, number]): string | undefined => {
+    bench.peers = [two, three].map((id, at) => ({
+      id,
+      active: true,
+      match: logIndex(matches[at] ?? 0),
+    }));
+    return bench.run(nowMs).find((line) => line.startsWith("needed"));
+  };
+  bench.isLeader = true;
+  bench.fullPeers.add(two);
+  expect(neededAt(0, [2, 5])).toBe("needed from 3");
+  expect(neededAt(4_999, [2, 5])).toBe("needed from 3");
+  expect(neededAt(5_000, [2, 5])).toBe("needed from 6, lacked from 3");
+  expect(neededAt(5_200, [3, 5])).toBe("needed from 4");
+  bench.fullPeers.add(three);
+  neededAt(5_400, [3, 5]);
+  expect(neededAt(10_400, [3, 5])).toBe("needed from 10, lacked from 4");
 });

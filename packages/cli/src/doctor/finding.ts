@@ -58,7 +58,7 @@ const CONDITIONS: Readonly<Record<string, Advice>> = {
   "descriptors.short": { level: "act", what: "it has no files left to open", next: MORE_FILES },
   "disk.full": {
     level: "act",
-    what: "its disk is full: sends are refused while it leads",
+    what: "its disk is full: it will fall behind, and sends are refused when most are",
     next: "free space, or drain queues",
   },
   "disk.tight": {

@@ -25,7 +25,8 @@ export const LOG_BLOCKED = "log.blocked";
 
 /** What goes with `disk.full`. */
 export const DISK_FULL: LogFields = {
-  advice: "free space or drain queues: sends are refused here, receives and tombstones go on",
+  advice:
+    "free space or drain queues: sends are refused while no majority has room, receives and tombstones go on",
 };
 
 /** Advice for a process that ran out of descriptors. */
