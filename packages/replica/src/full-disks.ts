@@ -58,6 +58,11 @@ export class FullDisks {
     return this.#outside.fullPeers.size === 0 || this.#hadRoom || this.#hasMajorityRoom();
   }
 
+  /** A snapshot keeps its bodies on the leader's disk: a full one makes none for who has no room for it either. */
+  withholdsSnapshot(to: NodeId): boolean {
+    return this.#outside.isStorageFull() && this.#outside.fullPeers.has(to);
+  }
+
   /** A leader that is full hands over where the others can take sends without it. */
   tick(nowMs: MonotonicMs, isLeader: boolean): void {
     this.#hadRoom = isLeader && this.#outside.fullPeers.size > 0 && this.#hasMajorityRoom();

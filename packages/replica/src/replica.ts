@@ -462,7 +462,8 @@ export class Replica {
       );
     }
     for (const { to } of ready.sendSnapshots) {
-      this.#sending.start(to, this.#role.term, this.#nowMs);
+      if (this.#fullDisks.withholdsSnapshot(to)) this.#raft.snapshotSent(to, undefined);
+      else this.#sending.start(to, this.#role.term, this.#nowMs);
     }
   }
 

@@ -66,6 +66,32 @@ test.each(CASES)(
   },
 );
 
+test.each(CASES)(
+  "a follower fell behind, and then the others are full: all are back after a drain: $what, $retainedBytesMax bytes kept (seed $seed)",
+  ({ happens, retainedBytesMax, seed }) => {
+    const disks = new UnevenDisks(seed, { retainedBytesMax });
+    const { hurt } = disks;
+    const [first, second] = disks.followers;
+    disks.fill([first]);
+    disks.sendMany();
+    disks.fill([second, disks.leader]);
+    const sent = hurt.sendUntilFull();
+    happens(disks, first);
+    expect(hurt.drain()).toHaveLength(disks.sent + sent);
+    expect(hurt.cluster.ids.map((id) => disks.comesBack(id))).toEqual([true, true, true]);
+  },
+);
+
+test.each(SEEDS)("a snapshot of what was purged is not offered for ever (seed %i)", (seed) => {
+  const disks = new UnevenDisks(seed, { checkpointEveryBytes: 1_024 });
+  const [full] = disks.followers;
+  disks.fill([full]);
+  disks.sendMany();
+  disks.hurt.cluster.world.runFor(30_000);
+  disks.hurt.purge();
+  expect(disks.comesBack(full)).toBe(true);
+});
+
 test("a follower that is given room goes on by the log, which is less than the backlog", () => {
   const disks = new UnevenDisks(1, { retainedBytesMax: 2 ** 28 });
   const { cluster } = disks.hurt;

@@ -3,9 +3,11 @@ import { must, type NodeId } from "@kqueuey/base";
 import type { ClusterOptions } from "../src/cluster.ts";
 import { HurtCluster } from "./hurt-cluster.ts";
 
-const SEGMENT_BYTES = 128 * 1024;
-/** Each takes a block of the log: several times what a node has made ahead. */
-const SENDS = 300;
+const SEGMENT_BYTES = 256 * 1024;
+/** Half of it holds a checkpoint; all of it holds no backlog. */
+const RESERVE_BYTES = 240 * 1024;
+/** Each takes a block of the log: more than a node has made ahead. */
+const SENDS = 400;
 /** Virtual time after which a node that is not back never will be. */
 const PATIENCE_MS = 60_000;
 
@@ -18,7 +20,7 @@ export class UnevenDisks {
     this.hurt = new HurtCluster({
       seed,
       walSegmentBytes: SEGMENT_BYTES,
-      reserveBytes: SEGMENT_BYTES / 4,
+      reserveBytes: RESERVE_BYTES,
       ...options,
     });
     this.sendMany();
@@ -45,7 +47,7 @@ export class UnevenDisks {
   /** Throws when they are refused for good. */
   sendMany(): void {
     for (let send = 0; send < SENDS; send++) {
-      this.hurt.sendTogether(Array.from({ length: 5 }, () => `message-${this.sent++}`));
+      this.hurt.sendTogether(Array.from({ length: 4 }, () => `message-${this.sent++}`));
     }
   }
 

@@ -158,6 +158,7 @@ export class GroupEngine implements GroupStore {
       live,
       folder: generation.folder,
       segmentBytesMax: limits.bodySegmentBytes,
+      leftBytes: limits.reserveBytes / 2,
       lastRead: () => reader.lastNumber,
       readsPast: (number) => reader.isPast(number),
       nextSequence: () => checkpointer.nextSequence,
@@ -202,6 +203,7 @@ export class GroupEngine implements GroupStore {
   isWorthACheckpoint(applied: LogIndex): boolean {
     const { map, generation } = this.#parts;
     const covered = generation.meta?.index ?? 0;
+    if (applied > covered && this.#senders.wantsCheckpoint(this.#parts)) return true;
     return this.#unused.isWorthACheckpoint(map.ledger, { covered, applied, nowMs: this.#nowMs });
   }
 
@@ -309,8 +311,8 @@ export class GroupEngine implements GroupStore {
     const follows = this.#senders.neededFrom <= index;
     const isShorter =
       this.#lackedFrom <= index && bytesBehind <= this.#parts.map.ledger.allLiveBytes;
-    const wanted = follows || isShorter || this.#neededFrom <= index;
     const { wal, limits } = this.#ports;
+    const wanted = follows || (isShorter && !wal.isFull) || this.#neededFrom <= index;
     const more = follows && !wal.isFull ? this.#senders.logBytes : 0;
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
   }

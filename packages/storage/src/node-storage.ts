@@ -163,6 +163,7 @@ function openLog(
   const watch: LogWatch = { told: undefined };
   const ports = {
     ...opening.ports,
+    owedBytes: () => opening.reserve.owedBytes,
     failed: (failure: WalFailure): void => watch.told?.({ ...failure }),
   };
   openWal(ports, walConfig, (result) => {

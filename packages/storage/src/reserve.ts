@@ -25,6 +25,11 @@ export class ReserveFile implements SpaceReserve {
     this.#state = bytes === 0 ? "absent" : "unknown";
   }
 
+  /** Its room while it is given up, or could not be made. */
+  get owedBytes(): number {
+    return this.#state === "absent" ? this.#bytes : 0;
+  }
+
   giveUp(done: (freed: boolean) => void): void {
     this.#nextTryMs = this.#nowMs + RETRY_MS;
     if (this.#state === "absent") {

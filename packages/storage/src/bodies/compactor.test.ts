@@ -43,6 +43,7 @@ class Scene {
         },
       },
       reserve: { giveUp: (done) => done(false) },
+      leftBytes: 0,
       lastRead: () => this.lastRead,
       readsPast: (number) => this.answered >= number,
       nextSequence: () => SEQUENCE,

@@ -9,7 +9,7 @@
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { Disk } from "../disk.ts";
 import { encodeFileHeader } from "../file-header.ts";
-import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../files.ts";
+import { FileAppender, failureOf, type Outcome, runSteps, type SpaceReserve } from "../files.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { blockTableBytes, type DataRange, encodeBlockTable } from "./body-block.ts";
 import type { BodyMender } from "./body-mender.ts";
@@ -34,6 +34,8 @@ export interface CompactorPorts {
   readonly group: GroupId;
   readonly framing: BodyFraming;
   readonly reserve: SpaceReserve;
+  /** Left free by the copies: without a manifest that names them they give no segment back. */
+  readonly leftBytes: number;
   readonly map: EntryMap;
   readonly source: SegmentSource;
   readonly live: LiveBodies;
@@ -347,6 +349,7 @@ export class Compactor {
     if (isNew) this.#shiftMoves(header.length);
     runSteps(
       [
+        (next) => this.#askForRoom(task, chunks, next),
         (next) => (isNew ? appender.create(next) : next(undefined)),
         (next) => appender.write(isNew ? [header, ...chunks] : chunks, next),
       ],
@@ -363,6 +366,25 @@ export class Compactor {
         task.phase = enough ? "sync" : next;
       },
     );
+  }
+
+  #askForRoom(task: Task, chunks: readonly Uint8Array[], done: Outcome): void {
+    const { disk, reserve, leftBytes, folder } = this.#ports;
+    if (leftBytes === 0) {
+      done(undefined);
+      return;
+    }
+    const needed = chunks.reduce((sum, { length }) => sum + length, leftBytes);
+    disk.freeBytes((free) => {
+      if (this.#task !== task) return;
+      if (!free.ok || free.value >= needed) done(undefined);
+      else {
+        reserve.giveUp((freed) => {
+          if (freed) this.#askForRoom(task, chunks, done);
+          else done({ code: "no-space", message: `${folder}: no room to move bodies` });
+        });
+      }
+    });
   }
 
   /** The first blocks of a new file lie behind its header. */

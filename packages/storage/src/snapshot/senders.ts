@@ -83,7 +83,8 @@ export class SnapshotSenders {
       return;
     }
     this.#usedAtMs = this.#nowMs;
-    const from = this.#isMostlyDead(state) ? Math.max(least, meta.index) : least;
+    const from =
+      this.#holders === 0 && this.#isMostlyDead(state) ? Math.max(least, meta.index) : least;
     if (this.#prepared !== undefined && this.#prepared.meta.index < from) this.#drop();
     if (this.#prepared?.ready === true) {
       done({ ok: true, value: this.#sender(this.#prepared) });
@@ -104,9 +105,18 @@ export class SnapshotSenders {
     if (!prepared.ready) {
       this.#usedAtMs = nowMs;
       prepared.pump();
-    } else if (nowMs - this.#usedAtMs > this.#ports.limits.snapshotIdleMs && this.#readers === 0) {
-      this.#drop();
+      return;
     }
+    const isIdle = nowMs - this.#usedAtMs > this.#ports.limits.snapshotIdleMs;
+    // The segments that it holds may be all that a full disk can get back.
+    const isInTheWay = this.#ports.wal.isFull && this.#holders === 0;
+    if ((isIdle || isInTheWay) && this.#readers === 0) this.#drop();
+  }
+
+  /** What is offered to a follower is of the newest checkpoint, and most of its bodies have died since. */
+  wantsCheckpoint(state: SnapshotState): boolean {
+    const isNewest = this.#prepared?.meta.index === state.generation.meta?.index;
+    return this.#isForFollower && isNewest && this.#isMostlyDead(state);
   }
 
   /** Lets go of what is offered. */
@@ -115,8 +125,8 @@ export class SnapshotSenders {
   }
 
   /** Then a later checkpoint takes its place: who had no room for it may have some for that. */
-  #isMostlyDead({ map }: SoundState): boolean {
-    if (this.#prepared?.ready !== true || this.#holders > 0) return false;
+  #isMostlyDead({ map }: SnapshotState): boolean {
+    if (this.#prepared?.ready !== true) return false;
     return map.ledger.allLiveBytes * 2 < this.#prepared.root.list.bodyBytes;
   }
 

@@ -15,7 +15,7 @@
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskError, DiskResult, FileHandle } from "../disk.ts";
 import { nextSegment, segmentPath } from "./segments.ts";
-import type { SegmentId, WalConfig } from "./types.ts";
+import type { SegmentId, WalConfig, WalPorts } from "./types.ts";
 
 /** While there is time, so much is filled for each byte written: all of it when the active one is two thirds full. */
 const FILL_PER_WRITTEN = 1.5;
@@ -52,6 +52,7 @@ export class SegmentSupply {
   readonly #disk: Disk;
   readonly #config: WalConfig;
   readonly #events: SupplyEvents;
+  readonly #owedBytes: (() => number) | undefined;
   readonly #ready: ReadySegment[];
   readonly #returned: ReadySegment[] = [];
   #lastId: number;
@@ -68,12 +69,13 @@ export class SegmentSupply {
 
   /** `ready` ascends to `lastId`, the highest id that any file has (0: none). */
   constructor(
-    ports: { readonly disk: Disk; readonly events: SupplyEvents },
+    ports: Pick<WalPorts, "disk" | "owedBytes"> & { readonly events: SupplyEvents },
     config: WalConfig,
     found: { readonly ready: readonly ReadySegment[]; readonly lastId: number },
   ) {
     this.#disk = ports.disk;
     this.#events = ports.events;
+    this.#owedBytes = ports.owedBytes;
     this.#config = config;
     this.#ready = [...found.ready];
     this.#lastId = found.lastId;
@@ -270,8 +272,23 @@ export class SegmentSupply {
     this.#disk.close(draft.file, (closed) => {
       if (failed !== undefined) this.#draftFailed(failed);
       else if (!closed.ok) this.#draftFailed(closed.error);
-      else this.#name(path, this.#config.segmentBytes, () => this.#giveUpDraft());
+      else this.#keepDraft(path);
     });
+  }
+
+  /** Not in the room of a reserve that was given up: without that no checkpoint is written, and no segment comes back. */
+  #keepDraft(path: string): void {
+    const keep = (): void => this.#name(path, this.#config.segmentBytes, () => this.#giveUpDraft());
+    const left = this.#leftBytes;
+    if (left === 0) keep();
+    else
+      this.#disk.freeBytes((free) => (free.ok && free.value < left ? this.#giveUpDraft() : keep()));
+  }
+
+  /** What a new segment has to leave free. A log's first one comes before all else. */
+  get #leftBytes(): number {
+    if (this.#lastId === 0) return 0;
+    return Math.min(this.#owedBytes?.() ?? 0, this.#config.segmentBytes);
   }
 
   /** Gives the file at `path` the next id, durably. */
@@ -297,8 +314,9 @@ export class SegmentSupply {
   /** A file is tried again only when there is room for it and as much again: others need some, too. */
   #askForSpace(): void {
     this.#disk.freeBytes((free) => {
-      const files = this.#ready.length === 0 ? 1 : 2;
-      if (free.ok && free.value < files * this.#config.segmentBytes) this.#wait();
+      const { segmentBytes } = this.#config;
+      const needed = segmentBytes + (this.#ready.length === 0 ? this.#leftBytes : segmentBytes);
+      if (free.ok && free.value < needed) this.#wait();
       else this.#make();
     });
   }

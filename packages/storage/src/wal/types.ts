@@ -23,6 +23,8 @@ import type { Placements, SegmentId } from "./placements.ts";
 export type { SegmentId } from "./placements.ts";
 
 export interface WalPorts {
+  /** Free room that belongs to a reserve which is not on the disk now. */
+  readonly owedBytes?: (() => number) | undefined;
   readonly disk: Disk;
   readonly crc32: Crc32;
   /** Salts segments, so that no message body can be taken for a write group. */

@@ -147,7 +147,7 @@ export class WalWriter implements Wal {
       failed: (error: DiskError, what: string) => this.#fail(error, what),
       noSpace: () => this.#noSpace(),
     };
-    this.#supply = new SegmentSupply({ disk: ports.disk, events }, config, start);
+    this.#supply = new SegmentSupply({ ...ports, events }, config, start);
     for (const segment of start.returned) this.#supply.giveBack(segment);
     this.#supply.work();
   }
