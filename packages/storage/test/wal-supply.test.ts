@@ -21,6 +21,7 @@ class Fixture {
   readonly failures: string[] = [];
   readonly supply: SegmentSupply;
   noSpace = 0;
+  owedBytes = 0;
   /** Files that were open when it said that it had nothing to do. */
   openAtRest: number[] = [];
 
@@ -50,7 +51,10 @@ class Fixture {
       },
     };
     const config = walConfig({ segmentBytes: BYTES, aheadSegments: 2, spareSegments: 1 });
-    this.supply = new SegmentSupply({ disk: this.disk, events }, config, { ready, lastId: 4 });
+    this.supply = new SegmentSupply({ disk, events, owedBytes: () => this.owedBytes }, config, {
+      ready,
+      lastId: 4,
+    });
   }
 
   work(): void {
@@ -189,6 +193,21 @@ describe("a disk without room for a segment", () => {
     supply.take();
     fixture.tick(5_000, 0, true);
     expect([supply.full, fixture.noSpace]).toEqual([true, 2]);
+  });
+
+  test("makes no segment of the room that a reserve has given up", () => {
+    const fixture = new Fixture();
+    const { disk, supply } = fixture;
+    fixture.owedBytes = 1_000;
+    disk.spaceBytes = BYTES + 999;
+    fixture.work();
+    expect([fixture.files(), supply.full]).toEqual([{}, true]);
+    fixture.allocated.length = 0;
+    fixture.tick(1_000);
+    expect(fixture.allocated).toEqual([]);
+    disk.spaceBytes += 1;
+    fixture.tick(2_000);
+    expect([supply.ready, disk.spaceBytes]).toEqual([1, 1_000]);
   });
 
   test.each(["open", "close", "rename"] as const)("may say so at any %s", (request) => {

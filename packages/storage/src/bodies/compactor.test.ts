@@ -28,9 +28,10 @@ class Scene {
   /** What the disk was asked for, in order, and how many files are open. */
   readonly requests: string[] = [];
   open = 0;
+  reserveBytes = 0;
   readonly compactor: Compactor;
 
-  constructor(segmentBytesMax = 1024 * KIB) {
+  constructor(segmentBytesMax = 1024 * KIB, leftBytes = 0) {
     const { disk, map, source, group, folder, machine } = this.shelf;
     this.compactor = new Compactor({
       ...{ disk, crc32, group, framing: TOY_FRAMING, map, source, folder, segmentBytesMax },
@@ -42,8 +43,15 @@ class Scene {
           for (const { entry, offset } of [...refs, ...refs]) visit(entry, offset);
         },
       },
-      reserve: { giveUp: (done) => done(false) },
-      leftBytes: 0,
+      reserve: {
+        giveUp: (done) => {
+          const freed = this.reserveBytes;
+          disk.spaceBytes += freed;
+          this.reserveBytes = 0;
+          done(freed > 0);
+        },
+      },
+      leftBytes,
       lastRead: () => this.lastRead,
       readsPast: (number) => this.answered >= number,
       nextSequence: () => SEQUENCE,
@@ -397,6 +405,21 @@ describe("compaction on a disk", () => {
     shelf.disk.spaceBytes = 100 * KIB;
     scene.ended.length = 0;
     scene.compact(1);
+    expect(allRight(scene, refs)).toBe(true);
+  });
+
+  test.each([
+    [0, "no-space"],
+    [8 * KIB, undefined],
+  ])("keeps room for a manifest: with a reserve of %i bytes it ends with %s", (bytes, code) => {
+    const scene = new Scene(1024 * KIB, 8 * KIB);
+    const refs = filled(scene, 3, 1_000);
+    scene.shelf.disk.spaceBytes = 8 * KIB;
+    scene.reserveBytes = bytes;
+    scene.begin(1);
+    scene.run();
+    expect(scene.ended.map((failure) => failure?.code)).toEqual([code]);
+    expect(scene.shelf.disk.spaceBytes).toBeGreaterThanOrEqual(8 * KIB);
     expect(allRight(scene, refs)).toBe(true);
   });
 

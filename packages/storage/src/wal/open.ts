@@ -8,9 +8,10 @@ import { walConfig } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type LogEnd, type RecoveryResult, recoverLog } from "./recovery.ts";
 import { type Segment, segmentPath } from "./segments.ts";
+import type { ActiveSegment } from "./start.ts";
 import { DRAFT_NAME, type ReadySegment } from "./supply.ts";
 import type { OpenWalResult, QuarantineWal, WalConfig, WalFailure, WalPorts } from "./types.ts";
-import { type ActiveSegment, WalWriter } from "./wal.ts";
+import { WalWriter } from "./wal.ts";
 
 type Whole = Extract<RecoveryResult, { kind: "whole" }>;
 type OpenDone = (result: OpenWalResult) => void;

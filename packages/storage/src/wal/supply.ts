@@ -276,7 +276,7 @@ export class SegmentSupply {
     });
   }
 
-  /** Not in the room of a reserve that was given up: without that no checkpoint is written, and no segment comes back. */
+  /** Not in the room of a reserve that was given up: checkpoints need that, and only they give segments back. */
   #keepDraft(path: string): void {
     const keep = (): void => this.#name(path, this.#config.segmentBytes, () => this.#giveUpDraft());
     const left = this.#leftBytes;

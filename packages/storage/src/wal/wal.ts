@@ -19,10 +19,10 @@ import {
   must,
   Ring,
 } from "@kqueuey/base";
-import type { DiskError, DiskResult, FileHandle } from "../disk.ts";
+import type { DiskError, DiskResult } from "../disk.ts";
 import { entryBytesMax } from "./config.ts";
 import { rewrite, SegmentFiles } from "./files.ts";
-import { BLOCK_BYTES, type SegmentSalt } from "./format.ts";
+import { BLOCK_BYTES } from "./format.ts";
 import { GroupBuilder } from "./group-builder.ts";
 import { GroupLog, LOG_START } from "./group-log.ts";
 import { Pending } from "./pending.ts";
@@ -36,7 +36,8 @@ import {
   RECLAIMED_RECORD_BYTES,
 } from "./records.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
-import { type ReadySegment, SegmentSupply } from "./supply.ts";
+import type { ActiveSegment, WalStart } from "./start.ts";
+import { SegmentSupply } from "./supply.ts";
 import type {
   LogPoint,
   SegmentId,
@@ -54,28 +55,6 @@ import type {
   WalResult,
   WalStats,
 } from "./types.ts";
-
-/** The segment that is being written. */
-export interface ActiveSegment {
-  readonly segment: Segment;
-  readonly file: FileHandle;
-  readonly salt: SegmentSalt;
-  /** Where the next group goes. */
-  position: number;
-}
-
-/** Where a writer takes over: what recovery found, or nothing. */
-export interface WalStart {
-  readonly logs: Map<GroupId, GroupLog>;
-  readonly segments: SegmentTable;
-  readonly active: ActiveSegment | undefined;
-  readonly ready: readonly ReadySegment[];
-  /** Files that nothing in the log refers to. */
-  readonly returned: readonly ReadySegment[];
-  /** The highest id that any segment file has; 0: none. */
-  readonly lastId: number;
-  readonly nextGroup: number;
-}
 
 type State =
   | { readonly kind: "open" }
