@@ -12,7 +12,8 @@ function poolOf(script: string): Pool {
   const workerPath = join(folder, "worker.mjs");
   const head = `import { parentPort } from "node:worker_threads";`;
   writeFileSync(workerPath, `${head}\nparentPort.on("message", ({ plan }) => { ${script} });\n`);
-  const pool = new Pool({ threads: 1, jobLimitMs: 50, workerPath });
+  // Processor time, and that of a thread's start counts: on a busy machine that is some 100 ms.
+  const pool = new Pool({ threads: 1, jobLimitMs: 1_500, workerPath });
   onTestFinished(async () => {
     await pool.close();
     rmSync(folder, { recursive: true });
@@ -36,5 +37,9 @@ test("a job that never ends, or that ends its thread, fails; the next one has a 
     });
     found.push(violations.map(({ checker, what }) => `${checker}: ${what}`));
   }
-  expect(found).toEqual([["hang: 50 ms were too few"], ["crash: exit code 5"], ["none: answered"]]);
+  expect(found).toEqual([
+    ["hang: 1500 ms were too few"],
+    ["crash: exit code 5"],
+    ["none: answered"],
+  ]);
 });
