@@ -44,6 +44,7 @@ class LongestFirst extends BaseSequencer {
 const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
   execArgv: ["--conditions=dev", "--import", "tsx"],
+  setupFiles: ["scripts/property-seed.ts"],
 };
 
 /** `unit`, `script` and `property` are the gate (`npm run check`); `system` runs real processes. */

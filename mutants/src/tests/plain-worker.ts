@@ -3,6 +3,7 @@
 import process from "node:process";
 import { pathToFileURL } from "node:url";
 import { type File, startTests, type Test, type VitestRunner } from "@vitest/runner";
+import "../../../scripts/property-seed.ts";
 
 const TIMEOUT_MS = 60_000;
 

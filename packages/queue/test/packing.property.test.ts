@@ -43,7 +43,7 @@ it("a machine that packs its pages at once does what one does that never packs a
         if (less < whole) packed += 1;
       }
     }),
-    { numRuns: runs(40) },
+    { numRuns: runs(60) },
   );
   expect(packed).toBeGreaterThan(100);
 });
