@@ -8,7 +8,7 @@ import { describeMachine } from "./machine.ts";
 import { type Settings, SYSTEMS, type Workload, workloads } from "./plan.ts";
 import { writePage } from "./report.ts";
 import { median, type Result, type Results, summarize } from "./results.ts";
-import type { System, Tuning } from "./systems/system.ts";
+import { endAtSignals, type System, type Tuning } from "./systems/system.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** As warm as the runs: large batches call each function less often, and were found slower than they are. */
@@ -65,6 +65,7 @@ const systems = choose(
   flags.peers === "none" ? "kqueuey" : flags.peers && `kqueuey,${flags.peers}`,
   SYSTEMS,
 );
+endAtSignals();
 const machine = describeMachine(ROOT);
 console.log(`${machine.cpu}, ${machine.cores} cores, ${machine.memoryGiB} GiB, ${machine.system}`);
 console.log(`Node ${machine.node}, commit ${machine.commit}, all on this machine`);

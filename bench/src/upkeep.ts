@@ -9,6 +9,7 @@ import { until } from "../../system-test/harness/condition.ts";
 import { Program } from "../../system-test/harness/node-process.ts";
 import { freePorts } from "../../system-test/harness/ports.ts";
 import { listAt, numberAt, textAt } from "../../system-test/harness/rpc.ts";
+import { endAtSignals } from "./systems/system.ts";
 import { fill, SteadyLoad } from "./workloads/steady.ts";
 
 const CHANGE_MS_MAX = 600_000;
@@ -55,6 +56,7 @@ const rate = wholeFlag("rate", flags.rate, 1);
 const times = wholeFlag("times", flags.times, 1);
 const bodyBytes = wholeFlag("body", flags.body, 1);
 const dataBytes = bytesOf(flags.data);
+endAtSignals();
 const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
 /** A disk of its own for the node that joins, where memory can stand for one. */
 const apart = mkdtempSync(existsSync("/dev/shm") ? "/dev/shm/kqueuey-" : `${cluster.folder}/`);

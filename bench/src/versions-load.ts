@@ -1,12 +1,14 @@
 /** The load of `versions.ts`: callers who work when they are told. It is built with the drivers of each version. */
 import { setTimeout as pause } from "node:timers/promises";
+import type { Figures } from "./assignment.ts";
 import { bodySource } from "./bodies.ts";
 import { openDriver } from "./drivers/open.ts";
 import { RawSqsDriver } from "./sqs/raw-driver.ts";
 import type { Reach } from "./systems/system.ts";
+import { latency } from "./workloads/latency.ts";
 
-/** What is compared: single messages, batches, and the actions of SQS over bare HTTP. */
-export type Kind = "W1" | "W3" | "W7";
+/** What is compared: batches, latency, single messages, and the actions of SQS over bare HTTP. */
+export type Kind = "W1" | "W2" | "W3" | "W7";
 
 export interface Order {
   readonly reach?: Reach;
@@ -17,6 +19,7 @@ export interface Order {
 /** Senders stay at most `window` messages ahead. */
 const SINGLE = { callers: 32, messages: 1, window: 5_000 } as const;
 const BATCHES = { callers: 8, messages: 500, window: 20_000 } as const;
+const LATENCY_RATE = 500;
 const SQS_CALLERS = 32;
 const SQS_BATCH = 10;
 const BODY_BYTES = 128;
@@ -24,6 +27,7 @@ const BODY_BYTES = 128;
 const SETTLE_MS = 200;
 const QUEUE = "bench";
 
+let measure: (ms: number) => Promise<Figures> = measureRate;
 let isWorking = false;
 let sent = 0;
 let done = 0;
@@ -32,14 +36,19 @@ process.on("message", (order: Order) => {
   const answer =
     order.reach === undefined ? measure(order.ms ?? 0) : begin(order.reach, order.kind ?? "W3");
   answer.then(
-    (perSecond) => process.send?.(perSecond),
+    (figures) => process.send?.(figures),
     (error: unknown) => fail(error),
   );
 });
 
-async function begin(reach: Reach, kind: Kind): Promise<number> {
+async function begin(reach: Reach, kind: Kind): Promise<Figures> {
   const driver = await openDriver(reach);
   await driver.open(QUEUE);
+  if (kind === "W2") {
+    const load = { bodyBytes: BODY_BYTES, rate: LATENCY_RATE, warmUpSeconds: SETTLE_MS / 1_000 };
+    measure = (ms) => latency(driver, { ...load, seconds: ms / 1_000 });
+    return {};
+  }
   const bodies = bodySource(BODY_BYTES);
   if (kind === "W7") {
     const [url = ""] = reach.addresses;
@@ -48,7 +57,7 @@ async function begin(reach: Reach, kind: Kind): Promise<number> {
       const caller = await RawSqsDriver.open(url, `${url}/000000000000/${QUEUE}`, undefined);
       callSqs(caller, text).catch(fail);
     }
-    return 0;
+    return {};
   }
   const { callers, messages, window } = kind === "W1" ? BATCHES : SINGLE;
   const send = async (): Promise<void> => {
@@ -65,11 +74,11 @@ async function begin(reach: Reach, kind: Kind): Promise<number> {
     whileWorking(send).catch(fail);
     forever(work).catch(fail);
   }
-  return 0;
+  return {};
 }
 
 /** Messages a second; of W7, rounds of four calls. */
-async function measure(ms: number): Promise<number> {
+async function measureRate(ms: number): Promise<Figures> {
   isWorking = true;
   await pause(SETTLE_MS);
   const [before, beganMs] = [done, performance.now()];
@@ -77,7 +86,7 @@ async function measure(ms: number): Promise<number> {
   const perSecond = ((done - before) * 1_000) / (performance.now() - beganMs);
   isWorking = false;
   while (sent > done) await pause(5);
-  return perSecond;
+  return { perSecond };
 }
 
 /** Rounds of the four actions: each sends ten messages and deletes ten, be they of another caller. */

@@ -1,13 +1,14 @@
-/** Two versions beside each other: the rates of a workload, in turns, while both clusters are up. */
+/** Two versions beside each other: the figures of a workload, in turns, while both clusters are up. */
 import { fork } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { readFlags, refuseFlags, wholeFlag } from "../../scripts/flags.ts";
+import type { Figures } from "./assignment.ts";
 import { compile } from "./compile-load.ts";
 import { median } from "./results.ts";
-import { reapAtExit, type System } from "./systems/system.ts";
+import { endAtSignals, reapAtExit, type System } from "./systems/system.ts";
 import { ROOM_FOR_MESSAGES } from "./trial.ts";
 import type { Kind, Order } from "./versions-load.ts";
 
@@ -17,8 +18,8 @@ Compares two versions, each in a folder where it was installed and built. A mach
 to second, so they take turns, and it is pairs of turns that are compared. A process keeps what its compiler made of its
 first seconds, which differs by a tenth: so both are started several times.
 
-  --workload NAME   W1: 16 callers, 500 messages a call; W3: 64 callers, one message a call; W7: 32 callers of SQS, who
-                    send one, send nine, receive ten and delete them (W3)
+  --workload NAME   W1: 16 callers, 500 messages a call; W2: latency at 500 messages a second; W3: 64 callers, one
+                    message a call; W7: 32 callers of SQS, who send one, send nine, receive ten and delete them (W3)
   --starts COUNT    of both; 16 tell differences of 3 % (16)
   --pairs COUNT     of turns after each start (12)
   --ms COUNT        that a turn is measured (800)
@@ -30,11 +31,18 @@ Example:
 
 const LOAD = fileURLToPath(new URL("./versions-load.ts", import.meta.url));
 const WARM_UP_TURN_MS = 4_000;
-const KINDS: readonly Kind[] = ["W1", "W3", "W7"];
+const KINDS: readonly Kind[] = ["W1", "W2", "W3", "W7"];
+/** A turn is too short for rarer latencies than one in a hundred. */
+const FIGURES: Readonly<Record<Kind, readonly string[]>> = {
+  W1: ["perSecond"],
+  W2: ["confirmP50Ms", "confirmP99Ms", "endToEndP50Ms", "endToEndP99Ms"],
+  W3: ["perSecond"],
+  W7: ["perSecond"],
+};
 
 interface Version {
-  /** Messages a second over so many ms; of W7, rounds. */
-  rate(ms: number): Promise<number>;
+  /** A turn of so many ms. */
+  measure(ms: number): Promise<Figures>;
   stop(): Promise<void>;
 }
 
@@ -62,27 +70,39 @@ const pairs = wholeFlag("pairs", flags.pairs, 1);
 const turnMs = wholeFlag("ms", flags.ms, 100);
 const warmUpMs = wholeFlag("warm-up", flags["warm-up"]) * 1_000;
 
-/** Mean logarithms of newer : older, one for each start. */
-const ratios: number[] = [];
+endAtSignals();
+
+/** For each figure the mean logarithms of how much better the newer is, one for each start. */
+const gains = new Map(FIGURES[kind].map((figure): [string, number[]] => [figure, []]));
 for (let at = 1; at <= starts; at++) {
-  const [olderRates, newerRates] = await compare(at);
-  const logs = newerRates.map((rate, pair) => Math.log(rate / (olderRates[pair] ?? rate)));
-  ratios.push(mean(logs));
-  const [before, after] = [olderRates, newerRates].map((rates) => Math.round(median(rates)));
-  const ratio = Math.exp(mean(logs)).toFixed(2);
-  console.log(`start ${at}: older ${before} a second, newer ${after} (medians), ${ratio}`);
+  const turns = await compare(at);
+  for (const [figure, logs] of gains) {
+    const [older = [], newer = []] = turns.map((all) =>
+      all.map((turn) => turn[figure] ?? Number.NaN),
+    );
+    const ratio = mean(newer.map((value, pair) => Math.log(value / (older[pair] ?? value))));
+    const gain = figure.endsWith("Ms") ? -ratio : ratio;
+    logs.push(gain);
+    const [before, after] = [older, newer].map((values) => Number(median(values).toPrecision(3)));
+    const times = Math.exp(gain).toFixed(2);
+    console.log(`start ${at}, ${figure}: older ${before}, newer ${after} (medians), ${times}`);
+  }
 }
-const spread = mean(ratios.map((ratio) => (ratio - mean(ratios)) ** 2));
-const error = Math.sqrt(spread / (starts - 1));
-console.log(`newer : older = ${Math.exp(mean(ratios)).toFixed(3)} ± ${error.toFixed(3)}`);
+for (const [figure, logs] of gains) {
+  const spread = mean(logs.map((gain) => (gain - mean(logs)) ** 2));
+  const error = Math.sqrt(spread / (starts - 1)).toFixed(3);
+  console.log(
+    `${figure}: the newer is ${Math.exp(mean(logs)).toFixed(3)} ± ${error} times as fast`,
+  );
+}
 process.exit(0);
 
 function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length;
 }
 
-/** The rates of both, pair by pair. Who is started first, and whose turn is first, changes. */
-async function compare(at: number): Promise<readonly [older: number[], newer: number[]]> {
+/** The figures of both, pair by pair. Who is started first, and whose turn is first, changes. */
+async function compare(at: number): Promise<readonly [older: Figures[], newer: Figures[]]> {
   const folders = [resolve(olderFolder ?? ""), resolve(newerFolder ?? "")];
   const versions: Version[] = [];
   for (const folder of at % 2 === 0 ? folders : folders.toReversed()) {
@@ -90,17 +110,17 @@ async function compare(at: number): Promise<readonly [older: number[], newer: nu
   }
   if (at % 2 !== 0) versions.reverse();
   for (let ms = 0; ms < warmUpMs; ms += WARM_UP_TURN_MS) {
-    for (const version of versions) await version.rate(WARM_UP_TURN_MS);
+    for (const version of versions) await version.measure(WARM_UP_TURN_MS);
   }
-  const rates: [number[], number[]] = [[], []];
+  const figures: [Figures[], Figures[]] = [[], []];
   for (let pair = 0; pair < pairs; pair++) {
     const turns = versions.map((version, which) => async () => {
-      rates[which]?.push(await version.rate(turnMs));
+      figures[which]?.push(await version.measure(turnMs));
     });
     for (const turn of pair % 2 === 0 ? turns : turns.toReversed()) await turn();
   }
   await Promise.all(versions.map((version) => version.stop()));
-  return rates;
+  return figures;
 }
 
 async function start(folder: string): Promise<Version> {
@@ -111,19 +131,19 @@ async function start(folder: string): Promise<Version> {
   // Not with the loader of this process, which would compile the client anew and slower than users have it.
   const load = fork(await buildLoad(folder), { execArgv: [ROOM_FOR_MESSAGES] });
   reapAtExit(load);
-  const ask = (order: Order): Promise<number> =>
+  const ask = (order: Order): Promise<Figures> =>
     new Promise((done, failed) => {
       const ended = (): void => failed(new Error(`the load of ${folder} ended`));
       load.once("exit", ended);
-      load.once("message", (perSecond) => {
+      load.once("message", (figures: Figures) => {
         load.off("exit", ended);
-        done(Number(perSecond));
+        done(figures);
       });
       load.send(order);
     });
   await ask({ reach: running.reach, kind });
   return {
-    rate: (ms) => ask({ ms }),
+    measure: (ms) => ask({ ms }),
     stop: async () => {
       load.kill();
       await running.stop();

@@ -2,6 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
 import { existsSync, openSync } from "node:fs";
+import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 
 /** How a load process reaches a system; it goes between processes as JSON. */
@@ -88,6 +89,13 @@ export function reapAtExit(child: ChildProcess): void {
   const reap = (): boolean => child.kill("SIGKILL");
   process.once("exit", reap);
   child.once("exit", () => process.off("exit", reap));
+}
+
+/** A signal ends a process without its `exit` event, at which the servers are ended. */
+export function endAtSignals(): void {
+  for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"] as const) {
+    process.once(signal, () => process.exit(128 + constants.signals[signal]));
+  }
 }
 
 export async function stopServer(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
