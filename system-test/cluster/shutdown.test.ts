@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { readinessOf } from "../harness/readiness.ts";
 import { listAt } from "../harness/rpc.ts";
 import { Workload } from "../harness/workload.ts";
 
@@ -44,5 +45,29 @@ test("a node that leaves answers its long polls empty instead of letting them ha
   expect([200, 503]).toContain(response.status);
   const answer: unknown = await response.json();
   if (response.status === 200) expect(listAt(answer, "messages")).toEqual([]);
+  expect(await cluster.program(leader).ended()).toEqual({ code: 0, signal: null });
+});
+
+test("a node that leaves says no to /readyz first, and takes new connections for its notice", async () => {
+  const times = ["--drain-notice-ms", "300000", "--drain-timeout-ms", "300000"];
+  const cluster = await startCluster({ flags: times });
+  const leader = await cluster.leader();
+  const url = cluster.url(leader);
+  const others = cluster.running.filter((id) => id !== leader);
+  await new Workload({ endpoints: [url], queue: "work" }).createQueue();
+  cluster.program(leader).signal("SIGTERM");
+  await until(async () => (await readinessOf(url)).status === 503, { what: "a no of /readyz" });
+  await cluster.leader({ ids: others });
+
+  const sent = await fetch(`${url}/kqueuey.v1.QueueService/Send`, {
+    method: "POST",
+    headers: { "content-type": "application/json", connection: "close" },
+    body: JSON.stringify({ queue: "work", messages: [{ text: "late" }] }),
+  });
+  expect(sent.status).toBe(200);
+  expect((await readinessOf(url)).status).toBe(503);
+
+  // Without a majority it can answer nobody: the rest of the notice is not waited for.
+  await Promise.all(others.map((id) => cluster.kill(id)));
   expect(await cluster.program(leader).ended()).toEqual({ code: 0, signal: null });
 });

@@ -36,6 +36,25 @@ function refusal(given: Given): string {
 const THREE = "1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325";
 const MEMBER = { clusterId: "prod", nodeId: "1", peers: THREE };
 
+describe("the notice of a node that stops", () => {
+  const open = { clientListen: "0.0.0.0:9324", clientUrl: "http://a:9324", auth: "off" };
+
+  it.each([
+    ["is none on a loopback address", {}, 0],
+    ["is 3 s where a load balancer may be in between", open, 3_000],
+    ["fits into a shorter time to stop", { ...open, drainTimeoutMs: "1s" }, 1_000],
+    ["is what was said", { drainNoticeMs: "5s" }, 5_000],
+  ])("%s", (_, flags, ms) => {
+    expect(load({ flags }).config.drainNoticeMs).toBe(ms);
+  });
+
+  it("is refused when it outlasts the time to stop", () => {
+    expect(refusal({ flags: { drainNoticeMs: "5s", drainTimeoutMs: "1s" } })).toContain(
+      "drainNoticeMs is 5000; it must be no more than drainTimeoutMs, 1000",
+    );
+  });
+});
+
 describe("where values come from", () => {
   it("needs nothing for a cluster of one", () => {
     const { config } = load({});
