@@ -6,7 +6,7 @@ import { LeaseBatch, type Leased } from "./lease-batch.ts";
 import { LeaseGuard } from "./lease-guard.ts";
 import type { Timers } from "./transport.ts";
 
-function hold(guard: LeaseGuard, nowMs: number): void {
+function hold(guard: LeaseGuard, nowMs: number): Leased {
   const lease: Leased = {
     id: "",
     queue: "jobs",
@@ -24,6 +24,7 @@ function hold(guard: LeaseGuard, nowMs: number): void {
   const terms = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };
   const batch = new LeaseBatch([lease], 30_000, terms);
   guard.hold(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
+  return lease;
 }
 
 test("a guard whose thread has failed says that it keeps no leases", async () => {
@@ -49,6 +50,30 @@ test("a guard whose thread has failed says that it keeps no leases", async () =>
   hold(guard, nowMs);
   await vi.waitFor(() => expect(warned).toHaveBeenCalled(), 10_000);
   expect(guard.reaches).toBe(false);
+});
+
+test("a lease that was renewed before a suspension is not longer by it", async () => {
+  let suspendedMs = 0;
+  const server = createServer((request, response) => {
+    if (request.url?.endsWith("/Extend") === true) suspendedMs = 3_600_000;
+    response.end("{}");
+  });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  const timers: Timers = { nowMs: () => performance.now() + suspendedMs, schedule: () => () => {} };
+  const guard = new LeaseGuard(timers, () => [`ws://127.0.0.1:${port}${STREAM_PATH}`], undefined);
+  onTestFinished(() => {
+    guard.close();
+    server.closeAllConnections();
+    server.close();
+  });
+  const lease = hold(guard, timers.nowMs());
+  const firstMs = lease.deadlineMs;
+  await vi.waitFor(() => {
+    guard.collect();
+    expect(lease.deadlineMs).toBeGreaterThan(firstMs);
+  }, 10_000);
+  expect(lease.deadlineMs).toBeLessThan(timers.nowMs());
 });
 
 test("however many clients hold leases, one listener waits for the process to end", () => {

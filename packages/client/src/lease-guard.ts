@@ -17,6 +17,7 @@ import { batchIdAfter, LeaseBoard } from "./lease-board.ts";
 import type { FromThread, Given, LeasePlace, Release, ToThread } from "./lease-thread-worker.ts";
 import { receiptRunsOf } from "./packed-message.ts";
 import { usualRetryDelay } from "./retry-delays.ts";
+import { ThreadTime } from "./thread-time.ts";
 import type { Timers } from "./transport.ts";
 
 /** What has ended is told this much later: by then mostly more has. */
@@ -54,6 +55,7 @@ function leaveAll(): void {
 /** The leases of one client, seen by its thread. */
 export class LeaseGuard {
   readonly #timers: Timers;
+  readonly #time: ThreadTime;
   readonly #urls: () => readonly string[];
   readonly #authorization: string | undefined;
   readonly #batches = new Map<number, LeaseBatch>();
@@ -72,6 +74,7 @@ export class LeaseGuard {
   constructor(timers: Timers, urls: () => readonly string[], authorization: string | undefined) {
     this.#authorization = authorization;
     this.#timers = timers;
+    this.#time = new ThreadTime(timers);
     this.#urls = urls;
   }
 
@@ -89,7 +92,7 @@ export class LeaseGuard {
       this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
       this.#tell({ urls: this.#addresses() });
     }
-    const times = { untilMs: this.#shared(batch.untilMs), ...terms };
+    const times = { untilMs: this.#time.toShared(batch.untilMs), ...terms };
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
     // Of one answer: nearly always.
@@ -107,7 +110,7 @@ export class LeaseGuard {
   /** This thread renewed it. */
   renewed({ batch, place: at, deadlineMs }: Leased): void {
     if (batch === undefined || batch.guardId === 0) return;
-    this.#renewed.push({ batch: batch.guardId, at, untilMs: this.#shared(deadlineMs) });
+    this.#renewed.push({ batch: batch.guardId, at, untilMs: this.#time.toShared(deadlineMs) });
     if (this.#turnEnds) return;
     this.#turnEnds = true;
     process.nextTick(() => {
@@ -139,7 +142,8 @@ export class LeaseGuard {
     while (this.#thread !== undefined) {
       const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
       if (received === undefined) return;
-      const { leases, untilMs, reaches = false } = received.message;
+      const { leases, renewal, reaches = false } = received.message;
+      const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
       this.#reaches ||= reaches;
       const changed = new Set<LeaseBatch>();
       for (const { batch: id, at } of leases) {
@@ -148,7 +152,7 @@ export class LeaseGuard {
         if (batch === undefined || message === undefined) continue;
         if (untilMs === undefined) batch.terms.ended(message);
         else {
-          message.deadlineMs = Math.max(message.deadlineMs, untilMs - this.#shared(0));
+          message.deadlineMs = Math.max(message.deadlineMs, untilMs);
           changed.add(batch);
         }
       }
@@ -184,12 +188,6 @@ export class LeaseGuard {
     }
     Atomics.wait(new Int32Array(done), 0, 0, LEAVE_MS);
   };
-
-  /** Time of this client as every thread has it. */
-  #shared(ms: number): number {
-    const [seconds, nanoseconds] = process.hrtime();
-    return ms - this.#timers.nowMs() + seconds * 1_000 + nanoseconds / 1e6;
-  }
 
   #endIdle(): void {
     this.#idle = undefined;

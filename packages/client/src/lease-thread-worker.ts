@@ -75,7 +75,7 @@ export interface Release {
 /** What the thread tells of leases: until when they last, or that they are over. */
 export interface FromThread {
   readonly leases: readonly LeasePlace[];
-  readonly untilMs: number | undefined;
+  readonly renewal: { readonly sentMs: number; readonly untilMs: number } | undefined;
   /** A node answered this thread, so it can keep leases. */
   readonly reaches?: true;
 }
@@ -292,12 +292,12 @@ async function renew(due: readonly Lease[]): Promise<void> {
   for (const lease of renewed) lease.untilMs = Math.max(lease.untilMs, untilMs);
   for (const { batch, at } of over) batches.get(batch)?.leases?.delete(at);
   tell(over, undefined);
-  tell(renewed, untilMs);
+  tell(renewed, { sentMs, untilMs });
 }
 
-function tell(leases: readonly Lease[], untilMs: number | undefined): void {
+function tell(leases: readonly Lease[], renewal: FromThread["renewal"]): void {
   if (leases.length === 0) return;
-  const told: FromThread = { leases: leases.map(({ batch, at }) => ({ batch, at })), untilMs };
+  const told: FromThread = { leases: leases.map(({ batch, at }) => ({ batch, at })), renewal };
   port.postMessage(told);
 }
 
@@ -317,7 +317,7 @@ async function probe(): Promise<void> {
   probeMs = heardMs + PROBE_PAUSE_MS;
   if ((await ask("ListQueues", { limit: 1 }, PROBE_PAUSE_MS)) === undefined) return;
   probeMs = Number.POSITIVE_INFINITY;
-  const told: FromThread = { leases: [], untilMs: undefined, reaches: true };
+  const told: FromThread = { leases: [], renewal: undefined, reaches: true };
   port.postMessage(told);
 }
 

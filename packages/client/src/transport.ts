@@ -44,7 +44,7 @@ export interface SocketEvents {
 
 /** Time as the client measures it. */
 export interface Timers {
-  /** Monotonic ms; only differences mean something. */
+  /** Monotonic ms that go on while the machine is suspended; only differences mean something. */
   nowMs(): number;
   /** Calls `callback` once, after `delayMs`; the returned function prevents it. */
   schedule(delayMs: number, callback: () => void): () => void;

@@ -1,6 +1,7 @@
 /** The production transport over real sockets of this machine; what answers is the test cluster's node. */
 import { type AddressInfo, Socket } from "node:net";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import os from "node:os";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { type WebSocket, WebSocketServer } from "ws";
 import { createClient } from "./client.ts";
 import type { Client } from "./client-types.ts";
@@ -97,6 +98,34 @@ test("a worker works", async () => {
   });
   await client.close();
   expect(seen.size).toBe(2_000);
+});
+
+test("a worker knows that its leases ended while its machine was suspended", async () => {
+  await client.createQueue("q");
+  const queue = client.queue("q");
+  await queue.sendBatch(["runs", "waits"]);
+  const begun: string[] = [];
+  const worker = queue.work(
+    (message, { signal }) => {
+      begun.push(`${message.text} ${message.receiveCount}`);
+      return new Promise((resolve) => signal.addEventListener("abort", () => resolve()));
+    },
+    {
+      concurrency: 1,
+      prefetch: 1,
+      visibilityTimeoutMs: 600_000,
+      stopTimeoutMs: 0,
+      onError: () => {},
+    },
+  );
+  await expect.poll(() => begun).toEqual(["runs 1"]);
+  await expect.poll(async () => (await client.describeQueue("q")).inFlight).toBe(2);
+  const [now, uptime] = [Date.now, os.uptime];
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(Date, "now").mockImplementation(() => now() + 3_600_000);
+  vi.spyOn(os, "uptime").mockImplementation(() => uptime() + 3_600);
+  await expect.poll(() => worker.stats().lost, { timeout: 20_000 }).toBe(2);
+  expect(begun).not.toContain("waits 1");
 });
 
 test("a port where nobody listens is named with the reason", async () => {

@@ -2,21 +2,13 @@
 import type { Socket } from "node:net";
 import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS } from "@kqueuey/contract";
 import { WebSocket } from "ws";
+import { HostTime } from "./host-time.ts";
 import type { SocketEvents, StreamSocket, Transport } from "./transport.ts";
-
-/** 24 days: Node runs at once what is to wait longer, such as the end of a call that may take for ever. */
-const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** WebSockets and the host's clock. */
 export const webSocketTransport: Transport = {
   connect: connectWebSocket,
-  timers: {
-    nowMs: () => performance.now(),
-    schedule: (delayMs, callback) => {
-      const timer = setTimeout(callback, Math.min(delayMs, TIMER_MAX_MS));
-      return () => clearTimeout(timer);
-    },
-  },
+  timers: new HostTime(),
   random: () => Math.random(),
 };
 
