@@ -1,4 +1,5 @@
 /** Log that nothing needs is given back soon, whether or not anybody sends: after a purge, and on a full disk. */
+import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { HurtCluster } from "./hurt-cluster.ts";
 
@@ -58,5 +59,26 @@ test("after a purge the log goes also when a checkpoint had all of it already", 
   hurt.cluster.startAll();
   hurt.purge();
   hurt.cluster.world.runFor(30_000);
+  expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+});
+
+test("a leader that gave a snapshot keeps its bodies for a minute, in case it is wanted again", () => {
+  const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
+  const { cluster } = hurt;
+  const leader = cluster.awaitLeader(30_000);
+  const late = must(
+    cluster.ids.find((id) => id !== leader),
+    "a follower",
+  );
+  cluster.crash(late, "process");
+  hurt.send(NAMES);
+  cluster.world.runFor(5_000);
+  cluster.start(late);
+  cluster.world.runFor(10_000);
+  hurt.purge();
+  cluster.world.runFor(30_000);
+  const keeping = cluster.ids.filter((_, at) => (logSegments(hurt)[at] ?? 0) > SEGMENTS_EMPTY);
+  expect(keeping).toEqual([leader]);
+  cluster.world.runFor(30_000);
   expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
