@@ -66,9 +66,9 @@ test("heartbeats that a node gets while it starts are not taken for those that i
 test("a leader whose log lacks what another node has applied is told once a term", () => {
   const peers = new Peers();
   const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
-  peers.onStatus(two, { ...SAID, applied: logIndex(8) }, monotonic(0));
+  peers.onStatus(two, { ...SAID, term: term(1), applied: logIndex(8) }, monotonic(0));
   expect(peers.whatIsForgotten(leader)).toBeUndefined();
-  peers.onStatus(three, { ...SAID, applied: logIndex(10) }, monotonic(0));
+  peers.onStatus(three, { ...SAID, term: term(1), applied: logIndex(10) }, monotonic(0));
   expect(peers.whatIsForgotten({ ...leader, role: "follower" })).toBeUndefined();
   expect(peers.whatIsForgotten(leader)).toMatchObject({
     peer: three,
@@ -78,6 +78,14 @@ test("a leader whose log lacks what another node has applied is told once a term
   });
   expect(peers.whatIsForgotten(leader)).toBeUndefined();
   expect(peers.whatIsForgotten({ ...leader, term: term(2) })).toBeDefined();
+});
+
+test("a leader has not forgotten what was applied under a later one", () => {
+  const peers = new Peers();
+  const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
+  peers.onStatus(two, { ...SAID, term: term(2), applied: logIndex(10) }, monotonic(0));
+  expect(peers.whatIsForgotten(leader)).toBeUndefined();
+  expect(peers.whatIsForgotten({ ...leader, term: term(3) })).toMatchObject({ peer: two });
 });
 
 test.each<[string, RoleKind, MemberRole | undefined, boolean]>([

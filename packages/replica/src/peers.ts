@@ -96,8 +96,9 @@ export class Peers {
     | Readonly<Record<string, string | number>>
     | undefined {
     if (role !== "leader" || at === this.#forgetfulTerm) return undefined;
-    for (const [peer, { applied }] of this.#heard) {
-      if (applied <= last) continue;
+    for (const [peer, { applied, term: peerTerm }] of this.#heard) {
+      // A leader that stood still may hear how far the others came before it hears that another one leads.
+      if (applied <= last || peerTerm > at) continue;
       this.#forgetfulTerm = at;
       const next = `entries ${last + 1} to ${applied} were acknowledged and are missing here; node ${peer} has them: to keep them, stop all nodes now and save its directory`;
       return { peer, applied, last, next };

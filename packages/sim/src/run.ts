@@ -131,6 +131,9 @@ class Run {
     for (const { node, reason } of cluster.deaths) {
       broken("no node stops by itself", `node ${node}: ${reason}`);
     }
+    // No plan gives a majority old disks, and the line tells people to stop everything.
+    const alarm = cluster.trace.find((line) => line.includes(" log.forgotten "));
+    if (alarm !== undefined) broken("no leader says that it forgot what was acknowledged", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
     if (leftOpen !== "") broken("files that nobody wants any more are closed", leftOpen);
     const states = new Set(cluster.ids.map((id) => this.#stateOf(id)));
