@@ -10,7 +10,6 @@ import type { Broker, CallContext } from "../broker.ts";
 import { HangUp } from "../call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
-const SEED = 20_260_101;
 const CALL: CallContext = { principal: "tester", signal: new HangUp() };
 const LEASE_MS = 600_000;
 const DELAY_MS = 1_000;
@@ -210,6 +209,6 @@ test.each([
       for (const step of history) await comparison.take(step);
       await comparison.check();
     }),
-    { seed: SEED, numRuns },
+    { numRuns },
   );
 });

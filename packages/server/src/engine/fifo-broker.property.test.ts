@@ -10,7 +10,6 @@ import type { Broker, CallContext } from "../broker.ts";
 import { HangUp } from "../call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
-const SEED = 20_260_102;
 const CALL: CallContext = { principal: "tester", signal: new HangUp() };
 const LEASE_MS = 600_000;
 const WINDOW_MS = 300_000;
@@ -180,6 +179,6 @@ test.each([
       await comparison.begin();
       for (const step of history) await comparison.take(step);
     }),
-    { seed: SEED, numRuns },
+    { numRuns },
   );
 });
