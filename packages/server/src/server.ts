@@ -350,8 +350,8 @@ class ServerNode implements RunningServer {
     if (!result.ok) throw invalid(`the storage directory cannot be used: ${result.error.message}`);
     const { mode, rounds } = result.value;
     this.#syncMode = mode;
-    const slowestMs = rounds[mode]?.slowestMs ?? 0;
-    const medianMs = rounds[mode]?.medianMs ?? 0;
+    const slowestMs = Number((rounds[mode]?.slowestMs ?? 0).toFixed(3));
+    const medianMs = Number((rounds[mode]?.medianMs ?? 0).toFixed(3));
     this.#logger.info("disk.measured", { mode, medianMs, slowestMs });
     if (slowestMs * 5 <= this.#config.electionTimeoutMs) return;
     const advice =
