@@ -400,4 +400,11 @@ export const IN_REPLICA: readonly Harmless[] = [
     replacement: "true",
     reason: "who does not lead can't settle, and does nothing there",
   },
+  {
+    file: "packages/replica/src/router.ts",
+    text: 'at: { kind: "pausing", untilMs: 0 },',
+    found: "0",
+    replacement: "(0 + 1)",
+    reason: "the first attempt follows at once, and says where the call is",
+  },
 ];

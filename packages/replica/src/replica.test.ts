@@ -12,8 +12,8 @@ import {
 } from "@kqueuey/base";
 import { encodeDeleteQueue, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import type { RaftMessage } from "@kqueuey/raft";
-import { describe, expect, test } from "vitest";
-import { createOf, receiveOf, sendOf } from "../test/desk-cluster.ts";
+import { describe, expect, test, vi } from "vitest";
+import { createOf, GROUP, receiveOf, sendOf } from "../test/desk-cluster.ts";
 import { PlayedReplica } from "../test/played-replica.ts";
 import type { EngineReply, EngineRequest } from "./engine-request.ts";
 import { encoded, entryOf } from "./testing/hand-log.ts";
@@ -58,6 +58,13 @@ describe("a leader", () => {
     expect(it.replica.raft.recordedMatches().map(({ match }) => match)).toContain(lastIndex);
   });
 
+  test("gives the copying for a checkpoint the turns that it is given", () => {
+    const it = leading(1);
+    const pump = vi.spyOn(it.storage.group(GROUP), "pump");
+    it.replica.pump(77);
+    expect(pump.mock.calls).toEqual([[77]]);
+  });
+
   test("writes nothing while nothing happens", () => {
     const it = leading(3);
     const { lastIndex } = it;
@@ -73,6 +80,17 @@ describe("a leader", () => {
     expect(it.lastIndex).toBe(lastIndex + 1);
     const recorded = it.replica.raft.recordedMatches();
     expect(recorded.find(({ node }) => node === two)?.boot).toBe(9);
+  });
+
+  test("names it once, however long its disk and the others take", () => {
+    const it = leading(5);
+    const { lastIndex } = it;
+    it.isDiskStuck = true;
+    it.restart(two, 9);
+    it.passAgreed(300, [two]);
+    it.isDiskStuck = false;
+    it.passAgreed(100);
+    expect(it.lastIndex).toBe(lastIndex + 1);
   });
 
   test("names it, too, when it leads on after nobody took over", () => {

@@ -51,6 +51,8 @@ function readCopy(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) =
 /** Puts a copy into a node's empty directory; gives why not, if it fails. */
 class Filling {
   readonly restoration: Restoration;
+  /** To `begin` and `finish`. */
+  answers = 0;
   readonly #disk: MemoryDisk;
   #failure: StoreFailure | "none" | undefined;
 
@@ -64,6 +66,7 @@ class Filling {
   do(step: "begin" | "finish"): StoreFailure | undefined {
     this.#failure = undefined;
     this.restoration[step]((failure) => {
+      this.answers += 1;
       this.#failure = failure ?? "none";
     });
     const ended = this.#wait(() => this.#failure);
@@ -203,6 +206,27 @@ test.each(["write", "sync", "rename"] as const)("a disk that refuses to %s ends 
   for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
   disk.fault = (request) => (request === refused ? { code: "io", message: "broken" } : undefined);
   expect(filling.do("finish")).toMatchObject({ code: "io" });
+});
+
+test("it ends with a failure, once, whichever request of its last step the disk refuses for good", () => {
+  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
+  /** How it ends when the disk refuses all after so many requests, and whether there were more. */
+  const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
+    const disk = new MemoryDisk();
+    const filling = new Filling(disk, 1, copy.manifest, before.wall);
+    filling.do("begin");
+    for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
+    let requests = 0;
+    disk.fault = (request) =>
+      request !== "close" && ++requests > taken ? { code: "io", message: "broken" } : undefined;
+    const failure = filling.do("finish");
+    disk.run();
+    expect(filling.answers).toBe(2);
+    return [failure, requests > taken];
+  };
+  let taken = 0;
+  for (; finished(taken)[1]; taken++) expect(finished(taken)[0], `${taken}`).toMatchObject({ code: "io" });
+  expect([finished(taken)[0], taken > 20]).toEqual([undefined, true]);
 });
 
 test("a copy is not back before its time is written down, from which the present one is reckoned", () => {

@@ -14,7 +14,7 @@ function membershipOf(index: number, ids: readonly NodeId[]): MembershipAt {
   return { index: logIndex(index), membership };
 }
 
-function rosterOf(): {
+function rosterOf(founders: readonly MemberAddress[] = FOUNDERS): {
   readonly roster: Roster;
   readonly log: { now: MembershipAt | undefined };
   readonly reached: Set<NodeId>;
@@ -27,7 +27,7 @@ function rosterOf(): {
   const reached = new Set<NodeId>();
   const removed = new Set<string>();
   const kept: (readonly [string, number])[] = [];
-  const roster = new Roster(one, FOUNDERS, {
+  const roster = new Roster(one, founders, {
     membership: () => log.now,
     isSet: (name) => removed.has(name),
     isReached: (peer) => reached.has(peer),
@@ -54,6 +54,11 @@ test("a new member is known at once, one that went only once this node is up to 
   log.now = membershipOf(8, [one, two, three]);
   roster.look();
   expect(roster.members).toContainEqual(at(three, "c:1"));
+});
+
+test("members are in the order of their ids, however they came", () => {
+  const { roster } = rosterOf(FOUNDERS.toReversed());
+  expect([roster.members, roster.others]).toEqual([FOUNDERS, [two, three]]);
 });
 
 test("a node says itself where it is; others are believed while it can't be reached", () => {

@@ -262,6 +262,14 @@ describe("a store that takes another node's state", () => {
     ]);
   });
 
+  test("keeps one of a single entry while time passes, though it has no checkpoint", () => {
+    const to = new ToyNode(crc32);
+    to.start();
+    const installer = receive(started(1, 3), to);
+    to.run(200);
+    expect(install(to, installer)).toMatchObject([{ ok: true, value: { index: 1 } }]);
+  });
+
   test("keeps its own if it has the last entry of that", () => {
     const from = started(4, 1);
     const to = started(4, 1);

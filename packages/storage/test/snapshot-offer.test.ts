@@ -1,7 +1,7 @@
 /** Snapshots as their sender keeps them: for whom, how long, and what of it is damaged. */
 import { crc32 } from "node:zlib";
 import { assert, must } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { bodySegmentRef, isBodySegment, segmentNumber } from "../src/bodies/segment-ledger.ts";
 import { Generation } from "../src/checkpoint/generation.ts";
 import { decodeRoot } from "../src/snapshot/root.ts";
@@ -160,6 +160,54 @@ describe("a snapshot that is offered", () => {
     expect(sender.read(first, 0).ok).toBe(true);
     sender.created(first.meta.index + 1);
     expect(sender.read(first, 0)).toMatchObject({ ok: false, failure: { code: "closed" } });
+  });
+
+  test.each([
+    ["gives way to a later one when most of it has died", 14, false, true],
+    ["stays for who has it, though most of it has died", 14, true, false],
+    ["stays while most of it lives", 2, false, false],
+  ])("%s", (_, dead, isHeld, isReplaced) => {
+    const sender = new Sender();
+    const { state } = sender;
+    sender.created().release();
+    const first = sender.created();
+    if (!isHeld) first.release();
+    for (let index = 1; index <= dead; index++) state.map.died(index, 1);
+    state.write(80);
+    assert(state.checkpoint().ok, "a checkpoint");
+    expect(sender.created().meta.index > first.meta.index).toBe(isReplaced);
+  });
+
+  test("asks for a later checkpoint when it is for a follower, the newest, and mostly dead", () => {
+    const sender = new Sender();
+    const { state, senders } = sender;
+    const wants = (): boolean => senders.wantsCheckpoint(state);
+    sender.created();
+    senders.keepLog();
+    expect(wants()).toBe(false);
+    for (let index = 1; index <= 14; index++) state.map.died(index, 1);
+    expect(wants()).toBe(true);
+    assert(state.checkpoint().ok, "a checkpoint");
+    expect(wants()).toBe(false);
+  });
+
+  test("goes at once on a full disk, if nobody has it or reads from it", () => {
+    const sender = new Sender();
+    const { senders, ports, disk } = sender;
+    const isOffered = (): boolean => {
+      senders.tick(1);
+      return senders.neededFrom < Number.MAX_SAFE_INTEGER;
+    };
+    sender.created().release();
+    expect(isOffered()).toBe(true);
+    const snapshot = sender.created();
+    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
+    expect(isOffered()).toBe(true);
+    snapshot.readPiece(snapshot.pieceCount - 1, () => undefined);
+    snapshot.release();
+    expect(isOffered()).toBe(true);
+    disk.run();
+    expect(isOffered()).toBe(false);
   });
 
   test("counts all that is read for it as background work", () => {

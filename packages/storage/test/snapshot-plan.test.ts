@@ -93,6 +93,12 @@ describe("the bodies of a snapshot", () => {
       );
   });
 
+  test("know where each of their entries lies here, and no place of another", () => {
+    const { plan } = new Planned();
+    const lengths = [0, 3, 4, 13, 22, 2_993, 2_994].map((index) => plan.placeOf(index)?.length);
+    expect(lengths).toEqual([undefined, 1, undefined, 2, undefined, 50, undefined]);
+  });
+
   test("have zeroes for a block that was moved out of the log and can't be trusted", () => {
     const { state } = new Planned();
     const plan = new BodyPlan({ partial: new Set(), blank: new Set([1]) });

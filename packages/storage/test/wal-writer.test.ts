@@ -1,7 +1,7 @@
 /** The log's writer at its bounds, and on a disk that refuses any one request. */
 import { crc32 } from "node:zlib";
 import { groupId, incarnation, logIndex, term } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";
 import { GroupBuilder } from "../src/wal/group-builder.ts";
@@ -61,6 +61,15 @@ describe("a log's bounds", () => {
       const next = { entries: entries(2, 1) };
       expect(fixture.wal.append(GROUP, next, () => undefined)).toBe(admission);
     }
+  });
+
+  test("let no entry follow one that was cut off", () => {
+    const fixture = openedFixture();
+    fixture.begin({ entries: entries(1, 5) });
+    fixture.begin({ truncateFrom: logIndex(3) });
+    expect(() => fixture.begin({ entries: entries(4, 1) })).toThrow("without a gap");
+    fixture.append({ entries: entries(3, 1) });
+    expect(lastIndexes(fixture.wal)).toEqual([3]);
   });
 
   test("let the folder of a snapshot have a path of 1,024 bytes", () => {
@@ -360,4 +369,15 @@ describe("a disk that refuses one request", () => {
       expect(last).toBeLessThanOrEqual(accepted);
     }
   });
+});
+
+test("the segment that is written goes before the disk's other work, also after a restart", () => {
+  const fixture = openedFixture();
+  const opened = vi.spyOn(fixture.disk, "open");
+  const urgent = (): string[] =>
+    opened.mock.calls.splice(0).flatMap(([path, options]) => (options.urgent === true ? path : []));
+  fixture.fill(1, 8);
+  expect(urgent()).toEqual(["wal/0000000002.seg"]);
+  fixture.reopened();
+  expect(urgent()).toEqual(["wal/0000000002.seg"]);
 });

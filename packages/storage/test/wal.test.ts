@@ -175,6 +175,14 @@ describe("segments", () => {
     expect(lastIndexes(fixture.wal)).toEqual([undefined, undefined, undefined]);
   });
 
+  test("hold nothing of a log that a snapshot replaced, be that of an earlier entry", () => {
+    const fixture = openedFixture();
+    fixture.fill(1, 16);
+    const snapshotMarker = { index: logIndex(3), term: term(2), directory: "groups/3/gen-2" };
+    fixture.append({ snapshotMarker });
+    expect(lastIndexes(fixture.wal)).toEqual([undefined, undefined, undefined]);
+  });
+
   test("are given back when covered, and come again under another id", () => {
     const fixture = openedFixture({ aheadSegments: 1, spareSegments: 1 });
     fixture.fill(1, 20);

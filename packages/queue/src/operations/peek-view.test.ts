@@ -61,6 +61,18 @@ test("one look finds what the next receive gets among 200,000 messages with grou
   expect(next()).toEqual([200_001, 2, 3]);
 });
 
+test("what is next has messages with and without a group in the order of their sends", () => {
+  const { core, queue } = setUp();
+  for (const group of [0, 0, 1, 0, 2, 1, 0, 0]) {
+    const page = openPage(core, queue, 512, 0);
+    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    if (group > 0) joinTenant(core, page, slot, new Uint32Array([group, 0, 0, 0]));
+    putReady(core, page, slot);
+  }
+  const look = peek(core, queue.id, { order: "next", after: 0, limit: 10 });
+  expect(look?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+});
+
 test.each(["next", "all"] as const)("one look (%s) shows 4 MiB of bodies, and no more", (order) => {
   const { core, queue } = setUp();
   const body = { entry: 1, offset: 16, sizeClass: sizeClassOf(1_048_576) };

@@ -44,6 +44,16 @@ describe("the pool of pages", () => {
     expect(pool.spareBytes).toBe(0);
   });
 
+  it("gives the memory of a page that was packed to the next one", () => {
+    const { pool, allocate } = setUp();
+    const page = allocate(512);
+    const { base } = page;
+    page.live = 1;
+    pool.noteSparse(page);
+    pool.packSparse();
+    expect([page.base === base, allocate(512).base === base]).toEqual([false, true]);
+  });
+
   it("gives a page one lease plane for good", () => {
     const { pool, allocate } = setUp();
     const page = allocate(16);
