@@ -14,6 +14,8 @@ function peer(id: number, more: Partial<Peer> = {}): Peer {
 class Bench {
   peers: readonly Peer[];
   roomBytes = 0;
+  /** How often its raft was asked for its status. */
+  asked = 0;
   readonly full: Set<NodeId>;
   readonly successors: number[] = [];
   readonly disks: FullDisks;
@@ -25,7 +27,10 @@ class Bench {
     this.disks = new FullDisks(
       {
         raft: {
-          status: () => ({ id, lastIndex: logIndex(LAST), peers: this.peers }),
+          status: () => {
+            this.asked += 1;
+            return { id, lastIndex: logIndex(LAST), peers: this.peers };
+          },
           transferLeadership: (to) => {
             this.successors.push(to);
             return { ok: true, to };
@@ -72,6 +77,24 @@ describe("a leader", () => {
     expect(bench.successors).toEqual(successors);
   });
 
+  test("asks its raft once a tick at most while sends are taken, and not while nobody is full", () => {
+    const asked = (full: readonly number[]): number => {
+      const bench = new Bench([peer(2), peer(3)], full);
+      bench.disks.tick(monotonic(0), true);
+      expect([bench.disks.takesSends, bench.disks.takesSends]).toEqual([true, true]);
+      return bench.asked;
+    };
+    expect([asked([]), asked([2])]).toEqual([0, 1]);
+  });
+
+  test.each([
+    [[1, 2], true],
+    [[1, 3], false],
+    [[2], false],
+  ])("where %j are full, withholds a snapshot from node 2: %s", (full, withholds) => {
+    expect(new Bench([peer(2), peer(3)], full).disks.withholdsSnapshot(nodeId(2))).toBe(withholds);
+  });
+
   test("that is full and leads again tries the others in turn, every five seconds", () => {
     const { disks, successors } = new Bench([peer(2), peer(3)], [1]);
     for (const nowMs of [0, 4_999, 5_000, 10_000]) disks.tick(monotonic(nowMs), true);
@@ -108,6 +131,8 @@ describe("a follower", () => {
   test("that is full takes what fits behind what it took in the same turn", () => {
     const bench = new Bench([], [1]);
     bench.roomBytes = 3 * 164;
+    expect([taken(bench, 0, [100, 100]), taken(bench, 0, [100])]).toEqual([2, 1]);
+    bench.disks.handedOver();
     expect([taken(bench, 0, [100, 100]), taken(bench, 0, [100])]).toEqual([2, 1]);
     bench.disks.handedOver();
     expect([taken(bench, 0, [100, 100]), taken(bench, 0, [101])]).toEqual([2, 0]);

@@ -14,6 +14,7 @@ import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
 import { GivenUp } from "./given-up.ts";
 import { LostBodies } from "./lost-bodies.ts";
+import type { Pending } from "./proposals.ts";
 import { creationOf, encoded, HandLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
@@ -26,13 +27,22 @@ class Leader {
   /** What was proposed, in the order of the log. */
   readonly ended: string[] = [];
   readonly #commands: Uint8Array[] = [];
+  /** Who waits for the last of it. */
+  pending: Pending | undefined;
+  /** How often the store was asked what is lost. */
+  looks = 0;
   /** The log takes nothing. */
   isHandingOver = false;
   /** Cluster time from which on it alone has granted. */
   ledSince = 0;
   readonly givenUp = new GivenUp([], (_refs, done) => done(true));
   readonly bodies = new LostBodies({
-    store: { lostBodies: () => this.lost },
+    store: {
+      lostBodies: () => {
+        this.looks += 1;
+        return this.lost;
+      },
+    },
     givenUp: this.givenUp,
     machine: () => this.log.machine,
     ledSince: () => this.ledSince,
@@ -45,6 +55,7 @@ class Leader {
       const valid = validateCommand(command);
       this.ended.push(valid.ok ? valid.kind : "malformed");
       this.#commands.push(command);
+      this.pending = pending;
     },
   });
 
@@ -104,8 +115,25 @@ describe("a message whose body is lost", () => {
     leader.isHandingOver = true;
     leader.bodies.tick(monotonic(0.8 * LEASE_MS));
     leader.isHandingOver = false;
+    leader.bodies.tick(monotonic(0.8 * LEASE_MS + 499));
+    expect(leader.ended).toEqual([]);
     leader.bodies.tick(monotonic(0.8 * LEASE_MS + 500));
     expect(leader.ended).toEqual(["undelivered"]);
+  });
+
+  test("is looked for no more once it is back, unless a receive met it again meanwhile", () => {
+    const looksLater = (isMetAgain: boolean): number => {
+      const it = new Leader();
+      it.receive(1);
+      it.bodies.tick(monotonic(0.8 * LEASE_MS));
+      it.commit();
+      if (isMetAgain) it.receive(0);
+      it.pending?.settled({ kind: "done" });
+      it.looks = 0;
+      it.bodies.tick(monotonic(LEASE_MS));
+      return it.looks;
+    };
+    expect([looksLater(false), looksLater(true)]).toEqual([0, 1]);
   });
 
   test("comes back when it was found, which is looked at twice a second", () => {

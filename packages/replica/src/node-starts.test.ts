@@ -1,6 +1,7 @@
 /** How nodes find each other when they start, and what they say while they do. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
+import { openFilesOf } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
 import {
   createOf,
@@ -127,6 +128,50 @@ test("a node that met damage is told of it once, and taken in again with what th
   expect(damaged.engine.incarnation).toBeGreaterThan(1);
   expect(damaged.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");
   expect(damaged.take("error storage.damaged")).toHaveLength(1);
+});
+
+test("a node whose log is gone says so once, and is in probation until it is admitted", () => {
+  const { cluster, followers } = runningCluster();
+  const [node] = followers;
+  cluster.pass(100);
+  for (const each of cluster.nodes) cluster.end(each);
+  node.disk.crash();
+  node.disk.remove("wal", () => undefined);
+  node.disk.run();
+  cluster.start(node);
+  cluster.pass(1_000);
+  expect(node.engine.unreadyReason()).toMatch(/^in probation/);
+  expect(node.take("error storage.damaged")).toEqual([expect.stringContaining("the log is gone")]);
+});
+
+test("a node that is stopped says so once its files are closed, at once where it has none", () => {
+  const cluster = new DeskCluster(1);
+  const [node] = cluster.nodes as [DeskNode];
+  const openFiles = openFilesOf(node.disk);
+  const openAtEnd: number[] = [];
+  const stop = (): void => node.engine.stop(() => openAtEnd.push(openFiles().length));
+  stop();
+  expect(openAtEnd).toEqual([0]);
+  cluster.start(node);
+  cluster.pass(3_000);
+  stop();
+  node.disk.run();
+  expect(openAtEnd).toEqual([0, 0]);
+});
+
+test("a node that can't read its checkpoint ends with the disk's words", () => {
+  const { cluster, leader, followers } = runningCluster();
+  const [node] = followers;
+  for (let sent = 0; sent < 4; sent++) cluster.ask(leader, sendOf(QUEUE, 30_000));
+  cluster.pass(2_000);
+  cluster.end(node);
+  cluster.start(node);
+  node.disk.fault = (request, path) =>
+    request === "read" && path.includes("pages") && node.engine.phase === "loading"
+      ? { code: "io", message: "sick" }
+      : undefined;
+  cluster.pass(1_000);
+  expect(node.take("fatal")).toEqual([expect.stringContaining("sick")]);
 });
 
 test.each<[string, readonly string[], object]>([

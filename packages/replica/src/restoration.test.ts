@@ -2,7 +2,7 @@
 import { monotonic, nodeId, type WallTimeMs, wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type { SnapshotSender, StoreFailure } from "@kqueuey/storage";
-import { MemoryDisk } from "@kqueuey/storage/testing";
+import { MemoryDisk, openFilesOf } from "@kqueuey/storage/testing";
 import { beforeEach, expect, test } from "vitest";
 import {
   CLUSTER,
@@ -208,7 +208,7 @@ test.each(["write", "sync", "rename"] as const)("a disk that refuses to %s ends 
   expect(filling.do("finish")).toMatchObject({ code: "io" });
 });
 
-test("it ends with a failure, once, whichever request of its last step the disk refuses for good", () => {
+test("it ends with a failure, once, whichever request of its last step is the first refused", () => {
   const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
   /** How it ends when the disk refuses all after so many requests, and whether there were more. */
   const finished = (taken: number): readonly [StoreFailure | undefined, boolean] => {
@@ -225,8 +225,22 @@ test("it ends with a failure, once, whichever request of its last step the disk 
     return [failure, requests > taken];
   };
   let taken = 0;
-  for (; finished(taken)[1]; taken++) expect(finished(taken)[0], `${taken}`).toMatchObject({ code: "io" });
+  for (; finished(taken)[1]; taken++)
+    expect(finished(taken)[0], `${taken}`).toMatchObject({ code: "io" });
   expect([finished(taken)[0], taken > 20]).toEqual([undefined, true]);
+});
+
+test("a full disk that takes no checkpoint ends it", () => {
+  const copy = readCopy(node.disk, senderOf(node), () => before.pass(10));
+  const disk = new MemoryDisk();
+  const filling = new Filling(disk, 1, copy.manifest, before.wall);
+  filling.do("begin");
+  for (const [number, piece] of copy.pieces.entries()) filling.accept(number, piece);
+  disk.fault = (request, path) =>
+    request === "write" && path.includes("pages")
+      ? { code: "no-space", message: "full" }
+      : undefined;
+  expect(filling.do("finish")).toMatchObject({ code: "no-space" });
 });
 
 test("a copy is not back before its time is written down, from which the present one is reckoned", () => {
@@ -249,11 +263,17 @@ test("a disk that takes nothing is named as the reason, not what the directory h
   expect(filling.do("begin")).toEqual(failure);
 });
 
-test("a directory that has something in it is left as it is", () => {
+test.each([
+  ["its own", 1],
+  ["another's", 2],
+])("a directory that has something in it, %s, is left as it is", (_, id) => {
   before.end(node);
   node.disk.crash();
-  const filling = new Filling(node.disk, 1, new Uint8Array(0), before.wall);
-  expect(filling.do("begin")).toMatchObject({ code: "io", message: /not empty/ });
+  const openFiles = openFilesOf(node.disk);
+  const filling = new Filling(node.disk, id, new Uint8Array(0), before.wall);
+  expect(filling.do("begin")?.message).toContain("not empty");
+  node.disk.run();
+  expect(openFiles()).toEqual([]);
   before.start(node);
   before.pass(3_000);
   expect(node.engine.replica(GROUP)?.machine.describe(QUEUE)?.name).toBe("orders");

@@ -139,10 +139,18 @@ export class Receiver {
   /** The last entry of its own checkpoint. */
   covered = 0;
   generation = 1;
+  reserveAsked = 0;
+  /** Whether that makes room. */
+  giveUpReserve: () => boolean = () => false;
 
   constructor(log: WalFixture = openedFixture()) {
     this.log = log;
-    this.installations = new Installations(portsOf(log), {
+    const giveUp = (done: (isFreed: boolean) => void): void => {
+      this.reserveAsked += 1;
+      done(this.giveUpReserve());
+    };
+    const ports = { ...portsOf(log), reserve: { giveUp } };
+    this.installations = new Installations(ports, {
       generationNumber: () => this.generation,
       covered: () => this.covered,
       holds: () => this.holdsLast,

@@ -210,6 +210,39 @@ describe("a snapshot that is offered", () => {
     expect(isOffered()).toBe(false);
   });
 
+  test("has log of about half its size kept for a follower, until the disk is full or it goes", () => {
+    const sender = new Sender(100_000);
+    const { senders, ports } = sender;
+    const { bytes } = sender.created();
+    const kept = [senders.logBytes];
+    senders.keepLog();
+    senders.tick(1);
+    kept.push(senders.logBytes);
+    senders.stop();
+    sender.created();
+    kept.push(senders.logBytes);
+    senders.keepLog();
+    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
+    senders.tick(2);
+    const parts = [...kept, senders.logBytes].map((each) => each / bytes);
+    expect(parts).toEqual([0, expect.closeTo(0.5, 1), 0, 0]);
+  });
+
+  test("is not held or let go by who had the one before it", () => {
+    const sender = new Sender();
+    const { senders, ports, state } = sender;
+    const first = sender.created();
+    assert(state.checkpoint().ok, "a checkpoint");
+    const second = sender.created(first.meta.index + 1);
+    vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
+    const neededFrom = [first, second].map((snapshot) => {
+      snapshot.release();
+      senders.tick(1);
+      return senders.neededFrom;
+    });
+    expect(neededFrom).toEqual([second.meta.index + 1, Number.MAX_SAFE_INTEGER]);
+  });
+
   test("counts all that is read for it as background work", () => {
     const units = 3_000 + 17 + 1 + 17;
     const bytes = new Sender().created().bytes + units;
@@ -304,6 +337,27 @@ describe("bodies that are damaged at the sender", () => {
     expect(sender.damaged).toEqual([1, 3, 13]);
     expect(received(sender, snapshot)).toEqual(whole);
     expect(sender.failures).toEqual([]);
+  });
+
+  test("have their log held while they are mended, and not once the store stops", () => {
+    const sender = new Sender();
+    const pins = (): number | undefined => sender.state.log.wal.segments()[0]?.pins;
+    flip(sender, 1);
+    sender.held = [];
+    askedTimes(sender, 1);
+    sender.disk.run();
+    expect(pins()).toBe(1);
+    sender.senders.stop();
+    expect(pins()).toBe(0);
+  });
+
+  test("do not keep a later snapshot from being made", () => {
+    const sender = new Sender();
+    flip(sender, 1);
+    sender.mend = (index) => flip(sender, index);
+    const { index } = sender.created().meta;
+    assert(sender.state.checkpoint().ok, "a checkpoint");
+    expect(sender.created(index + 1).meta.index).toBeGreaterThan(index);
   });
 
   test("are mended once, all of them, before anybody is answered", () => {

@@ -37,6 +37,22 @@ test("one look finds a delayed message behind 200,000 that are ready", () => {
   expect(look?.messages.map(({ sequence }) => sequence)).toEqual([200_001]);
 });
 
+test("one look passes by 200,000 slots and pages, and the next goes on behind them", () => {
+  const { core, queue } = setUp();
+  for (let sent = 0; sent < 400 * 512; sent++) {
+    const page = openPage(core, queue, 512, 0);
+    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    if (slot > 0) putReady(core, page, slot);
+    else putDelayed(core, page, slot, 5_000);
+  }
+  const look = (after: number): unknown => {
+    const found = peek(core, queue.id, { order: "delayed", after, limit: 1_000 });
+    return [found?.messages.length, found?.nextAfter];
+  };
+  expect(look(0)).toEqual([390, 390 * 512]);
+  expect(look(390 * 512)).toEqual([10, undefined]);
+});
+
 test("one look finds what the next receive gets among 200,000 messages with groups", () => {
   const { core, queue } = setUp();
   const send = (group: number): void => {
