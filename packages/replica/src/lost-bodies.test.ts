@@ -128,7 +128,7 @@ describe("a message whose body is lost", () => {
       it.bodies.tick(monotonic(0.8 * LEASE_MS));
       it.commit();
       if (isMetAgain) it.receive(0);
-      it.pending?.settled({ kind: "done" });
+      it.pending?.settled({ kind: "done", changed: true, replayed: false });
       it.looks = 0;
       it.bodies.tick(monotonic(LEASE_MS));
       return it.looks;

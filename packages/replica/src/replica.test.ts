@@ -58,6 +58,28 @@ describe("a leader", () => {
     expect(it.replica.raft.recordedMatches().map(({ match }) => match)).toContain(lastIndex);
   });
 
+  test("tells its store and its host that it leads, and that it leads no more", () => {
+    const it = new PlayedReplica(3);
+    const setLeading = vi.spyOn(it.storage.group(GROUP), "setLeading");
+    it.lead();
+    const at = it.replica.role.term;
+    expect([setLeading.mock.lastCall, it.log.includes("leader")]).toEqual([[true, at], true]);
+    it.passAgreed(2_000);
+    expect(it.log, "it wrote down what time it is").toContain("anchor");
+    it.hear(heartbeat(two, term(at + 1)));
+    expect([setLeading.mock.lastCall, it.log.at(-1)]).toEqual([[false, at + 1], "follower"]);
+  });
+
+  test("steps aside when its disk has not answered for too long, and no sooner", () => {
+    const it = leading(3);
+    it.isDiskStuck = true;
+    it.ask(createOf(queueId(2), "later"));
+    it.passAgreed(500);
+    expect(it.log).not.toContain("slow disk");
+    it.passAgreed(300);
+    expect(it.log).toContain("slow disk");
+  });
+
   test("gives the copying for a checkpoint the turns that it is given", () => {
     const it = leading(1);
     const pump = vi.spyOn(it.storage.group(GROUP), "pump");

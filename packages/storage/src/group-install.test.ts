@@ -205,6 +205,17 @@ describe("a node that offers a snapshot", () => {
     expect(firstIndexAfter(undefined, true)).toBeGreaterThan(41);
   });
 
+  test("wants a later checkpoint once most of what a follower is offered has died", () => {
+    const from = started(6, 1);
+    const wants = (): boolean => from.store.isWorthACheckpoint(logIndex(from.machine.appliedIndex));
+    offer(from);
+    from.add([], from.machine.refs().slice(0, 1));
+    expect(wants()).toBe(false);
+    from.add([], from.machine.refs());
+    expect(wants()).toBe(true);
+    expect(from.store.isWorthACheckpoint(logIndex(6)), "of the same entry").toBe(false);
+  });
+
   test("does not fill a disk again that was full since", () => {
     expect(firstIndexAfter(undefined, true, true)).toBeGreaterThan(41);
   });

@@ -1,0 +1,207 @@
+import { incarnation, logIndex, monotonic, nodeId } from "@kqueuey/base";
+import { describe, expect, test } from "vitest";
+import { areReadable, beginCheckpoint, sparse, started } from "../test/store-fixture.ts";
+import type { CheckpointMeta, StoreResult } from "./store-types.ts";
+import { openFilesOf } from "./testing/open-files.ts";
+import { body } from "./testing/shelf.ts";
+import type { ToyNode } from "./testing/toy-node.ts";
+
+describe("a full disk", () => {
+  test("is told once, and has checkpoints wait a while", () => {
+    const node = started();
+    node.add([body(1)]);
+    node.disk.fault = (request, path) =>
+      request === "write" && path.includes("pages")
+        ? { code: "no-space", message: "full" }
+        : undefined;
+    for (let round = 0; round < 2; round++) {
+      expect(beginCheckpoint(node)).toBe(true);
+      node.run(200);
+      expect(node.store.stats()).toMatchObject({ noSpace: true, checkpointRunning: false });
+      expect(beginCheckpoint(node)).toBe(false);
+      node.run(1_000);
+    }
+    expect(node.failures).toMatchObject([{ code: "no-space" }]);
+    expect(beginCheckpoint(node)).toBe(true);
+    while (node.store.stats().checkpointRunning) node.run(50);
+    let waitedMs = 0;
+    for (; !beginCheckpoint(node); waitedMs += 50) node.run(50);
+    expect(waitedMs).toBe(1_000);
+    node.disk.fault = undefined;
+    while (node.store.stats().checkpointRunning) node.run(50);
+    expect(node.store.stats()).toMatchObject({ noSpace: false, checkpointIndex: 1 });
+    node.start();
+    expect(node.machine.refs().length).toBe(1);
+  });
+  test("still has a restart apply what a checkpoint found no room for", () => {
+    const node = started({ cacheBytesMax: 0 });
+    sparse(node);
+    node.checkpoint();
+    while (node.store.stats().bodySegments === 0) node.run(50);
+    node.add([body(1)]);
+    node.disk.fault = (request, path) =>
+      request === "write" && path.includes("pages")
+        ? { code: "no-space", message: "full" }
+        : undefined;
+    expect(beginCheckpoint(node)).toBe(true);
+    node.run(200);
+    node.disk.fault = undefined;
+    const { noSpace, uncheckpointedBytes } = node.store.stats();
+    expect([noSpace, uncheckpointedBytes > 100]).toEqual([true, true]);
+    // Meanwhile the map is written alone, since bodies were moved.
+    node.run(10_000);
+    expect(node.store.stats()).toMatchObject({ noSpace: false, uncheckpointedBytes });
+  });
+
+  test("has living bodies stay where they are for a while", () => {
+    const node = started({ cacheBytesMax: 0 });
+    sparse(node);
+    node.checkpoint();
+    let attempts = 0;
+    node.disk.fault = (request, path) => {
+      if (request !== "open" || !path.includes("bodies-")) return undefined;
+      attempts += 1;
+      return { code: "no-space", message: "full" };
+    };
+    node.run(900);
+    expect(attempts).toBe(1);
+    node.run(1_000);
+    expect(attempts).toBe(2);
+  });
+});
+
+describe("a store that can't go on", () => {
+  test("says so once, and the next start knows why", () => {
+    const node = started();
+    node.add([body(1)]);
+    node.checkpoint();
+    node.open();
+    node.store.setLive(logIndex(1), 0);
+    node.store.setLive(logIndex(9), 0);
+    expect(beginCheckpointEarly(node)).toBe(false);
+    node.store.setLive(logIndex(9), 1);
+    node.store.setLive(logIndex(8), 1);
+    node.disk.run();
+    const why = "the state refers to bodies of entry 9, which is not there";
+    expect(node.failures).toMatchObject([
+      { code: "damaged", message: expect.stringContaining(why) },
+    ]);
+    node.open();
+    expect(node.store.recovered.damage).toEqual(node.failures[0]);
+  });
+
+  test("leaves word of damage on a full disk, too", () => {
+    const node = started({ reserveBytes: 4_096 });
+    node.add([body(1)]);
+    node.checkpoint();
+    node.start();
+    node.run(50);
+    node.disk.spaceBytes = 0;
+    node.disk.contents("groups/00000/gen-00000001/pages-00000001").fill(0, 16, 40);
+    node.call((done) => node.store.loadCheckpoint(() => undefined, done));
+    expect(node.failures).toMatchObject([{ code: "damaged" }]);
+    expect(node.names("groups/00000")).toContain("damaged");
+  });
+
+  test("says so when a page of its checkpoint is damaged, and to all whose entries wait", () => {
+    const node = started();
+    node.add([body(1)]);
+    node.checkpoint();
+    node.open();
+    node.disk.contents("groups/00000/gen-00000001/pages-00000001").fill(0, 16, 40);
+    const appended: StoreResult<unknown>[] = [];
+    const hardState = {
+      ...{ term: node.store.recovered.last.term, vote: nodeId(1) },
+      ...{ incarnation: incarnation(1), commit: logIndex(0) },
+    };
+    node.store.append({ hardState, entries: [] }, (answer) => appended.push(answer));
+    const loaded: StoreResult<unknown>[] = [];
+    node.store.loadCheckpoint(
+      () => undefined,
+      (answer) => loaded.push(answer),
+    );
+    // The log's own writes wait.
+    node.disk.fault = (request) =>
+      request === "write" ? { code: "io", message: "late" } : undefined;
+    node.disk.run();
+    expect(loaded).toMatchObject([{ ok: false, failure: { code: "damaged" } }]);
+    expect(appended).toMatchObject([{ ok: false }]);
+    expect(node.failures.length).toBeGreaterThan(0);
+  });
+
+  test("tells who waits that it was closed, and does nothing more", () => {
+    const node = started();
+    node.add([body(1)]);
+    const { storage, store } = node;
+    const closed = node.call((done) => storage?.close(done));
+    expect(closed).toEqual({ ok: true, value: undefined });
+    storage?.tick(monotonic(90_000));
+    expect(node.disk.pending).toBe(0);
+    const answers: StoreResult<unknown>[] = [];
+    const meta = {
+      index: logIndex(1),
+      term: store.recovered.last.term,
+      membership: new Uint8Array(0),
+    };
+    expect(store.checkpoint(node.machine, meta, (answer) => answers.push(answer))).toBe(false);
+    expect([store.pump(1_000), node.failures, answers]).toEqual([false, [], []]);
+  });
+
+  test("is one that lacks an entry which no checkpoint has", () => {
+    const node = started({ cacheBytesMax: 0 });
+    node.append("noop", new Uint8Array(50).fill(77));
+    const log = node.disk.contents("wal/0000000001.seg");
+    log[Buffer.from(log).indexOf(new Uint8Array(50).fill(77))] = 7;
+    const range = { from: logIndex(1), upTo: logIndex(1), bytesMax: 1_000 };
+    const read = node.call((done) => node.store.readEntries(range, done));
+    expect(read).toMatchObject({ ok: false, failure: { code: "damaged" } });
+  });
+
+  test("has no file open once it is closed, also during a checkpoint", () => {
+    const node = started({ backgroundBytesPerSecond: 1 });
+    node.add([body(1)]);
+    const open = openFilesOf(node.disk);
+    expect(beginCheckpoint(node)).toBe(true);
+    node.run(50);
+    expect(open()).toContain("groups/00000/gen-00000001/pages-00000001");
+    node.call((done) => node.storage?.close(done));
+    expect(open().filter((path) => path.startsWith("groups"))).toEqual([]);
+  });
+
+  test("has no file of bodies open once it is closed, whenever that is", () => {
+    for (const ms of [50, 100, 10_000]) {
+      const node = started({ cacheBytesMax: 0 });
+      const open = openFilesOf(node.disk);
+      const alive = sparse(node);
+      node.checkpoint();
+      node.run(ms);
+      expect(areReadable(node, alive)).toBe(true);
+      node.call((done) => node.storage?.close(done));
+      expect([ms, open()]).toEqual([ms, []]);
+    }
+  });
+
+  test("reports a disk that refuses", () => {
+    const node = started({ cacheBytesMax: 0 });
+    const refs = node.add([body(1)]);
+    node.disk.fault = (request) =>
+      request === "read" ? { code: "io", message: "cable out" } : undefined;
+    const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
+    expect(read).toMatchObject({ ok: false, failure: { code: "io" } });
+    expect(node.failures).toMatchObject([{ code: "io" }]);
+    // That says nothing against what is on it.
+    node.disk.fault = undefined;
+    node.start();
+    expect([node.store.recovered.damage, node.machine.refs()]).toEqual([undefined, refs]);
+  });
+});
+
+/** Before everything that is alive was reported. */
+function beginCheckpointEarly(node: ToyNode): boolean {
+  const meta: Pick<CheckpointMeta, "index" | "term" | "membership"> = {
+    index: logIndex(1),
+    term: node.store.recovered.last.term,
+    membership: new Uint8Array(0),
+  };
+  return node.store.checkpoint(node.machine, meta, () => undefined);
+}
