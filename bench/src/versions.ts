@@ -23,7 +23,7 @@ first seconds, which differs by a tenth: so both are started several times.
   --starts COUNT    of both; 16 tell differences of 3 % (16)
   --pairs COUNT     of turns after each start (12)
   --ms COUNT        that a turn is measured (800)
-  --warm-up COUNT   seconds of load on each before (8)
+  --warm-up COUNT   seconds of load on each before, in which it is compiled (28)
 
 Example:
   git worktree add ../older ec621ad && (cd ../older && npm install && npm run build)
@@ -53,7 +53,7 @@ const { positionals, values: flags } = readFlags(HELP, {
     starts: { type: "string", default: "16" },
     pairs: { type: "string", default: "12" },
     ms: { type: "string", default: "800" },
-    "warm-up": { type: "string", default: "8" },
+    "warm-up": { type: "string", default: "28" },
   },
 });
 const [olderFolder, newerFolder] = positionals;
