@@ -114,3 +114,11 @@ describe("the memory of sends", () => {
     expect(sent?.["sequences"]).toEqual([60_001, 50_002, 60_002, 60_003]);
   }, 60_000);
 });
+
+it("a receive gets one message that is larger than it asked for, and no second", () => {
+  const driver = filled(0, 0);
+  const messages = ["a", "b"].map((group) => ({ size: 2_000, group, deduplicationId: group }));
+  driver.run([{ op: "sendFifo", queue: 1, messages }]);
+  const [grant] = driver.run([{ op: "receive", queue: 1, limit: 10, maxBytes: 1_000 }]);
+  expect(grant?.["sequences"]).toEqual([1]);
+});

@@ -273,6 +273,25 @@ describe("a store that takes another node's state", () => {
     ]);
   });
 
+  test("has all of the one or all of the other, whenever its process ends on the way", () => {
+    const from = started(12, 3);
+    const lastIndexes: number[] = [];
+    for (let steps = 0, isOver = false; !isOver; steps++) {
+      const to = started(3, 1);
+      const own = to.machine.refs();
+      receive(from, to).install(() => {
+        isOver = true;
+      });
+      for (let step = 0; step < steps; step++) to.disk.step();
+      to.start();
+      const { lastIndex } = to.store.stats();
+      expect([steps, to.store.recovered.damage, to.failures]).toEqual([steps, undefined, []]);
+      expect(to.machine.refs()).toEqual(lastIndex === 3 ? own : from.machine.refs());
+      if (lastIndexes.at(-1) !== lastIndex) lastIndexes.push(lastIndex);
+    }
+    expect(lastIndexes).toEqual([3, 12]);
+  });
+
   test("keeps one of a single entry while time passes, though it has no checkpoint", () => {
     const to = new ToyNode(crc32);
     to.start();

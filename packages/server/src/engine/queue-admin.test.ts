@@ -203,6 +203,16 @@ test("who deletes a queue once more, not knowing that he did, leaves the next on
   expect(await admin.describe(call, "q")).toMatchObject({ name: "q" });
 });
 
+test("a deletion that is tried again went well, and another one finds no queue", async () => {
+  const admin = adminOf(new MemoryCluster());
+  await create(admin, "q");
+  await admin.delete({ ...call, requestId: "one" }, "q");
+  await expect(admin.delete({ ...call, requestId: "one" }, "q")).resolves.toBeUndefined();
+  await expect(admin.delete({ ...call, requestId: "other" }, "q")).rejects.toMatchObject({
+    code: "QUEUE_NOT_FOUND",
+  });
+});
+
 test("a queue that is half deleted can't be created until the rest of it is gone", async () => {
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
