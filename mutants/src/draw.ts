@@ -1,7 +1,5 @@
 /** Which mutants are tried: drawn from all there are, each as likely as the next, the same for a seed. */
 import { Prng } from "@kqueuey/base";
-import { HARMLESS } from "./harmless/all.ts";
-import { isNamed } from "./harmless/named.ts";
 import { type Mutant, mutantsOf } from "./mutate.ts";
 
 /** Where consensus, queues and what keeps them are decided. */
@@ -27,19 +25,7 @@ export function draw(
   const drawn: Mutant[] = [];
   while (drawn.length < count && all.length > 0) {
     const [mutant] = all.splice(random.between(0, all.length - 1), 1);
-    if (mutant !== undefined && !isHarmless(mutant, read)) drawn.push(mutant);
+    if (mutant !== undefined) drawn.push(mutant);
   }
   return drawn;
-}
-
-/** All that are listed as harmless: a test that notices one shows that it is not. */
-export function listed(files: readonly string[], read: (file: string) => string): Mutant[] {
-  return files
-    .flatMap((file) => mutantsOf(file, read(file)))
-    .filter((mutant) => isHarmless(mutant, read));
-}
-
-function isHarmless(mutant: Mutant, read: (file: string) => string): boolean {
-  const names = HARMLESS.filter(({ file }) => file === mutant.file);
-  return names.some((name) => isNamed(mutant, read(mutant.file), name));
 }

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { readFlags, wholeFlag } from "../../scripts/flags.ts";
-import { draw, FOLDERS, listed } from "./draw.ts";
+import { draw, FOLDERS } from "./draw.ts";
 import type { Mutant } from "./mutate.ts";
 import { Imports, readFrom, sourcesBelow } from "./reach.ts";
 import { KNOWN, sampleOf } from "./sample.ts";
@@ -21,7 +21,6 @@ Makes small wrong changes to the code, one at a time and in memory only, and tel
   --tests COUNT     test files for each, the closest first (20)
   --workers COUNT   tried side by side, each by a process of its own (1)
   --resume          goes on with an earlier run of the same seed
-  --harmless        those listed as harmless, --in PATH: one that is found is listed wrongly
   --sample          a few that were found before: all must be found again
   --json            the results as JSON
 
@@ -40,7 +39,6 @@ const { values } = readFlags(HELP, {
     tests: { type: "string", default: "20" },
     workers: { type: "string", default: "1" },
     resume: { type: "boolean", default: false },
-    harmless: { type: "boolean", default: false },
     sample: { type: "boolean", default: false },
     json: { type: "boolean", default: false },
   },
@@ -53,7 +51,6 @@ function chosen(): Mutant[] {
   if (values.sample) return sampleOf(KNOWN, read);
   const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
   const inside = files.filter((file) => file.startsWith(values.in));
-  if (values.harmless) return listed(inside, read);
   return draw(inside, read, {
     seed: wholeFlag("seed", values.seed),
     count: wholeFlag("count", values.count),
@@ -98,8 +95,7 @@ async function run(): Promise<void> {
     testsMax: wholeFlag("tests", values.tests),
   };
   const mutants = chosen();
-  const drawn = values.harmless ? "harmless" : values.seed;
-  const name = `${drawn}-${values.in.replaceAll("/", "_")}.jsonl`;
+  const name = `${values.seed}-${values.in.replaceAll("/", "_")}.jsonl`;
   const path = join(root, ".kqueuey", "mutants", values.sample ? "sample.jsonl" : name);
   mkdirSync(dirname(path), { recursive: true });
   const known = earlier(path);
@@ -133,12 +129,6 @@ async function run(): Promise<void> {
 
 function report(results: readonly Result[]): void {
   const living = results.filter(({ foundBy }) => foundBy === undefined);
-  if (values.harmless && !values.json) {
-    const wrong = results.filter(({ foundBy }) => foundBy !== undefined);
-    console.log(`\n${wrong.length} of ${results.length} are listed wrongly`);
-    for (const { mutant, foundBy } of wrong) console.log(`  ${describe(mutant)}  (${foundBy})`);
-    return;
-  }
   const found = results.length - living.length;
   if (values.json) console.log(JSON.stringify({ tried: results.length, found, results }, null, 2));
   else {

@@ -1,8 +1,14 @@
 /** Mutants that were found before, by tests that take a moment. The gate tries them again: all must be found. */
-import { type Harmless, isNamed } from "./harmless/named.ts";
 import { type Mutant, mutantsOf } from "./mutate.ts";
 
-type Named = Omit<Harmless, "reason">;
+/** Identifies a mutant by the text of its line, so that it stays valid when lines move. */
+interface Named {
+  readonly file: string;
+  /** The source line, trimmed. */
+  readonly text: string;
+  readonly found: string;
+  readonly replacement: string;
+}
 
 export const KNOWN: readonly Named[] = [
   {
@@ -39,4 +45,10 @@ export function sampleOf(names: readonly Named[], read: (file: string) => string
     if (mutant === undefined) throw new Error(`${name.file} no longer has the line "${name.text}"`);
     return mutant;
   });
+}
+
+function isNamed(mutant: Mutant, source: string, name: Named): boolean {
+  const { file, found, replacement, line } = mutant;
+  if (name.file !== file || name.found !== found || name.replacement !== replacement) return false;
+  return source.split("\n")[line - 1]?.trim() === name.text;
 }
