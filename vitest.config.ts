@@ -17,7 +17,7 @@ const LOADED_BY_VITE = [
 const LONGEST = [
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
-  "system-test/install/install.test.ts",
+  "test/system/install/install.test.ts",
   "system-test/faults/",
   "system-test/console/",
   "system-test/sdk/",

@@ -7,12 +7,12 @@ const PROGRAMS = [
   "bench/src/main.ts",
   "bench/src/upkeep.ts",
   "bench/src/versions.ts",
-  "fuzz/src/main.ts",
-  "mutants/src/main.ts",
+  "test/fuzz/src/main.ts",
+  "test/mutation/src/main.ts",
   "packages/sim/planted/main.ts",
   "packages/sim/src/main.ts",
-  "soak/src/main.ts",
-  "system-test/nemesis/main.ts",
+  "test/soak/src/main.ts",
+  "test/system/nemesis/main.ts",
 ];
 
 /** Its exit code, and what it said. */

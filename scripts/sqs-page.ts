@@ -6,14 +6,14 @@ const TEST = "packages/server/src/api/sqs/conformance.test.ts";
 
 /** Client, protocol, and the test that runs it. */
 const CLIENTS: readonly (readonly [string, string, string])[] = [
-  ["`@aws-sdk/client-sqs`", "JSON", "system-test/sqs/aws-sdk.test.ts"],
-  ["`@aws-sdk/client-sqs`, `sqs-producer`, signed", "JSON", "system-test/sdk/aws-sdk-v3.test.ts"],
-  ["`sqs-consumer`", "JSON", "system-test/sqs/sqs-consumer.test.ts"],
-  ["`aws-sdk` 2.1490.0", "Query", "system-test/sdk/aws-sdk-v2.test.ts"],
-  ["boto3 of today, and of Debian 12", "JSON, Query", "system-test/sdk/boto3.test.ts"],
-  ["AWS SDK for Go v2", "JSON", "system-test/sdk/go-v2.test.ts"],
-  ["AWS SDK for Java v2", "JSON", "system-test/sdk/java-v2.test.ts"],
-  ["Celery, 500 tasks", "JSON", "system-test/sdk/celery.test.ts"],
+  ["`@aws-sdk/client-sqs`", "JSON", "test/system/sqs/aws-sdk.test.ts"],
+  ["`@aws-sdk/client-sqs`, `sqs-producer`, signed", "JSON", "test/system/sdk/aws-sdk-v3.test.ts"],
+  ["`sqs-consumer`", "JSON", "test/system/sqs/sqs-consumer.test.ts"],
+  ["`aws-sdk` 2.1490.0", "Query", "test/system/sdk/aws-sdk-v2.test.ts"],
+  ["boto3 of today, and of Debian 12", "JSON, Query", "test/system/sdk/boto3.test.ts"],
+  ["AWS SDK for Go v2", "JSON", "test/system/sdk/go-v2.test.ts"],
+  ["AWS SDK for Java v2", "JSON", "test/system/sdk/java-v2.test.ts"],
+  ["Celery, 500 tasks", "JSON", "test/system/sdk/celery.test.ts"],
 ];
 
 const INTRODUCTION = `# The Amazon SQS API

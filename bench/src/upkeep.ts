@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
 import { readFlags, refuseFlags, wholeFlag } from "../../scripts/flags.ts";
-import { layOut } from "../../system-test/harness/cluster.ts";
-import { until } from "../../system-test/harness/condition.ts";
-import { Program } from "../../system-test/harness/node-process.ts";
-import { freePorts } from "../../system-test/harness/ports.ts";
-import { listAt, numberAt, textAt } from "../../system-test/harness/rpc.ts";
+import { layOut } from "../../test/system/harness/cluster.ts";
+import { until } from "../../test/system/harness/condition.ts";
+import { Program } from "../../test/system/harness/node-process.ts";
+import { freePorts } from "../../test/system/harness/ports.ts";
+import { listAt, numberAt, textAt } from "../../test/system/harness/rpc.ts";
 import { endAtSignals } from "./systems/system.ts";
 import { fill, SteadyLoad } from "./workloads/steady.ts";
 

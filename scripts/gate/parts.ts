@@ -75,14 +75,14 @@ export const SIMULATION: Part = {
 /** Hostile bytes at every door, always the same ones, for some seconds. The canary among them must be caught. */
 export const FUZZ_SMOKE: Part = {
   name: "fuzz smoke",
-  steps: [["--conditions=dev", "--import", "tsx", "fuzz/src/main.ts", "smoke"]],
+  steps: [["--conditions=dev", "--import", "tsx", "test/fuzz/src/main.ts", "smoke"]],
   timeoutMs: 5 * MINUTE_MS,
 };
 
 /** A few small wrong changes that were found before: whatever finds them must still do so. */
 export const MUTANTS_SAMPLE: Part = {
   name: "mutants, a sample",
-  steps: [["--conditions=dev", "--import", "tsx", "mutants/src/main.ts", "--sample"]],
+  steps: [["--conditions=dev", "--import", "tsx", "test/mutation/src/main.ts", "--sample"]],
   timeoutMs: 5 * MINUTE_MS,
 };
 

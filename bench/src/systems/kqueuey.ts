@@ -1,7 +1,7 @@
 /** Three KQueuey nodes as a user has them, with the event loop's longest stall recorded beside. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Cluster, layOut } from "../../../system-test/harness/cluster.ts";
+import { type Cluster, layOut } from "../../../test/system/harness/cluster.ts";
 import type { Running, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../../system-test/harness/ports.ts";
+import { freePorts } from "../../../test/system/harness/ports.ts";
 import type { Reach, Running, System, Tuning } from "./system.ts";
 import { eventually, findProgram, startServer, stopServer } from "./system.ts";
 

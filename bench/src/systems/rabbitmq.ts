@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { freePorts } from "../../../system-test/harness/ports.ts";
+import { freePorts } from "../../../test/system/harness/ports.ts";
 import type { Running, System } from "./system.ts";
 import { eventually, findProgram, startServer } from "./system.ts";
 

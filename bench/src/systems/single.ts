@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { freePorts } from "../../../system-test/harness/ports.ts";
+import { freePorts } from "../../../test/system/harness/ports.ts";
 import {
   postgresArgs,
   postgresFolders,

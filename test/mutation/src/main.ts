@@ -1,0 +1,141 @@
+/** `npm run mutants`: how many small wrong changes do our checks find? */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { readFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { draw, FOLDERS } from "./draw.ts";
+import type { Mutant } from "./mutate.ts";
+import { Imports, readFrom, sourcesBelow } from "./reach.ts";
+import { KNOWN, sampleOf } from "./sample.ts";
+import { KnownTests, type Result, Trials } from "./trials.ts";
+
+const HELP = `npm run mutants -- [flags]
+
+Makes small wrong changes to the code, one at a time and in memory only, and tells which of them no check finds.
+
+  --count COUNT     how many, drawn at random (60)
+  --seed SEED       draws the same ones again (1)
+  --in PATH         only files whose path begins so
+  --seeds COUNT     simulated clusters for each that no test found (5)
+  --tests COUNT     test files for each, the closest first (20)
+  --workers COUNT   tried side by side, each by a process of its own (1)
+  --resume          goes on with an earlier run of the same seed
+  --sample          a few that were found before: all must be found again
+  --json            the results as JSON
+
+Examples:
+  npm run mutants -- --count 300 --seed 7
+  npm run mutants -- --in packages/raft/src/election.ts --count 20
+
+It ends with 0; with --sample, with 3 when one lives.`;
+
+const { values } = readFlags(HELP, {
+  options: {
+    count: { type: "string", default: "60" },
+    seed: { type: "string", default: "1" },
+    in: { type: "string", default: "packages/" },
+    seeds: { type: "string", default: "5" },
+    tests: { type: "string", default: "20" },
+    workers: { type: "string", default: "1" },
+    resume: { type: "boolean", default: false },
+    sample: { type: "boolean", default: false },
+    json: { type: "boolean", default: false },
+  },
+});
+
+const root = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
+const read = readFrom(root);
+
+function chosen(): Mutant[] {
+  if (values.sample) return sampleOf(KNOWN, read);
+  const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
+  const inside = files.filter((file) => file.startsWith(values.in));
+  return draw(inside, read, {
+    seed: wholeFlag("seed", values.seed),
+    count: wholeFlag("count", values.count),
+  });
+}
+
+/** What an earlier run came to, a line for each mutant. */
+function earlier(path: string): Map<string, Result> {
+  const results = new Map<string, Result>();
+  if (!values.resume || !existsSync(path)) return results;
+  for (const line of readFileSync(path, "utf8").split("\n")) {
+    if (line === "") continue;
+    const result: Result = JSON.parse(line);
+    results.set(JSON.stringify(result.mutant), result);
+  }
+  return results;
+}
+
+function describe({ file, line, found, replacement }: Mutant): string {
+  const short = (text: string): string => {
+    const flat = text.replace(/\s+/g, " ");
+    return flat.length > 60 ? `${flat.slice(0, 57)}...` : flat;
+  };
+  return `${file}:${line}  ${short(found)}  ->  ${short(replacement)}`;
+}
+
+/** Those of a file one after the other, since a process that runs tests serves one file. */
+function byFile(mutants: readonly Mutant[]): Mutant[][] {
+  const groups = new Map<string, Mutant[]>();
+  for (const mutant of mutants) {
+    const group = groups.get(mutant.file);
+    if (group === undefined) groups.set(mutant.file, [mutant]);
+    else group.push(mutant);
+  }
+  return [...groups.values()];
+}
+
+async function run(): Promise<void> {
+  const options = {
+    root,
+    seeds: values.sample ? 0 : wholeFlag("seeds", values.seeds),
+    testsMax: wholeFlag("tests", values.tests),
+  };
+  const mutants = chosen();
+  const name = `${values.seed}-${values.in.replaceAll("/", "_")}.jsonl`;
+  const path = join(root, ".kqueuey", "mutants", values.sample ? "sample.jsonl" : name);
+  mkdirSync(dirname(path), { recursive: true });
+  const known = earlier(path);
+  if (known.size === 0) rmSync(path, { force: true });
+  const packages = sourcesBelow(root, "packages");
+  const imports = new Imports(packages, read);
+  const tests = new KnownTests();
+  const results: Result[] = [];
+  const waiting = byFile(mutants);
+  const work = async (): Promise<void> => {
+    const trials = new Trials(options, { imports, read, tests });
+    for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
+      for (const mutant of group) {
+        let result = known.get(JSON.stringify(mutant));
+        if (result === undefined) {
+          result = await trials.try(mutant);
+          appendFileSync(path, `${JSON.stringify(result)}\n`);
+        }
+        results.push(result);
+        const outcome = result.foundBy === undefined ? "LIVES" : "found";
+        const done = `${results.length}/${mutants.length}`;
+        if (!values.json)
+          console.log(`${done}  ${outcome}  ${result.seconds} s  ${describe(mutant)}`);
+      }
+    }
+    await trials.stop();
+  };
+  await Promise.all(Array.from({ length: wholeFlag("workers", values.workers, 1) }, work));
+  report(results);
+}
+
+function report(results: readonly Result[]): void {
+  const living = results.filter(({ foundBy }) => foundBy === undefined);
+  const found = results.length - living.length;
+  if (values.json) console.log(JSON.stringify({ tried: results.length, found, results }, null, 2));
+  else {
+    console.log(`\n${found} of ${results.length} found`);
+    for (const { mutant } of living) console.log(`  ${describe(mutant)}`);
+  }
+  if (values.sample && living.length > 0) process.exitCode = 3;
+}
+
+await run();

@@ -1,0 +1,59 @@
+/** The last check of a mutant that no test found: a few simulated clusters, judged by the simulator's checkers. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { bundle } from "../../../packages/sim/planted/bundle.ts";
+import { StalePatch } from "../../../packages/sim/planted/patch.ts";
+import { TrialThread } from "../../../packages/sim/planted/trial.ts";
+import { planOf } from "../../../packages/sim/src/plan.ts";
+
+const FAULTY_MS = 8_000;
+
+/** Seeds that the code as it ships passes, by the simulator's own word. */
+const soundSeeds = new Set<number>();
+
+/** Who saw it, and under which seed; undefined when nobody did. `changed` is the whole file with the mutant in it. */
+export async function simulate(
+  { file, source, changed }: Readonly<Record<"file" | "source" | "changed", string>>,
+  seeds: number,
+): Promise<string | undefined> {
+  const folder = await mkdtemp(join(tmpdir(), "mutant-"));
+  try {
+    const path = join(folder, "mutant.mjs");
+    const patch = { file: file.replace(/^packages\//, ""), find: source, replace: changed };
+    await bundle([patch], path);
+    const seed = await firstBroken(path, 1, seeds);
+    if (seed === undefined) return undefined;
+    // What the code as it ships does not pass either says nothing.
+    if (!soundSeeds.has(seed.at)) {
+      const sound = join(folder, "sound.mjs");
+      await bundle([], sound);
+      if ((await firstBroken(sound, seed.at, seed.at)) !== undefined) return undefined;
+      soundSeeds.add(seed.at);
+    }
+    return `simulation of seed ${seed.at}: ${seed.by}`;
+  } catch (error) {
+    if (error instanceof StalePatch) return undefined; // The simulator has no such file.
+    throw error;
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function firstBroken(
+  path: string,
+  from: number,
+  upTo: number,
+): Promise<{ readonly at: number; readonly by: string } | undefined> {
+  const thread = new TrialThread(path);
+  try {
+    for (let at = from; at <= upTo; at++) {
+      const trial = { plan: planOf(at, { faultyMs: FAULTY_MS }), scenario: undefined };
+      const [first] = (await thread.run(trial)).violations;
+      if (first !== undefined) return { at, by: first.checker };
+    }
+    return undefined;
+  } finally {
+    await thread.stop();
+  }
+}

@@ -1,0 +1,164 @@
+/** `npm run soak`: hours in the life of a real cluster, in minutes. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { describeMachine } from "../../../bench/src/machine.ts";
+import { readFlags, wholeFlag } from "../../../scripts/flags.ts";
+import type { Cluster } from "../../system/harness/cluster.ts";
+import { Arena } from "../../system/nemesis/arena.ts";
+import { Faults } from "./faults.ts";
+import { Load } from "./load.ts";
+import { drawRecord } from "./plot.ts";
+import { complaints, describePage, describeResult, type Result } from "./report.ts";
+import { leadership, type Sample, sampleNodes } from "./sample.ts";
+import { judge } from "./verdict.ts";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const SAMPLE_EVERY_MS = 5_000;
+/** The last fault that may hit any node is over so long before the half that is judged. */
+const SETTLE_S = 120;
+/** Caches fill up and code is compiled in the first minutes: a window shorter than this says nothing of growth. */
+const JUDGED_MINUTES_MIN = 5;
+
+const HELP = `npm run soak -- [flags]
+
+Runs a cluster of three real nodes under load and faults, and tells what was lost, what came back and what grew.
+
+  --minutes COUNT     how long; growth is judged from 10 on (30)
+  --seed SEED         draws the same faults again
+  --rate COUNT        messages a second (1500)
+  --clients COUNT     that send them (4)
+  --backlog COUNT     messages that are left waiting (5000)
+  --body-bytes COUNT  of each message (1024)
+  --out FOLDER        gets soak.json and soak.svg (.kqueuey/soak)
+  --write-docs        writes the page docs/internals/soak.md
+
+Examples:
+  npm run soak -- --minutes 5
+  npm run soak -- --minutes 60 --write-docs`;
+
+const { values: flags } = readFlags(HELP, {
+  options: {
+    minutes: { type: "string", default: "30" },
+    seed: { type: "string" },
+    rate: { type: "string", default: "1500" },
+    clients: { type: "string", default: "4" },
+    backlog: { type: "string", default: "5000" },
+    "body-bytes": { type: "string", default: "1024" },
+    out: { type: "string", default: join(ROOT, ".kqueuey/soak") },
+    "write-docs": { type: "boolean", default: false },
+  },
+});
+
+const minutes = wholeFlag("minutes", flags.minutes, 1);
+const seed =
+  flags.seed === undefined ? Math.floor(Math.random() * 2 ** 32) : wholeFlag("seed", flags.seed);
+const options = {
+  clients: wholeFlag("clients", flags.clients, 1),
+  rate: wholeFlag("rate", flags.rate, 1),
+  backlog: wholeFlag("backlog", flags.backlog),
+  bodyBytes: wholeFlag("body-bytes", flags["body-bytes"]),
+};
+
+process.exitCode = await main();
+
+async function main(): Promise<number> {
+  console.log(`seed ${seed}, ${minutes} minutes, ${options.rate} messages a second`);
+  const monitor = fileURLToPath(new URL("./node-monitor.mjs", import.meta.url));
+  const arena = await Arena.create({ imports: [monitor] });
+  for (const reason of arena.leftOut) console.log(`left out: ${reason}`);
+  try {
+    await arena.begin();
+    const load = new Load({ ...options, endpoints: arena.cluster.endpoints });
+    const result = await soak(arena, load);
+    return write(result);
+  } catch (error) {
+    console.error(arena.cluster.logs());
+    throw error;
+  } finally {
+    await arena.close();
+  }
+}
+
+async function soak(arena: Arena, load: Load): Promise<Result> {
+  const startedMs = performance.now();
+  const nowS = (): number => (performance.now() - startedMs) / 1_000;
+  const halfS = (minutes * 60) / 2;
+  const ending = new AbortController();
+  const faults = new Faults(arena, seed, nowS);
+  await load.start();
+  const striking = faults.run(halfS - Math.min(SETTLE_S, halfS / 5), ending.signal);
+  const struck = striking.catch(() => ending.abort());
+  const samples: Sample[] = [];
+  let failures = 0;
+  while (nowS() < minutes * 60 && !ending.signal.aborted) {
+    const beganS = nowS();
+    await pause(SAMPLE_EVERY_MS);
+    const { sample, failed } = await takeSample(arena.cluster, load, { beganS, nowS });
+    samples.push(sample);
+    failures += failed;
+    if (samples.length % 12 === 0) tell(sample);
+  }
+  ending.abort();
+  await struck;
+  await striking;
+  const left = await load.drain();
+  failures += load.takeProgress().failures;
+  await load.close();
+  const judged = minutes / 2 >= JUDGED_MINUTES_MIN;
+  const terms = samples.map(({ term }) => term).filter((term) => term > 0);
+  const { cpu, cores, memoryGiB, system, node, commit, at } = describeMachine(ROOT);
+  const { acknowledged, tombstoned, deliveries, risen, strangers } = load.ledger;
+  return {
+    ...{ seed, minutes, commit, at, ...options },
+    machine: `${cores} cores of ${cpu} with ${memoryGiB} GiB, ${system}, Node ${node}`,
+    ...{ acknowledged, tombstoned, deliveries, failures, risen, strangers, left },
+    lost: load.ledger.lost(),
+    elections: Math.max(0, ...terms) - Math.min(...terms, Math.max(0, ...terms)),
+    faults: faults.done,
+    samples,
+    judgements: judged ? judge(samples, halfS) : [],
+  };
+}
+
+async function takeSample(
+  cluster: Cluster,
+  load: Load,
+  time: { readonly beganS: number; readonly nowS: () => number },
+): Promise<{ readonly sample: Sample; readonly failed: number }> {
+  const nodes = sampleNodes(cluster);
+  const leads = await leadership(cluster);
+  const { acknowledged, tombstoned, p50Ms, p99Ms, failures } = load.takeProgress();
+  const atS = time.nowS();
+  const tookS = atS - time.beganS;
+  const rates = { sentPerS: acknowledged / tookS, donePerS: tombstoned / tookS };
+  const { backlog } = load;
+  return { sample: { atS, nodes, ...rates, p50Ms, p99Ms, backlog, ...leads }, failed: failures };
+}
+
+function tell({ atS, sentPerS, p50Ms, p99Ms, nodes, backlog }: Sample): void {
+  const memory = nodes.map(({ rssBytes }) => Math.round(rssBytes / 1_048_576)).join("/");
+  const latency = `${p50Ms?.toFixed(0) ?? "–"}/${p99Ms?.toFixed(0) ?? "–"} ms`;
+  const time = `${atS.toFixed(0).padStart(6)} s`;
+  console.log(`${time}  ${sentPerS.toFixed(0)}/s, ${latency}, backlog ${backlog}, ${memory} MiB`);
+}
+
+function write(result: Result): number {
+  const title = `${result.minutes} minutes, seed ${result.seed}, ${result.rate} messages a second`;
+  const plot = drawRecord(result.samples, result.faults, `Soak: ${title}`);
+  mkdirSync(flags.out, { recursive: true });
+  writeFileSync(join(flags.out, "soak.json"), `${JSON.stringify(result, undefined, 1)}\n`);
+  writeFileSync(join(flags.out, "soak.svg"), plot);
+  if (flags["write-docs"]) {
+    mkdirSync(join(ROOT, "docs/soak"), { recursive: true });
+    writeFileSync(join(ROOT, "docs/soak/soak.svg"), plot);
+    writeFileSync(join(ROOT, "docs/internals/soak.md"), describePage(result, "../soak/soak.svg"));
+  }
+  console.log(`\n${describeResult(result)}\n`);
+  console.log(`written to ${flags.out}`);
+  const wrong = complaints(result);
+  for (const complaint of wrong) console.log(`FAILED  ${complaint}`);
+  if (wrong.length === 0) console.log("held");
+  return wrong.length === 0 ? 0 : 1;
+}

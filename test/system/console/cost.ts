@@ -1,0 +1,60 @@
+/**
+ * What an open page costs the nodes, over 10,000 queues: their processor time while a follower serves it, less that
+ * without a page. `npx tsx test/system/console/cost.ts` prints it.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { createClient } from "@kqueuey/client";
+import { layOut } from "../harness/cluster.ts";
+import { openBrowser, visit } from "./browser.ts";
+
+const QUEUES = 10_000;
+const WATCHED_MS = 20_000;
+/** A page's first calls load and compile what serves them. */
+const SETTLED_MS = 8_000;
+const PAGES = ["", "/queues", "/queues/q-00001", "/cluster"];
+
+const [browser, cluster] = await Promise.all([openBrowser(), layOut()]);
+try {
+  cluster.startAll();
+  const leader = await cluster.leader();
+  const follower = cluster.otherThan(leader);
+  const client = createClient({ endpoints: [...cluster.endpoints] });
+  const names = Array.from({ length: QUEUES }, (_, at) => `q-${String(at).padStart(5, "0")}`);
+  await Promise.all(names.map((name) => client.createQueue(name)));
+  await client.queue("q-00001").send("a message");
+  await client.close();
+
+  for (const path of PAGES) {
+    const alone = await sharesUsed([leader, follower]);
+    console.log(`no page: leader ${percent(alone[0])}, follower ${percent(alone[1])}`);
+    const { page } = await visit(browser, `${cluster.url(follower)}/console${path}`);
+    await page.locator("h1").waitFor();
+    await pause(SETTLED_MS);
+    const used = await sharesUsed([leader, follower]);
+    const [more, moreHere] = used.map((share, at) => share - (alone[at] ?? 0));
+    console.log(
+      `/console${path}: leader ${percent(more)} more, follower ${percent(moreHere)} more`,
+    );
+    await page.context().close();
+  }
+} finally {
+  await browser.close();
+  await cluster.stop();
+}
+
+/** Of a core, by each node's process, in the time that follows. */
+async function sharesUsed(nodes: readonly number[]): Promise<readonly number[]> {
+  const before = await Promise.all(nodes.map(processorSeconds));
+  await new Promise((done) => setTimeout(done, WATCHED_MS));
+  const after = await Promise.all(nodes.map(processorSeconds));
+  return after.map((seconds, at) => ((seconds - (before[at] ?? 0)) * 1_000) / WATCHED_MS);
+}
+
+async function processorSeconds(node: number): Promise<number> {
+  const metrics = await (await fetch(`${cluster.url(node)}/metrics?queues=1`)).text();
+  return Number(/^process_cpu_seconds_total (\S+)/m.exec(metrics)?.[1]);
+}
+
+function percent(share = 0): string {
+  return `${(share * 100).toFixed(2)} %`;
+}

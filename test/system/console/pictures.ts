@@ -1,0 +1,37 @@
+/** The pictures of docs/operate/console.md. */
+import { writeFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { pictureOf, visit } from "./browser.ts";
+
+const FOLDER = fileURLToPath(new URL("../../../docs/operate/console/", import.meta.url));
+
+const PHONE = { viewport: { width: 390, height: 780 }, isMobile: true, hasTouch: true };
+
+const PICTURES: readonly (readonly [string, string, BrowserContextOptions])[] = [
+  ["overview", "", { viewport: { width: 1280, height: 1040 } }],
+  ["queue-dark", "/queues/orders", { colorScheme: "dark", viewport: { width: 1280, height: 560 } }],
+  ["phone", "/queues", PHONE],
+  ["phone-dark", "", { ...PHONE, colorScheme: "dark" }],
+];
+
+/** Until then the charts have little to show. */
+const WATCHED_MS = 75_000;
+
+export async function keepPictures(browser: Browser, at: (path: string) => string): Promise<void> {
+  const visits = await Promise.all(
+    PICTURES.map(async ([name, path, options]) => {
+      const { page } = await visit(browser, at(path), options);
+      return { name, page };
+    }),
+  );
+  await visits[0]?.page.waitForTimeout(WATCHED_MS);
+  for (const { name, page } of visits) {
+    await keepPicture(page, name);
+    await page.context().close();
+  }
+}
+
+export async function keepPicture(page: Page, name: string): Promise<void> {
+  writeFileSync(`${FOLDER}${name}.webp`, await pictureOf(page));
+}

@@ -1,0 +1,63 @@
+/**
+ * Writes data directories as some version of KQueuey leaves them, for formats.test.ts. Run it once for each new
+ * format, from the root, with the name of the file and the program of a built checkout of that version:
+ *
+ *     SYSTEM_TEST_PROGRAM=/path/to/kqueuey/packages/cli/bin/kqueuey.js \
+ *       node --conditions=dev --import tsx test/system/formats/write.ts 0.1.0
+ */
+import { readdirSync, writeFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { createClient } from "@kqueuey/client";
+import { layOut } from "../harness/cluster.ts";
+import { until } from "../harness/condition.ts";
+import { fill, useKey } from "./contents.ts";
+import { CLUSTER_ID, DATA_FOLDER } from "./directories.ts";
+import { pack } from "./packed-folders.ts";
+
+/** More than the log that a checkpoint waits for, whichever node it is. */
+const BULK_BYTES = 100 * 1_048_576;
+const BODY_BYTES = 1_000_000;
+
+const [name] = process.argv.slice(2);
+if (name === undefined) throw new Error("give the name of the file, such as 0.1.0");
+
+const cluster = await layOut({ id: CLUSTER_ID });
+cluster.startAll();
+await cluster.leader();
+const client = createClient({ endpoints: cluster.endpoints });
+const notes = await fill(client, async () => {
+  await client.createQueue("bulk");
+  const body = "x".repeat(BODY_BYTES);
+  const bulk = client.queue("bulk");
+  await bulk.sendBatch(Array.from({ length: BULK_BYTES / BODY_BYTES }, () => body));
+  await client.purgeQueue("bulk");
+  const folders = cluster.places.map(({ directory }) => directory);
+  await until(async () => folders.every(hasCheckpoint), { what: "a checkpoint on every node" });
+});
+const key = "order-17";
+await useKey(client, key);
+// What a checkpoint has no more lies beside it after a minute or two, in a cluster that has something to do.
+await until(
+  async () => {
+    // Seldom: request ids are random bytes, which take room in the file.
+    await pause(3_000);
+    await client.queue("bulk").send("other");
+    return cluster.places.every(({ directory }) =>
+      readdirSync(directory).some((file) => file.startsWith("keys-")),
+    );
+  },
+  { what: "the key on every disk", timeoutMs: 300_000 },
+);
+await client.purgeQueue("bulk");
+await client.close();
+for (const id of cluster.running) cluster.program(id).signal("SIGTERM");
+await Promise.all(cluster.places.map(({ id }) => cluster.program(id).ended()));
+const packed = pack(cluster.folder, { ...notes, key });
+writeFileSync(new URL(`${name}.br`, DATA_FOLDER), packed);
+console.log(`${name}.br: ${packed.length} bytes`);
+await cluster.stop();
+
+function hasCheckpoint(folder: string): boolean {
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  return files.some((file) => file.endsWith("current"));
+}
