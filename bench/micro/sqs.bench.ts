@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
-import { HangUp } from "../../packages/server/src/call-signal.ts";
+import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/node/digests.ts";
 import { paceRuntime } from "../../packages/server/src/node/runtime-pace.ts";
 import { OneNode } from "./one-node.ts";

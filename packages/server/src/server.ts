@@ -12,17 +12,22 @@ import type { NodeEvents } from "@kqueuey/replica";
 import { NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRefusal, SyncMode } from "@kqueuey/storage";
 import { NodeAccess } from "./access/node-access.ts";
-import { ClientPort } from "./client-port.ts";
+import { engineConfig } from "./config/engine-config.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
 import type { ServerConfig } from "./config/spec.ts";
-import { Driver } from "./driver.ts";
-import { Encryption } from "./encryption.ts";
+import { invalid, refusalError } from "./config/startup-errors.ts";
 import { CATALOGUE } from "./engine/directory.ts";
 import { ReplicatedSettings } from "./engine/replicated-settings.ts";
-import { engineConfig } from "./engine-config.ts";
+import { ClientPort } from "./lifecycle/client-port.ts";
+import { Driver } from "./lifecycle/driver.ts";
+import { Encryption } from "./lifecycle/encryption.ts";
+import { NodeWatch } from "./lifecycle/node-watch.ts";
+import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
+import { type Leaving, leave } from "./lifecycle/shutdown.ts";
 import { forgetOldNodes } from "./members/after-restore.ts";
 import { Draining } from "./members/draining.ts";
+import { SelfPortrait } from "./members/node-info.ts";
 import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed.ts";
 import { OwnZone } from "./members/zones.ts";
 import { nodeClock } from "./node/clock.ts";
@@ -34,8 +39,6 @@ import { NodeDisk } from "./node/disk.ts";
 import { nodeRandom, randomBytes } from "./node/random.ts";
 import { StartReserve } from "./node/start-reserve.ts";
 import { measureSyncMode, type SyncMeasurement } from "./node/sync-mode.ts";
-import { SelfPortrait } from "./node-about.ts";
-import { NodeWatch } from "./node-watch.ts";
 import { CallLog } from "./observe/call-log.ts";
 import {
   Conditions,
@@ -47,9 +50,6 @@ import {
 import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
-import { createPeerPort, peersOf } from "./peer-port.ts";
-import { invalid, refusalError } from "./refusals.ts";
-import { type Leaving, leave } from "./stopping.ts";
 import type { Transport } from "./transport/transport.ts";
 
 export interface StartOptions {

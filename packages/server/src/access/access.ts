@@ -3,10 +3,10 @@
  * the key that it shows; and every call of the broker is held here to the rights of its caller.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Authenticate } from "../api/sqs/authenticator.ts";
-import type { Broker, CallContext } from "../broker.ts";
+import type { Authenticate } from "../auth/authenticator.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
 import type { AuthMode } from "../config/spec.ts";
-import type { Connection } from "../exchange.ts";
+import type { Connection } from "../http/exchange.ts";
 import type { Guard, Knock } from "../http/guard.ts";
 import type { Audit } from "./audit.ts";
 import type { Judge } from "./guarded-broker.ts";
@@ -227,7 +227,7 @@ export class Access implements Judge {
   }
 
   async #makeAuthenticator(): Promise<Authenticate> {
-    const { createAuthenticator } = await import("../api/sqs/authenticator.ts");
+    const { createAuthenticator } = await import("../auth/authenticator.ts");
     const { keys, wallMs } = this.#options;
     const secretsOf = (id: string): readonly string[] =>
       goodSecrets(keys.get(id), wallMs()).map(({ text }) => text);

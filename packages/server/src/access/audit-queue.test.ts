@@ -1,7 +1,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
-import type { Broker } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { AuditQueue } from "./audit-queue.ts";

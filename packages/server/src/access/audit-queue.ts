@@ -2,8 +2,8 @@
 import { randomUUID } from "node:crypto";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext, NewMessage } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import type { Logger } from "../observe/log.ts";
 import type { AuditRecord } from "./audit.ts";
 

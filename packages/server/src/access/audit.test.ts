@@ -1,7 +1,7 @@
 /** What is noted of acts and refusals, by a node and in the queue that its operator names. */
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { createLogger } from "../observe/log.ts";
 import { connect, sqsJson } from "../testing/door-calls.ts";
 import { startGuardedNode } from "../testing/guarded-node.ts";

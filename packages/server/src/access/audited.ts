@@ -1,5 +1,5 @@
 /** Notes what administrators do over plain HTTP. */
-import type { PlainHandler, PlainResponse } from "../exchange.ts";
+import type { PlainHandler, PlainResponse } from "../http/exchange.ts";
 import type { Guard, Knock } from "../http/guard.ts";
 import type { Audit } from "./audit.ts";
 

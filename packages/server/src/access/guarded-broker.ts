@@ -1,6 +1,6 @@
 /** The one place where calls are held to the rights of who makes them. */
 import type { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext, NewMessage } from "../broker.ts";
+import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
 import { CALL_NEEDS } from "./needs.ts";
 import { checkRoom, QueueTurns, type Room } from "./queue-room.ts";
 import { listSeenFigures } from "./seen-figures.ts";

@@ -3,7 +3,7 @@
  * until it closes; a proxy's is that of all keys whose calls it brings.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Connection } from "../exchange.ts";
+import type { Connection } from "../http/exchange.ts";
 
 /** How long a connection that was one too many stays open: its refusal has to reach the client. */
 const LINGER_MS = 1_000;

@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { Agent, request } from "node:http";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { connect, openStream, type Shown, sqsJson } from "../testing/door-calls.ts";
 import { type GuardedNode, startGuardedNode } from "../testing/guarded-node.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

@@ -3,7 +3,7 @@
  * the stream all end in a call of the broker, so a new call of any of them does not build without a row here; nor does
  * a new path of a node.
  */
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import type { Action } from "./rights.ts";
 
 /** An action; `see`: any right on the queue; `key`: any key at all. */

@@ -1,5 +1,6 @@
 /** What a node knows of access keys, put together: those of its configuration and those that its cluster keeps. */
 import type { NodeEngine } from "@kqueuey/replica";
+import { adviceOnOpenDoors } from "../auth/exposure-warning.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -7,7 +8,6 @@ import type { ClusterSettings } from "../engine/cluster-settings.ts";
 import { nodeClock } from "../node/clock.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { adviceOnOpenDoors } from "../open-doors.ts";
 import { Access } from "./access.ts";
 import { Audit } from "./audit.ts";
 import { ClusterKeys } from "./cluster-keys.ts";

@@ -4,9 +4,9 @@
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
 import { isMembers, type Members } from "../api/sqs/input.ts";
-import { parsePolicy } from "../api/sqs/policy.ts";
-import { isStatement } from "../api/sqs/policy-statements.ts";
 import { queueNameOfArn } from "../api/sqs/queue-url.ts";
+import { parsePolicy } from "../auth/policy.ts";
+import { isStatement } from "../auth/policy-statements.ts";
 import { parseRanges } from "../config/parse.ts";
 
 /** Who asks. */

@@ -1,6 +1,6 @@
 /** How many queues an access key may make. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext } from "../broker.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
 
 export interface Room {
   /** Of the access key. */

@@ -1,6 +1,6 @@
 /** Figures of the queues that a key may see: pages and sums are of these alone. */
-import type { CallContext } from "../broker.ts";
-import type { FiguresPage, FiguresQuery, Looking, QueueFigures } from "../looking.ts";
+import type { CallContext } from "../broker/broker.ts";
+import type { FiguresPage, FiguresQuery, Looking, QueueFigures } from "../broker/inspect-api.ts";
 
 /** Queues asked for in one go. */
 const LOOK_AT = 1_000;

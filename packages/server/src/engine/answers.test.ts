@@ -2,7 +2,7 @@
 import { encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { nodeCrc32 } from "../node/crc32.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { memorySettings } from "./cluster-settings.ts";

@@ -3,7 +3,7 @@ import { groupId } from "@kqueuey/base";
 import { queueId, type RefusalReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
-import type { CallSignal } from "../call-signal.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
 import { callEngine, refusalError } from "./calls.ts";
 
 const DESCRIBED: EngineReply = { kind: "described", view: undefined };

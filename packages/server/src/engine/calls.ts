@@ -3,7 +3,7 @@ import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { RefusalReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
-import type { CallSignal } from "../call-signal.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
 
 type Answer = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
 

@@ -11,7 +11,7 @@ import {
 } from "@kqueuey/queue";
 import type { Granted } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
-import type { PackedMessages } from "../broker.ts";
+import type { PackedMessages } from "../broker/broker.ts";
 import { type DeliveryContext, makeDelivery } from "./delivery.ts";
 import { Receipts } from "./receipts.ts";
 

@@ -16,7 +16,7 @@ import {
   writeMessageId,
 } from "@kqueuey/queue";
 import { type Granted, isFreshGrant } from "@kqueuey/replica";
-import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
+import type { Delivery, PackedMessages, ReceivedMessage } from "../broker/broker.ts";
 import { sequenceNumberOf } from "./fifo-messages.ts";
 import type { Receipts } from "./receipts.ts";
 

@@ -3,7 +3,7 @@ import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import type { CallSignal } from "../call-signal.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
 import { callEngine, queueNotFound, unexpected } from "./calls.ts";
 
 /** Where a queue lives. */

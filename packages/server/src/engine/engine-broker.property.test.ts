@@ -6,8 +6,8 @@
 import { decodeUtf8, encodeUtf8, must, toHex } from "@kqueuey/base";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { Broker, CallContext } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
 const CALL: CallContext = { principal: "tester", signal: new HangUp() };

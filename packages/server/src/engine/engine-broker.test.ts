@@ -1,8 +1,8 @@
 /** What a node says while it starts, and what calls mean when their options are left out. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { Broker, ReceivedMessage } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, ReceivedMessage } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 

@@ -17,9 +17,9 @@ import type {
   ReceiptRun,
   ReceiveOptions,
   SendResult,
-} from "../broker.ts";
+} from "../broker/broker.ts";
+import { readAbout } from "../members/node-info.ts";
 import { zoneOf } from "../members/zones.ts";
-import { readAbout } from "../node-about.ts";
 import { callEngine, unexpected } from "./calls.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { CATALOGUE } from "./directory.ts";

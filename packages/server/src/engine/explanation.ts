@@ -1,5 +1,5 @@
 /** Why a message isn't delivered now, in one sentence that says who has to do what, or how long it takes. */
-import type { Explanation } from "../looking.ts";
+import type { Explanation } from "../broker/inspect-api.ts";
 
 export interface Reasons {
   /** Undefined: neither the queue nor its dead-letter queue has the message. */

@@ -1,8 +1,8 @@
 /** What a worker says when it gives up on a message, and who reads it. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { Broker, LeaseRelease } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, LeaseRelease } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
 const call = { principal: "tester", signal: new HangUp() };

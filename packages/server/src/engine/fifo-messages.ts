@@ -2,7 +2,7 @@
 import { hash } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type FifoMessage, type GroupedMessage, KEY_BYTES, type SendMessage } from "@kqueuey/queue";
-import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "../broker.ts";
+import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "../broker/broker.ts";
 import { digestOf } from "./digests.ts";
 
 /** Why nothing is sent: a message that does not say all that a FIFO queue needs. */

@@ -1,8 +1,8 @@
 /** Calls whose answers were lost, tried again when their queue had been deleted and made anew under its name. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { Broker, CallContext } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
 const call = { principal: "tester", signal: new HangUp() };

@@ -1,8 +1,8 @@
 /** Messages with a key on a standard queue, as every API sends them. */
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { NewMessage } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { NewMessage } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 
 const call = { principal: "tester", signal: new HangUp() };

@@ -3,8 +3,8 @@ import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/bas
 import { queueId, sequence } from "@kqueuey/queue";
 import type { LookAnswer } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
-import type { Delivery, NewMessage } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Delivery, NewMessage } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CATALOGUE } from "./directory.ts";

@@ -10,7 +10,7 @@ import {
   type SeenMessage,
   type SeenQueue,
 } from "@kqueuey/replica";
-import type { CallContext } from "../broker.ts";
+import type { CallContext } from "../broker/broker.ts";
 import type {
   Explanation,
   FiguresPage,
@@ -21,7 +21,7 @@ import type {
   PeekedState,
   PeekQuery,
   QueueFigures,
-} from "../looking.ts";
+} from "../broker/inspect-api.ts";
 import { callEngine, queueNotFound, unexpected } from "./calls.ts";
 import { CATALOGUE, type QueuePlace } from "./directory.ts";
 import { explainBy } from "./explanation.ts";

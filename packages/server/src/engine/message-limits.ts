@@ -1,7 +1,7 @@
 /** What a queue's attributes do not let a message be. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
-import type { NewMessage } from "../broker.ts";
+import type { NewMessage } from "../broker/broker.ts";
 
 /** The longest delay of the hosted service. */
 const SHORT_DELAY_MS = 900_000;

@@ -2,7 +2,7 @@
 import { encodeUtf8, wallTime } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import type { NewMessage } from "../broker.ts";
+import type { NewMessage } from "../broker/broker.ts";
 import {
   fifoMessage,
   fifoRefusal,

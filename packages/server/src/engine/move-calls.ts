@@ -4,7 +4,7 @@ import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
 import { encodeCancelMove, encodeSetQueue, encodeStartMove } from "@kqueuey/queue";
-import type { Broker, CallContext, MoveTask } from "../broker.ts";
+import type { Broker, CallContext, MoveTask } from "../broker/broker.ts";
 import { answerOfFormer, callEngine, queueNotFound, unexpected } from "./calls.ts";
 import type { QueuePlace } from "./directory.ts";
 import { KEPT_NAMES, keepName, keptName } from "./kept-names.ts";

@@ -2,7 +2,7 @@
 import { wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { Pausing } from "./pausing.ts";

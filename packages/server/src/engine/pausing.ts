@@ -5,7 +5,7 @@
 import type { QueueId } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import type { CallContext } from "../broker.ts";
+import type { CallContext } from "../broker/broker.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 

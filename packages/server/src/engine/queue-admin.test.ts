@@ -1,7 +1,7 @@
 import { validateCommand } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import type { QueueAttributeChanges } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { QueueAttributeChanges } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { QueueAdmin } from "./queue-admin.ts";

@@ -20,8 +20,13 @@ import {
   encodeSetQueue,
   queueId as queueIdOf,
 } from "@kqueuey/queue";
-import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "../broker.ts";
-import type { CallSignal } from "../call-signal.ts";
+import type {
+  Broker,
+  CallContext,
+  QueueAttributeChanges,
+  QueueDescription,
+} from "../broker/broker.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
 import { answerOfFormer, queueNotFound, TriedOnFormerQueue } from "./calls.ts";
 import type { QueuePlace } from "./directory.ts";
 import { CATALOGUE } from "./directory.ts";

@@ -2,7 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome, Outcome, QueueAttributes, RefusalReason } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import type { CallContext } from "../broker.ts";
+import type { CallContext } from "../broker/broker.ts";
 import {
   callEngine,
   queueNotFound,

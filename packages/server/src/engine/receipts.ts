@@ -17,7 +17,7 @@ import {
   grantMac,
   packReceipts,
 } from "@kqueuey/queue";
-import type { ReceiptRun } from "../broker.ts";
+import type { ReceiptRun } from "../broker/broker.ts";
 import { macUnder } from "./digests.ts";
 
 /** The part of a MAC that receipts carry. */

@@ -2,8 +2,8 @@
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
-import type { ReceiveOptions } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { ReceiveOptions } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { nodeCrc32 } from "../node/crc32.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

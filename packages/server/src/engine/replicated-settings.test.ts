@@ -1,6 +1,6 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { memorySettings } from "./cluster-settings.ts";

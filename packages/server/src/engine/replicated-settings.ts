@@ -3,8 +3,8 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { type QueueMachine, SETTING_MARK, SETTING_TEXT } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import type { CallContext } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { CallContext } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import {
   type ClusterSettings,
   SETTING_NAME_BYTES_MAX,

@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import type { Crc32 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { CallContext, NewMessage } from "../broker.ts";
-import { unpackBodies } from "../broker.ts";
+import type { CallContext, NewMessage } from "../broker/broker.ts";
+import { unpackBodies } from "../broker/broker.ts";
 import {
   contentOfBodies,
   contentOfMessages,

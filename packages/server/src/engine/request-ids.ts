@@ -6,7 +6,7 @@ import { randomFillSync } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { Crc32 } from "@kqueuey/base";
 import { asKeyHash, type QueueId, type RequestId, withContent } from "@kqueuey/queue";
-import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "../broker.ts";
+import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "../broker/broker.ts";
 import { digestOf } from "./digests.ts";
 
 const ID_BYTES = 16;

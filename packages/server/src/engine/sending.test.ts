@@ -6,8 +6,8 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import type { Broker, NewMessage, PackedBodies, SendResult } from "../broker.ts";
-import { HangUp } from "../call-signal.ts";
+import type { Broker, NewMessage, PackedBodies, SendResult } from "../broker/broker.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { nodeCrc32 } from "../node/crc32.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

@@ -16,8 +16,14 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { sendTerms } from "@kqueuey/replica";
-import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "../broker.ts";
-import { unpackBodies } from "../broker.ts";
+import type {
+  CallContext,
+  NewMessage,
+  PackedBodies,
+  PackedSent,
+  SendResult,
+} from "../broker/broker.ts";
+import { unpackBodies } from "../broker/broker.ts";
 import { CommandWriters } from "./command-writers.ts";
 import type { QueuePlace } from "./directory.ts";
 import { fifoMessage, fifoRefusal, groupedMessage, sequenceNumberOf } from "./fifo-messages.ts";

@@ -29,7 +29,7 @@ import type {
   LeaseRelease,
   ReceiptResult,
   ReceiptRun,
-} from "../broker.ts";
+} from "../broker/broker.ts";
 import type { QueuePlace } from "./directory.ts";
 import type { CommandOutcome, QueueCalls } from "./queue-calls.ts";
 import { contentOfValues } from "./request-ids.ts";

@@ -1,7 +1,7 @@
 import http from "node:http";
 import { afterEach, expect, test, vi } from "vitest";
-import type { PlainRequest, PlainResponse } from "../exchange.ts";
 import { BodyTurns, type EndTurn } from "./body-turns.ts";
+import type { PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
 

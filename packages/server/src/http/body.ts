@@ -1,7 +1,7 @@
 /** Reading a request's body whole, within a bound of its own and one that all bodies share. */
 
-import type { Refusal } from "../exchange.ts";
 import type { BodyTurns, EndTurn } from "./body-turns.ts";
+import type { Refusal } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { NodeRequest } from "./node-types.ts";
 

@@ -1,7 +1,7 @@
 /** Lets nobody through who does not show that he may: for routes that do not ask themselves. */
 import { STATUS_CODES } from "node:http";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
-import type { Connection, PlainRequest, PlainResponse } from "../exchange.ts";
+import type { Connection, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { NodeRequest } from "./node-types.ts";
 import type { Origins } from "./origin.ts";
 import { refuseUpgrade } from "./respond.ts";

@@ -1,4 +1,4 @@
-import type { RequestHead } from "../exchange.ts";
+import type { RequestHead } from "./exchange.ts";
 import type { NodeRequest } from "./node-types.ts";
 
 /** A request's head as plain values. */

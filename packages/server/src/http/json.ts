@@ -1,5 +1,5 @@
 /** JSON as plain handlers take and give it. */
-import type { PlainRequest, PlainResponse } from "../exchange.ts";
+import type { PlainRequest, PlainResponse } from "./exchange.ts";
 
 export function json(status: number, value: unknown): PlainResponse {
   const headers = { "content-type": "application/json", "cache-control": "no-store" };

@@ -4,7 +4,7 @@ import http2 from "node:http2";
 import net from "node:net";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { afterEach, describe, expect, test } from "vitest";
-import type { Handover, PlainHandler, PlainRequest, PlainResponse } from "../exchange.ts";
+import type { Handover, PlainHandler, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
 import { exactPath, pathPrefix, type Routes } from "./router.ts";

@@ -1,8 +1,8 @@
 /** Requests that a client sent without waiting for the answers before, and then hung up. */
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
-import type { CallSignal } from "../call-signal.ts";
-import type { Handover, PlainResponse } from "../exchange.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
+import type { Handover, PlainResponse } from "./exchange.ts";
 import { createListener, type Listener } from "./listener.ts";
 
 const open: Listener[] = [];

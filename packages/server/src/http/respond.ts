@@ -1,7 +1,7 @@
 /** Writing a plain answer, and telling its handler whether the client can have got it. */
 
 import type { Duplex } from "node:stream";
-import type { PlainResponse } from "../exchange.ts";
+import type { PlainResponse } from "./exchange.ts";
 import type { NodeResponse } from "./node-types.ts";
 
 export interface RespondOptions {

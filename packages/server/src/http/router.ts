@@ -1,7 +1,7 @@
 /** Which handler answers a request: an ordered list of routes, the first that matches wins. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import type { PlainHandler, RequestHead } from "../exchange.ts";
+import type { PlainHandler, RequestHead } from "./exchange.ts";
 import type { NodeHandler } from "./node-types.ts";
 
 /** A handler of plain values: the listener reads the body, bounded, and writes the answer. */

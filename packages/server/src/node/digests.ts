@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { Digests } from "../digests.ts";
+import type { Digests } from "../host/digest-port.ts";
 import { md5Hex } from "./md5.ts";
 
 /**

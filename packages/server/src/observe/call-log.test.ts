@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { CallLog } from "./call-log.ts";
 import { createLogger } from "./log.ts";
 

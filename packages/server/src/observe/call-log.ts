@@ -6,8 +6,8 @@
  */
 import { isErrorCode } from "@kqueuey/contract";
 import type { ServedCall } from "@kqueuey/replica";
-import type { CallContext } from "../call-context.ts";
-import { isClustersFault } from "../call-id.ts";
+import type { CallContext } from "../broker/call-context.ts";
+import { isClustersFault } from "../broker/call-id.ts";
 import type { LogFields, Logger } from "./log.ts";
 
 /** A call that takes so long is told. Receives wait for messages, which is no trouble. */

@@ -17,7 +17,7 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import { WebSocket } from "ws";
-import { dateOf } from "../api/sqs/signature.ts";
+import { dateOf } from "../auth/signature.ts";
 import { signHeader } from "./request-signer.ts";
 
 /** `who`: a key is asked for; `denied`: the key may not do this; `throttled`: not so often; `passes`: whatever else the answer is. */

@@ -1,9 +1,9 @@
 /** A node's client port as it stands before clients, over an engine in memory, for tests of who may do what. */
 import type { KeyAdmin } from "../access/key-admin.ts";
 import { NodeAccess } from "../access/node-access.ts";
-import { ClientPort } from "../client-port.ts";
 import { loadConfig } from "../config/load.ts";
 import type { ServerConfig } from "../config/spec.ts";
+import { ClientPort } from "../lifecycle/client-port.ts";
 import { Conditions } from "../observe/conditions.ts";
 import { createLogger } from "../observe/log.ts";
 import { Histogram } from "../observe/metrics/histogram.ts";

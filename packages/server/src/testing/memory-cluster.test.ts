@@ -1,7 +1,7 @@
 /** Time in a memory cluster is the test's, and the engine's promises hold under it. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { HangUp } from "../call-signal.ts";
+import { HangUp } from "../broker/call-signal.ts";
 import { CATALOGUE } from "../engine/directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 

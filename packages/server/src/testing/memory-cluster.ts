@@ -16,7 +16,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import type { NodeEngine, ServedCall } from "@kqueuey/replica";
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../engine/directory.ts";
 import { nodeCrc32 } from "../node/crc32.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";

@@ -1,9 +1,9 @@
 /** The doors of a cluster in memory: each node's stream and its SQS API, as clients of a real cluster find them. */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import { CATALOGUE } from "../engine/directory.ts";
-import type { PlainRequest, PlainResponse } from "../exchange.ts";
+import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import { nodeDigests } from "../node/digests.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 import { type FaultRates, MemoryFaults } from "./memory-faults.ts";

@@ -4,7 +4,7 @@ import { must, nodeId, type Prng } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import type { ClusterSettings } from "../engine/cluster-settings.ts";
 import { CATALOGUE } from "../engine/directory.ts";
 import { EngineBroker, type EngineBrokerOptions } from "../engine/engine-broker.ts";

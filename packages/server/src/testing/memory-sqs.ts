@@ -1,5 +1,5 @@
 /** The SQS API of one process of a node in memory: as behind a connection, which may end before the answer is there. */
-import type { PlainHandler, PlainRequest, PlainResponse } from "../exchange.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 
 export class MemorySqs {

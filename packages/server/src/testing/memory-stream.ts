@@ -11,7 +11,7 @@ import {
   type StreamContext,
   type StreamNode,
 } from "../api/rpc/stream-connection.ts";
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 
 /** What the client's end is told; as the client's transport has it. */

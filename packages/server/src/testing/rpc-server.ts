@@ -3,7 +3,7 @@ import { STREAM_PATH } from "@kqueuey/contract";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
 import type { StreamLimits } from "../api/rpc/stream-connection.ts";
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
-import type { Broker } from "../broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import { createListener } from "../http/listener.ts";
 import { pathPrefix } from "../http/router.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ClusterKeys } from "../../access/cluster-keys.ts";
 import { KeyAdmin } from "../../access/key-admin.ts";
-import { HangUp } from "../../call-signal.ts";
+import { HangUp } from "../../broker/call-signal.ts";
 import { memorySettings } from "../../engine/cluster-settings.ts";
 import { createAccessHandler } from "./access.ts";
 

@@ -7,7 +7,7 @@ import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { KeyAdmin } from "../../access/key-admin.ts";
 import { type KeyLimits, LIMIT_NAMES } from "../../access/throttle.ts";
 import type { AuthMode } from "../../config/spec.ts";
-import type { PlainHandler, PlainRequest } from "../../exchange.ts";
+import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { type Knock, plainKnockOf } from "../../http/guard.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 

@@ -1,6 +1,6 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
-import type { PlainHandler, PlainResponse } from "../../exchange.ts";
+import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createHealthHandlers } from "./health.ts";
 

@@ -3,8 +3,8 @@
  * requests (`/readyz`), what does it know of its cluster (`/clusterz`). Answers are JSON and never cached.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
-import type { Broker } from "../../broker.ts";
-import type { PlainHandler, PlainRequest, PlainResponse } from "../../exchange.ts";
+import type { Broker } from "../../broker/broker.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { json } from "../../http/json.ts";
 
 /** What the probes need to know of the node. */

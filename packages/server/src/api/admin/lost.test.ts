@@ -1,6 +1,6 @@
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { PlainRequest } from "../../exchange.ts";
+import type { PlainRequest } from "../../http/exchange.ts";
 import { createLostHandler, type LostPort } from "./lost.ts";
 
 const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a-uuid" };

@@ -5,7 +5,7 @@
  */
 import { logIndex } from "@kqueuey/base";
 import type { Replica } from "@kqueuey/replica";
-import type { PlainHandler, PlainRequest, PlainResponse } from "../../exchange.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 
 /** Messages named in one answer, and given up by one request. */

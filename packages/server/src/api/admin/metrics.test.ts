@@ -1,7 +1,7 @@
 /** What Prometheus is told, by one node and by three. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { HangUp } from "../../call-signal.ts";
+import { HangUp } from "../../broker/call-signal.ts";
 import { CATALOGUE } from "../../engine/directory.ts";
 import { nodeClock } from "../../node/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";

@@ -1,5 +1,5 @@
 /** `GET /metrics`: what Prometheus asks for. `?queues=N` tells of more or fewer queues by name. */
-import type { PlainHandler, PlainResponse } from "../../exchange.ts";
+import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import { EXPOSITION_TYPE } from "../../observe/metrics/exposition.ts";
 
 /** A queue is four lines; who has more queues asks for them, and knows what that costs the other side. */

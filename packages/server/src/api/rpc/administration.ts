@@ -29,7 +29,7 @@ import type {
   StatusRequest,
   StatusResponseSchema,
 } from "@kqueuey/contract";
-import type { Broker } from "../../broker.ts";
+import type { Broker } from "../../broker/broker.ts";
 import type { Caller } from "./calls.ts";
 import {
   contextFor,

@@ -35,9 +35,9 @@ import type {
   ReceiptResult,
   ReceiveOptions,
   SendResult,
-} from "../../broker.ts";
-import { unpackBodies } from "../../broker.ts";
-import type { CallSignal } from "../../call-signal.ts";
+} from "../../broker/broker.ts";
+import { unpackBodies } from "../../broker/broker.ts";
+import type { CallSignal } from "../../broker/call-signal.ts";
 import { describeWrongId, describeWrongMessage } from "./check-message.ts";
 import { checkTags } from "./check-tags.ts";
 

@@ -1,7 +1,7 @@
 /** What can be wrong with one message of a send. The queue's own maximum size is the broker's to check. */
 import type { Limits } from "@kqueuey/contract";
 import { describeOutOfRange, KQueueyError } from "@kqueuey/contract";
-import type { MessageAttribute, NewMessage } from "../../broker.ts";
+import type { MessageAttribute, NewMessage } from "../../broker/broker.ts";
 
 const ATTRIBUTE_NAME = /^[A-Za-z0-9_.-]{1,256}$/;
 const ATTRIBUTE_TYPE = /^(String|Number|Binary)(\.[^\0]{1,256})?$/;

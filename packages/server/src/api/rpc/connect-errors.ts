@@ -4,7 +4,7 @@ import { create, toBinary, toJson } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { ErrorCode, ErrorSpec } from "@kqueuey/contract";
 import { ERRORS, ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
-import { withCallId } from "../../call-id.ts";
+import { withCallId } from "../../broker/call-id.ts";
 
 const CODES: Readonly<Record<ErrorSpec["rpc"], Code>> = {
   invalid_argument: Code.InvalidArgument,

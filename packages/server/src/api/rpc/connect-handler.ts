@@ -16,8 +16,8 @@ import {
   universalResponseToNodeResponse,
 } from "@connectrpc/connect-node";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
-import type { Broker, Delivery } from "../../broker.ts";
-import { CALL_ID_HEADER, callIdOf } from "../../call-id.ts";
+import type { Broker, Delivery } from "../../broker/broker.ts";
+import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { BodyBudget } from "../../http/body.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";

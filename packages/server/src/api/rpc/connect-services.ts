@@ -9,8 +9,8 @@ import {
   QueueService,
   StatusResponseSchema,
 } from "@kqueuey/contract";
-import type { Broker, Delivery } from "../../broker.ts";
-import { KnownCall } from "../../call-signal.ts";
+import type { Broker, Delivery } from "../../broker/broker.ts";
+import { KnownCall } from "../../broker/call-signal.ts";
 import { type Administration, createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";

@@ -4,7 +4,7 @@ import { connect } from "node:http2";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { SendRequestSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
-import { HangUp } from "../../call-signal.ts";
+import { HangUp } from "../../broker/call-signal.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { startRpcServer } from "../../testing/rpc-server.ts";
 

@@ -12,8 +12,8 @@ import type {
   QueueFiguresSchema,
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { Broker } from "../../broker.ts";
-import type { PeekedMessage, PeekedState, QueueFigures } from "../../looking.ts";
+import type { Broker } from "../../broker/broker.ts";
+import type { PeekedMessage, PeekedState, QueueFigures } from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
 import { toAttribute } from "./translate.ts";
 

@@ -49,7 +49,7 @@ import {
   StatusRequestSchema,
   StatusResponseSchema,
 } from "@kqueuey/contract";
-import type { Broker, Delivery, PackedMessages } from "../../broker.ts";
+import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
 import { createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";

@@ -29,9 +29,9 @@ import {
   StreamWelcomeSchema,
   type WireWriter,
 } from "@kqueuey/contract";
-import type { Delivery } from "../../broker.ts";
-import { withCallId } from "../../call-id.ts";
-import { HangUp, KnownCall } from "../../call-signal.ts";
+import type { Delivery } from "../../broker/broker.ts";
+import { withCallId } from "../../broker/call-id.ts";
+import { HangUp, KnownCall } from "../../broker/call-signal.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import type { StreamAnswer, StreamCall } from "./stream-calls.ts";

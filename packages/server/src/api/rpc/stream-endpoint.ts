@@ -1,7 +1,7 @@
 /** The stream's WebSocket endpoint: takes upgrades over from the listener and looks after the connections. */
 import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
-import type { Broker } from "../../broker.ts";
+import type { Broker } from "../../broker/broker.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import { createStreamCalls } from "./stream-calls.ts";

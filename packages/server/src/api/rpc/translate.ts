@@ -43,8 +43,8 @@ import type {
   ReceiptResult,
   ReceivedMessage,
   SendResult,
-} from "../../broker.ts";
-import { unpackBodies } from "../../broker.ts";
+} from "../../broker/broker.ts";
+import { unpackBodies } from "../../broker/broker.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;

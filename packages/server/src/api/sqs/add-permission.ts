@@ -1,6 +1,3 @@
-import { NO_OUTPUT, type SqsAction } from "./call.ts";
-import { invalidParameter, missingParameter } from "./errors.ts";
-import { type Members, requiredText, textList } from "./input.ts";
 import {
   ACTIONS_MAX,
   checkCount,
@@ -12,7 +9,10 @@ import {
   parsePolicy,
   policyText,
   STATEMENTS_MAX,
-} from "./policy.ts";
+} from "../../auth/policy.ts";
+import { NO_OUTPUT, type SqsAction } from "./call.ts";
+import { invalidParameter, missingParameter } from "./errors.ts";
+import { type Members, requiredText, textList } from "./input.ts";
 import { queueArn, queueNameOf } from "./queue-url.ts";
 
 /** What a queue's owner may let others do; the rest is the owner's. */

@@ -1,5 +1,5 @@
 /** Which attributes a receive asks for: by name, by prefix, or all. */
-import type { MessageAttribute } from "../../broker.ts";
+import type { MessageAttribute } from "../../broker/broker.ts";
 import { type Members, textList } from "./input.ts";
 
 /** Whether the system attribute `name` is asked for. */

@@ -3,7 +3,7 @@
  * whole; a fault of one entry fails that entry alone.
  */
 import { must } from "@kqueuey/base";
-import type { ReceiptResult } from "../../broker.ts";
+import type { ReceiptResult } from "../../broker/broker.ts";
 import type { SqsAnswer, SqsCall } from "./call.ts";
 import { echo, missingParameter, SqsError } from "./errors.ts";
 import { type Members, optionalStructures, optionalText } from "./input.ts";

@@ -1,6 +1,6 @@
 /** What every action of SQS is given and gives back. */
-import type { Broker, CallContext, Delivery } from "../../broker.ts";
-import type { Digests } from "../../digests.ts";
+import type { Broker, CallContext, Delivery } from "../../broker/broker.ts";
+import type { Digests } from "../../host/digest-port.ts";
 import type { Members } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
 

@@ -1,5 +1,5 @@
 import { must } from "@kqueuey/base";
-import type { ReceiptResult } from "../../broker.ts";
+import type { ReceiptResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { invalidParameter, receiptHandleIsInvalid, type SqsError } from "./errors.ts";

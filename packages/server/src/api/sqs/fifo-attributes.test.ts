@@ -1,6 +1,6 @@
 /** The attributes of FIFO queues: what they may be, what is shown, and what may be changed. */
 import { beforeEach, describe, expect, test } from "vitest";
-import type { CallContext } from "../../broker.ts";
+import type { CallContext } from "../../broker/broker.ts";
 import { errorOutput, SqsCaller } from "../../testing/sqs-caller.ts";
 
 const VALUE = "com.amazonaws.sqs#InvalidAttributeValue";

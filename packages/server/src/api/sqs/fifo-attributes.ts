@@ -1,5 +1,5 @@
 /** The attributes that only FIFO queues have, and their rules when such a queue is made. */
-import type { QueueDescription } from "../../broker.ts";
+import type { QueueDescription } from "../../broker/broker.ts";
 import { invalidAttributeValue, invalidParameter, SqsError, unknownAttribute } from "./errors.ts";
 
 const CHOICES: Readonly<Record<string, readonly string[]>> = {

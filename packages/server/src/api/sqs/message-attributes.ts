@@ -1,6 +1,6 @@
 /** Message attributes: from a request's members, with every rule of SQS, and back into an answer's. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
-import type { MessageAttribute } from "../../broker.ts";
+import type { MessageAttribute } from "../../broker/broker.ts";
 import { decodeBase64, encodeBase64 } from "./base64.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
 import { echo, SqsError } from "./errors.ts";

@@ -1,7 +1,7 @@
 /** Digests against those recorded from the service. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { MessageAttribute } from "../../broker.ts";
+import type { MessageAttribute } from "../../broker/broker.ts";
 import { nodeDigests } from "../../node/digests.ts";
 import { attributesDigest, digestOf, hexOf } from "./message-digest.ts";
 

@@ -5,8 +5,8 @@
  * digest for message attributes".
  */
 import { encodeUtf8 } from "@kqueuey/base";
-import type { MessageAttribute } from "../../broker.ts";
-import type { Digests } from "../../digests.ts";
+import type { MessageAttribute } from "../../broker/broker.ts";
+import type { Digests } from "../../host/digest-port.ts";
 
 /** Lower-case hex of a digest. */
 export function hexOf(digest: Uint8Array): string {

@@ -1,6 +1,6 @@
 /** The rules of message move tasks: which queue an ARN names, what a task's handle is, how a task is shown. */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { MoveTask, QueueDescription } from "../../broker.ts";
+import type { MoveTask, QueueDescription } from "../../broker/broker.ts";
 import { decodeBase64 } from "./base64.ts";
 import type { SqsCall, SqsIdentity } from "./call.ts";
 import { SqsError } from "./errors.ts";

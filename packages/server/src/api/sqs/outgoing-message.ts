@@ -1,7 +1,7 @@
 /** A message to send: its members checked, its digests made, its size counted. Used by single sends and batches. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
-import type { MessageAttribute, NewMessage, SendResult } from "../../broker.ts";
+import type { MessageAttribute, NewMessage, SendResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import type { SqsCall } from "./call.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";

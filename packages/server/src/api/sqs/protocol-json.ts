@@ -1,6 +1,6 @@
 /** SQS's AWS JSON 1.0 protocol: the action in a header, members as one JSON object, errors by shape name. */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { PlainRequest, PlainResponse, RequestHead } from "../../exchange.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
 import { isMembers, type Members } from "./input.ts";
 import { hasTooManyValues } from "./json-size.ts";

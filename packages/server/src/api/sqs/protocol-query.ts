@@ -1,5 +1,5 @@
 /** SQS's older Query protocol (2012-11-05): parameters of a form or a query string in, XML out. */
-import type { PlainRequest, PlainResponse, RequestHead } from "../../exchange.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { echo, SqsError } from "./errors.ts";
 import type { Members } from "./input.ts";
 import type { AnswerTo, Protocol, ProtocolRequest } from "./protocol.ts";

@@ -1,7 +1,7 @@
 /** What a request of SQS looks like on the wire, and what its answers do: headers, statuses, error shapes. */
 import { ERRORS, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { RequestHead } from "../../exchange.ts";
+import type { RequestHead } from "../../http/exchange.ts";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 import { isSqsRequest } from "./sqs-api.ts";
 

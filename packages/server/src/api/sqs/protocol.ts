@@ -1,5 +1,5 @@
 /** What SQS's two protocols have in common: a request becomes an action's name and members, members an answer. */
-import type { PlainRequest, PlainResponse, RequestHead } from "../../exchange.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import type { SqsError } from "./errors.ts";
 import type { Members } from "./input.ts";
 

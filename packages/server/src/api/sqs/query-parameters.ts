@@ -4,7 +4,7 @@
  * query-members.ts.
  */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { PlainRequest } from "../../exchange.ts";
+import type { PlainRequest } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
 
 /** A batch of 1,000 messages with ten attributes each has some 35,000. */

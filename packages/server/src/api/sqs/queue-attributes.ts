@@ -1,6 +1,12 @@
 /** Queue attributes as SQS has them, texts by name, from and to the broker's. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { QueueAttributeChanges, QueueAttributes, QueueDescription } from "../../broker.ts";
+import { checkPolicyCounts, parsePolicy } from "../../auth/policy.ts";
+import { isAccessPolicy, policyMeaning } from "../../auth/policy-statements.ts";
+import type {
+  QueueAttributeChanges,
+  QueueAttributes,
+  QueueDescription,
+} from "../../broker/broker.ts";
 import type { SqsCall, SqsIdentity } from "./call.ts";
 import { reusePeriodText, withOneEncryption } from "./encryption-attributes.ts";
 import { invalidAttributeValue, invalidParameter, unknownAttribute } from "./errors.ts";
@@ -12,8 +18,6 @@ import {
   readFifoAttribute,
 } from "./fifo-attributes.ts";
 import { isWithinRange, type SqsLimits, type SqsRange } from "./limits.ts";
-import { checkPolicyCounts, parsePolicy } from "./policy.ts";
-import { isAccessPolicy, policyMeaning } from "./policy-statements.ts";
 import { isFifoQueueName, queueArn } from "./queue-url.ts";
 import {
   allowsSource,

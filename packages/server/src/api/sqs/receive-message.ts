@@ -1,6 +1,11 @@
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { Delivery, MessageAttribute, ReceivedMessage, ReceiveOptions } from "../../broker.ts";
+import type {
+  Delivery,
+  MessageAttribute,
+  ReceivedMessage,
+  ReceiveOptions,
+} from "../../broker/broker.ts";
 import {
   type AttributeSelection,
   readAttributeSelection,

@@ -1,5 +1,5 @@
 /** The JSON texts about dead letters: RedrivePolicy (of a source) and RedriveAllowPolicy (of a target). */
-import type { QueueAttributes } from "../../broker.ts";
+import type { QueueAttributes } from "../../broker/broker.ts";
 import type { SqsIdentity } from "./call.ts";
 import { invalidParameter, SqsError } from "./errors.ts";
 import { isMembers, type Members } from "./input.ts";

@@ -1,7 +1,7 @@
+import { editPolicy, hasLabel, mayBeRetry, parsePolicy, policyText } from "../../auth/policy.ts";
 import { readLabel } from "./add-permission.ts";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { invalidParameter } from "./errors.ts";
-import { editPolicy, hasLabel, mayBeRetry, parsePolicy, policyText } from "./policy.ts";
 import { queueNameOf } from "./queue-url.ts";
 
 /** RemovePermission: the statement of that label goes; the policy goes with its last one. */

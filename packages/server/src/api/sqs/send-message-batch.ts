@@ -1,5 +1,5 @@
 import { encodeUtf8, must } from "@kqueuey/base";
-import { NO_DEDUPLICATION_ID, type SendResult } from "../../broker.ts";
+import { NO_DEDUPLICATION_ID, type SendResult } from "../../broker/broker.ts";
 import {
   type BatchEntry,
   batchAnswer,

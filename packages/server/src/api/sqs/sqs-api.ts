@@ -3,19 +3,19 @@
  * authenticator signatures are not checked; the access key id that a request names is its sender all the same.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext } from "../../broker.ts";
-import { CALL_ID_HEADER, callIdOf } from "../../call-id.ts";
-import { KnownCall } from "../../call-signal.ts";
-import type { Digests } from "../../digests.ts";
+import type { Authenticate } from "../../auth/authenticator.ts";
+import type { Broker, CallContext } from "../../broker/broker.ts";
+import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
+import { KnownCall } from "../../broker/call-signal.ts";
+import type { Digests } from "../../host/digest-port.ts";
 import type {
   PlainHandler,
   PlainRequest,
   PlainResponse,
   Refusal,
   RequestHead,
-} from "../../exchange.ts";
+} from "../../http/exchange.ts";
 import { findAction } from "./actions.ts";
-import type { Authenticate } from "./authenticator.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import type { SqsAnswer, SqsCall, SqsSettings } from "./call.ts";
 import { createQueue } from "./create-queue.ts";

@@ -1,5 +1,5 @@
 /** The rules of visibility timeouts, which receives and changes of visibility share. */
-import type { ReceiptResult } from "../../broker.ts";
+import type { ReceiptResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import {
   invalidParameter,

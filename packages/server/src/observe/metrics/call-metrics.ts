@@ -1,6 +1,12 @@
 /** Counts and times what the APIs ask of a broker, whichever API it is. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
-import type { Broker, Delivery, PackedSent, ReceiptResult, SendResult } from "../../broker.ts";
+import type {
+  Broker,
+  Delivery,
+  PackedSent,
+  ReceiptResult,
+  SendResult,
+} from "../../broker/broker.ts";
 import type { AnsweredCall, CallLog } from "../call-log.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram } from "./histogram.ts";

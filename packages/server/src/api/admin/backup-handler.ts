@@ -8,13 +8,13 @@ import { logIndex } from "@kqueuey/base";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { CATALOGUE } from "../engine/directory.ts";
-import type { NodeHandler, NodeResponse } from "../http/node-types.ts";
-import { nodeClock } from "../node/clock.ts";
-import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
-import { bytesOfKeys, encodeKeys, keysKnownAt } from "./kept-keys.ts";
-import { rememberBackup } from "./last-backup.ts";
+import { encodeBackupHead, encodePieceLength } from "../../backup/backup-file.ts";
+import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/kept-keys.ts";
+import { rememberBackup } from "../../backup/last-backup.ts";
+import type { ClusterSettings } from "../../engine/cluster-settings.ts";
+import { CATALOGUE } from "../../engine/directory.ts";
+import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
+import { nodeClock } from "../../node/clock.ts";
 
 /** A reader that takes nothing for so long is gone. */
 const STILL_MS_MAX = 600_000;

@@ -1,9 +1,9 @@
 import { incarnation, must, nodeId } from "@kqueuey/base";
 import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "./engine/directory.ts";
+import { CATALOGUE } from "../engine/directory.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { judge } from "./peer-port.ts";
-import { MemoryCluster } from "./testing/memory-cluster.ts";
 
 test("a node is told that it was removed once that is decided, not when one log alone says so", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });

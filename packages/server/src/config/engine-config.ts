@@ -2,9 +2,9 @@
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import type { NodeConfig } from "@kqueuey/replica";
-import { formatAddress } from "./config/parse.ts";
-import type { ServerConfig } from "./config/spec.ts";
-import { CATALOGUE } from "./engine/directory.ts";
+import { CATALOGUE } from "../engine/directory.ts";
+import { formatAddress } from "./parse.ts";
+import type { ServerConfig } from "./spec.ts";
 
 const MIB = 1_048_576;
 const CALLS_MAX = 100_000;

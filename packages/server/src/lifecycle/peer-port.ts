@@ -2,15 +2,15 @@
 import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
-import { parseAddress } from "./config/parse.ts";
-import type { ServerConfig } from "./config/spec.ts";
-import { CATALOGUE } from "./engine/directory.ts";
-import { clusterIdBytes } from "./engine-config.ts";
-import { nodeRandom } from "./node/random.ts";
-import type { Logger } from "./observe/log.ts";
-import { PeerLog } from "./observe/peer-log.ts";
-import type { PeerSockets } from "./transport/peer-sockets.ts";
-import { type PeerAddress, Transport } from "./transport/transport.ts";
+import { clusterIdBytes } from "../config/engine-config.ts";
+import { parseAddress } from "../config/parse.ts";
+import type { ServerConfig } from "../config/spec.ts";
+import { CATALOGUE } from "../engine/directory.ts";
+import { nodeRandom } from "../node/random.ts";
+import type { Logger } from "../observe/log.ts";
+import { PeerLog } from "../observe/peer-log.ts";
+import type { PeerSockets } from "../transport/peer-sockets.ts";
+import { type PeerAddress, Transport } from "../transport/transport.ts";
 
 const MIB = 1_048_576;
 /** A frame between nodes holds one entry (8 MiB at most) or one answer, with room for what goes around it. */

@@ -1,7 +1,7 @@
 /** What a node has to say about who may use it. */
 
-import { isLoopback } from "./config/parse.ts";
-import type { ServerConfig } from "./config/spec.ts";
+import { isLoopback } from "../config/parse.ts";
+import type { ServerConfig } from "../config/spec.ts";
 
 /**
  * Advice for the node's owner; undefined where there is nothing to say. On loopback whoever reaches the node could read

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
-import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
 
 /** Where the cluster's first node gives copies; its time goes on. */

@@ -1,11 +1,11 @@
 /** A node's certificates: those for its clients and those for the other nodes, renewed while it runs. */
-import type { ServerConfig } from "./config/spec.ts";
-import type { Certificate } from "./http/listener.ts";
-import { CertificateFolder, type Credentials } from "./node/certificates.ts";
-import { nodeClock } from "./node/clock.ts";
-import type { Conditions } from "./observe/conditions.ts";
-import type { Logger } from "./observe/log.ts";
-import { EitherSockets, type PeerSockets, TlsSockets } from "./transport/peer-sockets.ts";
+import type { ServerConfig } from "../config/spec.ts";
+import type { Certificate } from "../http/listener.ts";
+import { CertificateFolder, type Credentials } from "../node/certificates.ts";
+import { nodeClock } from "../node/clock.ts";
+import type { Conditions } from "../observe/conditions.ts";
+import type { Logger } from "../observe/log.ts";
+import { EitherSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
 
 /** Who renews certificates by hand wants two weeks; who has it done for him does it long before. */
 const SOON_MS = 14 * 86_400_000;

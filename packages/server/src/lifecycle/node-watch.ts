@@ -3,16 +3,16 @@
  * disk.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { NodeAccess } from "./access/node-access.ts";
+import type { NodeAccess } from "../access/node-access.ts";
+import { CATALOGUE } from "../engine/directory.ts";
+import type { Draining } from "../members/draining.ts";
+import type { OwnZone } from "../members/zones.ts";
+import { nodeClock } from "../node/clock.ts";
+import type { StartReserve } from "../node/start-reserve.ts";
+import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
+import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";
 import type { Encryption } from "./encryption.ts";
-import { CATALOGUE } from "./engine/directory.ts";
-import type { Draining } from "./members/draining.ts";
-import type { OwnZone } from "./members/zones.ts";
-import { nodeClock } from "./node/clock.ts";
-import type { StartReserve } from "./node/start-reserve.ts";
-import { type Conditions, DISK_FULL } from "./observe/conditions.ts";
-import type { Logger } from "./observe/log.ts";
 
 const EVERY_MS = 1_000;
 /** Wall clocks outside of these years are wrong: a machine without a battery begins in 1970. */

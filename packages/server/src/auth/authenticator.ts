@@ -10,9 +10,9 @@ import {
   KEY_TYPE_IDENTIFIER,
   SignatureV4Base,
 } from "@smithy/signature-v4";
-import type { PlainRequest } from "../../exchange.ts";
-import { echo, SqsError } from "./errors.ts";
-import { decodeQuery } from "./query-parameters.ts";
+import { echo, SqsError } from "../api/sqs/errors.ts";
+import { decodeQuery } from "../api/sqs/query-parameters.ts";
+import type { PlainRequest } from "../http/exchange.ts";
 import { dateOf, millisOf, readSignature, type Signature } from "./signature.ts";
 
 /**

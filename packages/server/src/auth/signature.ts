@@ -2,9 +2,10 @@
  * What a request says of its signature (AWS Signature Version 4): in the Authorization header, or, in a
  * presigned URL, in the query string. Only read here; authenticator.ts verifies it.
  */
-import type { RequestHead } from "../../exchange.ts";
-import { echo, SqsError } from "./errors.ts";
-import { decodeQuery } from "./query-parameters.ts";
+
+import { echo, SqsError } from "../api/sqs/errors.ts";
+import { decodeQuery } from "../api/sqs/query-parameters.ts";
+import type { RequestHead } from "../http/exchange.ts";
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 

@@ -2,7 +2,7 @@
  * An HTTP exchange as plain values: what the listener gives a handler and what it takes back. The
  * APIs see this and no socket, so they run in memory in tests as they do behind the network.
  */
-import type { CallSignal } from "./call-signal.ts";
+import type { CallSignal } from "../broker/call-signal.ts";
 
 /** What is looked at of the connection that a request came by, which it shares with others. */
 export interface Connection {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { readAbout, SelfPortrait } from "./node-about.ts";
+import { readAbout, SelfPortrait } from "./node-info.ts";
 
 test("a node tells the room on its disk, and others read it", async () => {
   const portrait = new SelfPortrait("/", () => ({ version: "1.2.3" }));

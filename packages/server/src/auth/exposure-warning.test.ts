@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { adviceOnOpenDoors } from "./open-doors.ts";
+import { adviceOnOpenDoors } from "./exposure-warning.ts";
 
 describe("a node that starts", () => {
   const here = { host: "127.0.0.1", port: 9324 };

@@ -1,13 +1,13 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { createSqsApi } from "./api/sqs/sqs-api.ts";
+import { createSqsApi } from "../api/sqs/sqs-api.ts";
+import { nodeDigests } from "../node/digests.ts";
+import { CallLog } from "../observe/call-log.ts";
+import { createLogger } from "../observe/log.ts";
+import { CallMetrics } from "../observe/metrics/call-metrics.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { callIdOf, withCallId } from "./call-id.ts";
 import { HangUp } from "./call-signal.ts";
-import { nodeDigests } from "./node/digests.ts";
-import { CallLog } from "./observe/call-log.ts";
-import { createLogger } from "./observe/log.ts";
-import { CallMetrics } from "./observe/metrics/call-metrics.ts";
-import { MemoryCluster } from "./testing/memory-cluster.ts";
 
 /** Three nodes that write logs; calls come to one that does not lead. */
 function setUp(level: "info" | "debug") {

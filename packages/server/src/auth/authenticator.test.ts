@@ -6,8 +6,8 @@ import {
   type SigningOptions,
   signHeader,
   type ToSign,
-} from "../../testing/request-signer.ts";
-import { SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
+} from "../testing/request-signer.ts";
+import { SqsCaller, type SqsReply } from "../testing/sqs-caller.ts";
 import { createAuthenticator } from "./authenticator.ts";
 import { dateOf } from "./signature.ts";
 

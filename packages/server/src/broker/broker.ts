@@ -4,10 +4,10 @@
  * implementation finds the leader.
  */
 import type { KQueueyError } from "@kqueuey/contract";
-import type { LastBackup } from "./backup/last-backup.ts";
+import type { LastBackup } from "../backup/last-backup.ts";
+import type { NodeAbout } from "../members/node-info.ts";
 import type { CallContext } from "./call-context.ts";
-import type { Looking } from "./looking.ts";
-import type { NodeAbout } from "./node-about.ts";
+import type { Looking } from "./inspect-api.ts";
 
 export type { CallContext } from "./call-context.ts";
 

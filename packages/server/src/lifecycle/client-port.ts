@@ -5,59 +5,59 @@
 import { randomUUID } from "node:crypto";
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import { AuditQueue } from "./access/audit-queue.ts";
-import { auditPassing, auditPlain } from "./access/audited.ts";
-import { guardBroker } from "./access/guarded-broker.ts";
-import { type GuardedPath, PATH_NEEDS } from "./access/needs.ts";
-import type { NodeAccess } from "./access/node-access.ts";
-import { ACCESS_PATH_PREFIX, createAccessHandler } from "./api/admin/access.ts";
-import { createHealthHandlers } from "./api/admin/health.ts";
-import { createLostHandler } from "./api/admin/lost.ts";
-import { createMetricsHandler } from "./api/admin/metrics.ts";
-import { createConnectHandler, RPC_PATH_PREFIX } from "./api/rpc/connect-handler.ts";
-import { StreamEndpoint } from "./api/rpc/stream-endpoint.ts";
-import { SQS_LIMITS } from "./api/sqs/limits.ts";
-import { createSqsApi, isSqsRequest } from "./api/sqs/sqs-api.ts";
-import { createBackupHandler } from "./backup/backup-handler.ts";
-import type { Broker } from "./broker.ts";
-import type { ServerConfig } from "./config/spec.ts";
+import { AuditQueue } from "../access/audit-queue.ts";
+import { auditPassing, auditPlain } from "../access/audited.ts";
+import { guardBroker } from "../access/guarded-broker.ts";
+import { type GuardedPath, PATH_NEEDS } from "../access/needs.ts";
+import type { NodeAccess } from "../access/node-access.ts";
+import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access.ts";
+import { createBackupHandler } from "../api/admin/backup-handler.ts";
 import {
   CONSOLE_FOLDERS,
   createConsoleHandler,
   isConsoleRequest,
-} from "./console/console-handler.ts";
-import type { ClusterSettings } from "./engine/cluster-settings.ts";
-import { CATALOGUE } from "./engine/directory.ts";
-import { EngineBroker } from "./engine/engine-broker.ts";
-import type { PlainHandler, RequestHead } from "./exchange.ts";
-import { guardPlain, guardRaw, guardUpgrade, knockOf } from "./http/guard.ts";
-import { type Certificate, createListener, type Listener } from "./http/listener.ts";
-import type { NodeHandler } from "./http/node-types.ts";
-import { Origins } from "./http/origin.ts";
+} from "../api/admin/console-handler.ts";
+import { createHealthHandlers } from "../api/admin/health.ts";
+import { createLostHandler } from "../api/admin/lost.ts";
+import {
+  createJoinHandler,
+  createMembersHandler,
+  type MembersHandlerParts,
+} from "../api/admin/members-handler.ts";
+import { createMetricsHandler } from "../api/admin/metrics.ts";
+import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
+import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
+import { SQS_LIMITS } from "../api/sqs/limits.ts";
+import { createSqsApi, isSqsRequest } from "../api/sqs/sqs-api.ts";
+import type { Broker } from "../broker/broker.ts";
+import type { ServerConfig } from "../config/spec.ts";
+import type { ClusterSettings } from "../engine/cluster-settings.ts";
+import { CATALOGUE } from "../engine/directory.ts";
+import { EngineBroker } from "../engine/engine-broker.ts";
+import type { PlainHandler, RequestHead } from "../http/exchange.ts";
+import { guardPlain, guardRaw, guardUpgrade, knockOf } from "../http/guard.ts";
+import { type Certificate, createListener, type Listener } from "../http/listener.ts";
+import type { NodeHandler } from "../http/node-types.ts";
+import { Origins } from "../http/origin.ts";
 import {
   exactPath,
   type PlainRoute,
   pathPrefix,
   type RawRoute,
   type Routes,
-} from "./http/router.ts";
-import { Members } from "./members/members.ts";
-import {
-  createJoinHandler,
-  createMembersHandler,
-  type MembersHandlerParts,
-} from "./members/members-handler.ts";
-import { builtFiles } from "./node/built-files.ts";
-import { nodeClock } from "./node/clock.ts";
-import { nodeCrc32 } from "./node/crc32.ts";
-import { connectionsFor, descriptorsMax } from "./node/descriptors.ts";
-import { nodeDigests } from "./node/digests.ts";
-import type { CallLog } from "./observe/call-log.ts";
-import { type Conditions, MORE_DESCRIPTORS } from "./observe/conditions.ts";
-import type { Logger } from "./observe/log.ts";
-import { CallMetrics } from "./observe/metrics/call-metrics.ts";
-import { memoryBudgetOf } from "./observe/metrics/memory-budget.ts";
-import { exposeNode, type NodeFacts } from "./observe/metrics/node-metrics.ts";
+} from "../http/router.ts";
+import { Members } from "../members/members.ts";
+import { builtFiles } from "../node/built-files.ts";
+import { nodeClock } from "../node/clock.ts";
+import { nodeCrc32 } from "../node/crc32.ts";
+import { connectionsFor, descriptorsMax } from "../node/descriptors.ts";
+import { nodeDigests } from "../node/digests.ts";
+import type { CallLog } from "../observe/call-log.ts";
+import { type Conditions, MORE_DESCRIPTORS } from "../observe/conditions.ts";
+import type { Logger } from "../observe/log.ts";
+import { CallMetrics } from "../observe/metrics/call-metrics.ts";
+import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
+import { exposeNode, type NodeFacts } from "../observe/metrics/node-metrics.ts";
 
 type HealthFacts = Parameters<typeof createHealthHandlers>[0];
 

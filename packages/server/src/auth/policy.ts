@@ -3,9 +3,9 @@
  * RemovePermission edit its statements. What it means for access keys is in access/policy-judge.ts.
  */
 import { encodeUtf8 } from "@kqueuey/base";
-import type { SqsCall } from "./call.ts";
-import { SqsError } from "./errors.ts";
-import { isMembers, type Members } from "./input.ts";
+import type { SqsCall } from "../api/sqs/call.ts";
+import { SqsError } from "../api/sqs/errors.ts";
+import { isMembers, type Members } from "../api/sqs/input.ts";
 
 const BYTES_MAX = 8_192;
 export const STATEMENTS_MAX = 20;

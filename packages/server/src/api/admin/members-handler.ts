@@ -4,8 +4,8 @@
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
-import type { PlainHandler, PlainRequest, PlainResponse } from "../exchange.ts";
-import type { Members } from "./members.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
+import type { Members } from "../../members/members.ts";
 
 const MINUTE_MS = 60_000;
 const INVITATION_MS = 60 * MINUTE_MS;

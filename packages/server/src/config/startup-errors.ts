@@ -2,7 +2,7 @@
 import { describeNewer } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { OpenRefusal } from "@kqueuey/storage";
-import type { ServerConfig } from "./config/spec.ts";
+import type { ServerConfig } from "./spec.ts";
 
 export function refusalError(refusal: OpenRefusal, config: ServerConfig): KQueueyError {
   const where = `storage directory ${config.storageDirectory}`;
