@@ -6,14 +6,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NodeEngine } from "@kqueuey/replica";
-import { memorySettings } from "../../packages/server/src/engine/cluster-settings.ts";
-import { CATALOGUE } from "../../packages/server/src/engine/directory.ts";
-import { EngineBroker } from "../../packages/server/src/engine/engine-broker.ts";
+import { memorySettings } from "../../packages/server/src/broker/cluster-settings.ts";
+import { CATALOGUE } from "../../packages/server/src/broker/directory.ts";
+import { EngineBroker } from "../../packages/server/src/broker/engine-broker.ts";
+import { nodeClock } from "../../packages/server/src/host/clock.ts";
+import { nodeCrc32 } from "../../packages/server/src/host/crc32.ts";
+import { NodeDisk } from "../../packages/server/src/host/disk.ts";
+import { nodeRandom, randomBytes } from "../../packages/server/src/host/random.ts";
 import { Driver } from "../../packages/server/src/lifecycle/driver.ts";
-import { nodeClock } from "../../packages/server/src/node/clock.ts";
-import { nodeCrc32 } from "../../packages/server/src/node/crc32.ts";
-import { NodeDisk } from "../../packages/server/src/node/disk.ts";
-import { nodeRandom, randomBytes } from "../../packages/server/src/node/random.ts";
 import { sha256, testEngineConfig } from "../../packages/server/src/testing/memory-node.ts";
 
 export class OneNode {

@@ -5,8 +5,8 @@
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
-import { nodeDigests } from "../../packages/server/src/node/digests.ts";
-import { paceRuntime } from "../../packages/server/src/node/runtime-pace.ts";
+import { nodeDigests } from "../../packages/server/src/host/digests.ts";
+import { paceRuntime } from "../../packages/server/src/host/runtime-pace.ts";
 import { OneNode } from "./one-node.ts";
 
 const CALLERS = 64;

@@ -10,8 +10,8 @@ import { fileURLToPath } from "node:url";
 import { certify, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
-import { nodeDigests } from "../../packages/server/src/node/digests.ts";
 import { OneNode } from "./one-node.ts";
 
 const CALLERS = 16;

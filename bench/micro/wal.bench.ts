@@ -15,10 +15,10 @@ import {
   type Wal,
   type WalConfig,
 } from "@kqueuey/storage";
-import { nodeCrc32 } from "../../packages/server/src/node/crc32.ts";
-import { NodeDisk } from "../../packages/server/src/node/disk.ts";
-import { nodeRandom } from "../../packages/server/src/node/random.ts";
-import { measureSyncMode, type SyncMeasurement } from "../../packages/server/src/node/sync-mode.ts";
+import { nodeCrc32 } from "../../packages/server/src/host/crc32.ts";
+import { NodeDisk } from "../../packages/server/src/host/disk.ts";
+import { nodeRandom } from "../../packages/server/src/host/random.ts";
+import { measureSyncMode, type SyncMeasurement } from "../../packages/server/src/host/sync-mode.ts";
 
 const SECONDS = 3;
 const GROUP = groupId(0);

@@ -24,11 +24,11 @@ export type {
   ServerConfig,
 } from "./config/spec.ts";
 export { CONFIG_FIELDS } from "./config/spec.ts";
+export { LOST_AND_FOUND } from "./host/directory-draft.ts";
+export { findUser } from "./host/directory-lock.ts";
+export { paceRuntime } from "./host/runtime-pace.ts";
 export { joinCluster, readPlace } from "./members/join.ts";
 export { isMarkedRemoved } from "./members/removed.ts";
-export { LOST_AND_FOUND } from "./node/directory-draft.ts";
-export { findUser } from "./node/directory-lock.ts";
-export { paceRuntime } from "./node/runtime-pace.ts";
 export type { LogFields, Logger, LogOptions, RootLogger } from "./observe/log.ts";
 export { createLogger } from "./observe/log.ts";
 export type { RunningServer, StartOptions } from "./server.ts";

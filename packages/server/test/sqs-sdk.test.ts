@@ -24,8 +24,8 @@ import { KQueueyError } from "@kqueuey/contract";
 import { Consumer } from "sqs-consumer";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createSqsApi, isSqsRequest } from "../src/api/sqs/sqs-api.ts";
+import { nodeDigests } from "../src/host/digests.ts";
 import { createListener, type Listener } from "../src/http/listener.ts";
-import { nodeDigests } from "../src/node/digests.ts";
 import { MemoryCluster } from "../src/testing/memory-cluster.ts";
 import type { MemoryNode } from "../src/testing/memory-node.ts";
 

@@ -17,7 +17,7 @@ import {
 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { DIGEST_BYTES, decodeRoot, PIECE_BYTES_MAX, PieceList } from "@kqueuey/storage";
-import { nodeCrc32 } from "../node/crc32.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
 import { isSound, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-keys.ts";
 
 const MAGIC = 0x4b42_514b;

@@ -1,7 +1,7 @@
 /** Counts queues and messages of a copy while its pieces go by. */
 import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_MARK } from "@kqueuey/queue";
 import { PassingUnits, type PiecePlace } from "@kqueuey/storage";
-import { nodeCrc32 } from "../node/crc32.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
 
 export class Census {
   readonly queues: QueueCounts[] = [];

@@ -1,7 +1,7 @@
 import { ByteWriter } from "@kqueuey/base";
 import type { PiecePlace } from "@kqueuey/storage";
 import { expect, test } from "vitest";
-import { nodeCrc32 } from "../node/crc32.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
 import { Cutter } from "./cutter.ts";
 
 const PIECE_BYTES = 100_000;

@@ -4,11 +4,11 @@ import { describeNewer, type WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Inspected, Inspection, type Salvage } from "@kqueuey/replica";
 import type { OpenRefusal, SnapshotSender, StoreDone } from "@kqueuey/storage";
-import { nodeClock } from "../node/clock.ts";
-import { nodeCrc32 } from "../node/crc32.ts";
-import { findUser } from "../node/directory-lock.ts";
-import { nodeRandom } from "../node/random.ts";
-import { ShadowDisk } from "../node/shadow-disk.ts";
+import { nodeClock } from "../host/clock.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
+import { findUser } from "../host/directory-lock.ts";
+import { nodeRandom } from "../host/random.ts";
+import { ShadowDisk } from "../host/shadow-disk.ts";
 import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
 
 const TICK_MS = 5;

@@ -7,7 +7,7 @@
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { RequestAge } from "@kqueuey/queue";
-import { nodeCrc32 } from "../node/crc32.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
 
 export const KEYS_HEAD_BYTES = 8;
 /** A chunk has 64 KiB at most. */

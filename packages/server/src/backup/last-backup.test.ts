@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memorySettings } from "../engine/cluster-settings.ts";
+import { memorySettings } from "../broker/cluster-settings.ts";
 import { lastBackup, rememberBackup } from "./last-backup.ts";
 
 const said = (place: string, madeAtMs: string) => new URLSearchParams({ place, madeAtMs });

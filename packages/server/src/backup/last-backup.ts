@@ -3,8 +3,8 @@
  * once the backup is whole: `POST /backup?place=WHERE&madeAtMs=WHEN`.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { nodeClock } from "../node/clock.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { nodeClock } from "../host/clock.ts";
 
 export interface LastBackup {
   /** As its maker calls it: a folder, a file, `s3://bucket/prefix`. */

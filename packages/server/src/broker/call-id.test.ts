@@ -1,7 +1,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
-import { nodeDigests } from "../node/digests.ts";
+import { nodeDigests } from "../host/digests.ts";
 import { CallLog } from "../observe/call-log.ts";
 import { createLogger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";

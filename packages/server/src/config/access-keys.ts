@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
-import { checkRights } from "../access/rights.ts";
+import { checkRights } from "../auth/rights.ts";
 import type { Parsed } from "./parse.ts";
 
 export interface FileKey {

@@ -1,7 +1,7 @@
 /** The file with the operator's sealing keys. */
 import { readFileSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
-import { parseSealingKeys, type SealingKey } from "../access/sealing.ts";
+import { parseSealingKeys, type SealingKey } from "../auth/sealing.ts";
 
 /** Those of a file; none without one. Throws CONFIG_INVALID. */
 export function readSealingKeys(path: string | undefined): readonly SealingKey[] {

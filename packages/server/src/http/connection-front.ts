@@ -4,7 +4,7 @@
  * that we serve does. The bytes are put back and the socket is given to its server.
  */
 import type { Socket } from "node:net";
-import { isTlsStart } from "../node/tls-start.ts";
+import { isTlsStart } from "../host/tls-start.ts";
 
 const PREFACE = "PRI";
 

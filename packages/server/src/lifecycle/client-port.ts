@@ -5,11 +5,6 @@
 import { randomUUID } from "node:crypto";
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import { AuditQueue } from "../access/audit-queue.ts";
-import { auditPassing, auditPlain } from "../access/audited.ts";
-import { guardBroker } from "../access/guarded-broker.ts";
-import { type GuardedPath, PATH_NEEDS } from "../access/needs.ts";
-import type { NodeAccess } from "../access/node-access.ts";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access.ts";
 import { createBackupHandler } from "../api/admin/backup-handler.ts";
 import {
@@ -29,11 +24,21 @@ import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handle
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
 import { createSqsApi, isSqsRequest } from "../api/sqs/sqs-api.ts";
+import { AuditQueue } from "../auth/audit-queue.ts";
+import { auditPassing, auditPlain } from "../auth/audited.ts";
+import { guardBroker } from "../auth/guarded-broker.ts";
+import { type GuardedPath, PATH_NEEDS } from "../auth/needs.ts";
+import type { NodeAccess } from "../auth/node-access.ts";
 import type { Broker } from "../broker/broker.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { CATALOGUE } from "../broker/directory.ts";
+import { EngineBroker } from "../broker/engine-broker.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { CATALOGUE } from "../engine/directory.ts";
-import { EngineBroker } from "../engine/engine-broker.ts";
+import { builtFiles } from "../host/built-files.ts";
+import { nodeClock } from "../host/clock.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
+import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
+import { nodeDigests } from "../host/digests.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
 import { guardPlain, guardRaw, guardUpgrade, knockOf } from "../http/guard.ts";
 import { type Certificate, createListener, type Listener } from "../http/listener.ts";
@@ -47,11 +52,6 @@ import {
   type Routes,
 } from "../http/router.ts";
 import { Members } from "../members/members.ts";
-import { builtFiles } from "../node/built-files.ts";
-import { nodeClock } from "../node/clock.ts";
-import { nodeCrc32 } from "../node/crc32.ts";
-import { connectionsFor, descriptorsMax } from "../node/descriptors.ts";
-import { nodeDigests } from "../node/digests.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, MORE_DESCRIPTORS } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";

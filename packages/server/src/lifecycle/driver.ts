@@ -4,7 +4,7 @@
  * log entry and one write.
  */
 import type { Clock } from "@kqueuey/base";
-import { threadTime } from "../node/thread-time.ts";
+import { threadTime } from "../host/thread-time.ts";
 
 /** How often the engine is told the time when nothing else happens, ms. */
 const TICK_MS = 10;

@@ -1,8 +1,8 @@
 /** A node's certificates: those for its clients and those for the other nodes, renewed while it runs. */
 import type { ServerConfig } from "../config/spec.ts";
+import { CertificateFolder, type Credentials } from "../host/certificates.ts";
+import { nodeClock } from "../host/clock.ts";
 import type { Certificate } from "../http/listener.ts";
-import { CertificateFolder, type Credentials } from "../node/certificates.ts";
-import { nodeClock } from "../node/clock.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import { EitherSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";

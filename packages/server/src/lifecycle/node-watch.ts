@@ -3,12 +3,12 @@
  * disk.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { NodeAccess } from "../access/node-access.ts";
-import { CATALOGUE } from "../engine/directory.ts";
+import type { NodeAccess } from "../auth/node-access.ts";
+import { CATALOGUE } from "../broker/directory.ts";
+import { nodeClock } from "../host/clock.ts";
+import type { StartReserve } from "../host/start-reserve.ts";
 import type { Draining } from "../members/draining.ts";
 import type { OwnZone } from "../members/zones.ts";
-import { nodeClock } from "../node/clock.ts";
-import type { StartReserve } from "../node/start-reserve.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";

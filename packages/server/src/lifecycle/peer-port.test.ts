@@ -1,7 +1,7 @@
 import { incarnation, must, nodeId } from "@kqueuey/base";
 import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "../engine/directory.ts";
+import { CATALOGUE } from "../broker/directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { judge } from "./peer-port.ts";
 

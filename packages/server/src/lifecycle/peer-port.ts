@@ -2,11 +2,11 @@
 import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
+import { CATALOGUE } from "../broker/directory.ts";
 import { clusterIdBytes } from "../config/engine-config.ts";
 import { parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import { CATALOGUE } from "../engine/directory.ts";
-import { nodeRandom } from "../node/random.ts";
+import { nodeRandom } from "../host/random.ts";
 import type { Logger } from "../observe/log.ts";
 import { PeerLog } from "../observe/peer-log.ts";
 import type { PeerSockets } from "../transport/peer-sockets.ts";

@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { REMOVED } from "@kqueuey/replica";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { readSmallFile, removeSmallFile, writeSmallFile } from "../node/small-files.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
 import { DRAINED } from "./draining.ts";
 import { INVITATIONS } from "./invitations.ts";

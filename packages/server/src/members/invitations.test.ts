@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ClusterSettings, memorySettings } from "../engine/cluster-settings.ts";
+import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
 import { Invitations } from "./invitations.ts";
 import { decodeToken, encodeToken } from "./token.ts";
 

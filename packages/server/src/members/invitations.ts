@@ -5,7 +5,7 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { decodeToken, encodeToken } from "./token.ts";
 
 /** Settings of this name and an id of their own. */

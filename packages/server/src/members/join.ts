@@ -8,7 +8,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
-import { readSmallFile, writeSmallFile } from "../node/small-files.ts";
+import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Welcome } from "./members.ts";
 
 const FILE = "joined.json";

@@ -2,8 +2,8 @@
  * What people want to know of a node beside its part in the cluster. Nodes tell it to each other, so that one of them
  * can show all: as a text that the engine passes on unread, and in which later versions may say more.
  */
-import { nodeClock } from "../node/clock.ts";
-import { FreeSpace } from "../node/free-space.ts";
+import { nodeClock } from "../host/clock.ts";
+import { FreeSpace } from "../host/free-space.ts";
 
 export interface NodeAbout {
   /** Of its program. */

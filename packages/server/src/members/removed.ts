@@ -1,6 +1,6 @@
 /** A node that was removed from its cluster writes it down, so that its next start ends at once. */
 import { join } from "node:path";
-import { readSmallFile, writeSmallFile } from "../node/small-files.ts";
+import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 
 const MARK = "removed";
 

@@ -3,8 +3,8 @@
  * the log has it from level 2 on, since programs of before would show it as a queue.
  */
 import type { NodeEngine } from "@kqueuey/replica";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { CATALOGUE } from "../engine/directory.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { CATALOGUE } from "../broker/directory.ts";
 import type { Logger } from "../observe/log.ts";
 
 /** Settings of this name and a node's id: its zone. */

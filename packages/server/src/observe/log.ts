@@ -5,7 +5,7 @@
 import type { DestinationStream, Logger as PinoLogger } from "pino";
 import { pino, stdSerializers, stdTimeFunctions } from "pino";
 import type { LogFormat, LogLevel } from "../config/spec.ts";
-import { writeToStandardOutput } from "../node/standard-output.ts";
+import { writeToStandardOutput } from "../host/standard-output.ts";
 import { LogOutput } from "./log-output.ts";
 
 /** Facts that go with an event: plain values, errors and short lists. No bodies, no secrets. */

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
 import { authorizationOf } from "@kqueuey/contract";
 import type { WebSocket } from "ws";
-import type { KeyLimits } from "../access/throttle.ts";
+import type { KeyLimits } from "../auth/throttle.ts";
 import { Invitations } from "../members/invitations.ts";
 import { decodeToken, encodeToken } from "../members/token.ts";
 import {

@@ -1,7 +1,7 @@
 /** Each call of a node with what it needs, for tests of who may do what. */
 import type { JsonObject } from "@bufbuild/protobuf";
 import type { MethodName } from "@kqueuey/contract";
-import type { GuardedPath } from "../access/needs.ts";
+import type { GuardedPath } from "../auth/needs.ts";
 
 /** What a call needs, as users are told: not read from the code that is tested. */
 export type Needs =

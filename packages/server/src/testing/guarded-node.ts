@@ -1,6 +1,6 @@
 /** A node's client port as it stands before clients, over an engine in memory, for tests of who may do what. */
-import type { KeyAdmin } from "../access/key-admin.ts";
-import { NodeAccess } from "../access/node-access.ts";
+import type { KeyAdmin } from "../auth/key-admin.ts";
+import { NodeAccess } from "../auth/node-access.ts";
 import { loadConfig } from "../config/load.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { ClientPort } from "../lifecycle/client-port.ts";

@@ -2,9 +2,9 @@
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
-import { CATALOGUE } from "../engine/directory.ts";
+import { CATALOGUE } from "../broker/directory.ts";
+import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
-import { nodeDigests } from "../node/digests.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";
 import { type FaultRates, MemoryFaults } from "./memory-faults.ts";
 import type { MemoryNode } from "./memory-node.ts";

@@ -5,11 +5,11 @@ import type { KQueueyError } from "@kqueuey/contract";
 import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "@kqueuey/replica";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
-import type { ClusterSettings } from "../engine/cluster-settings.ts";
-import { CATALOGUE } from "../engine/directory.ts";
-import { EngineBroker, type EngineBrokerOptions } from "../engine/engine-broker.ts";
-import { ReplicatedSettings } from "../engine/replicated-settings.ts";
-import { nodeCrc32 } from "../node/crc32.ts";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { CATALOGUE } from "../broker/directory.ts";
+import { EngineBroker, type EngineBrokerOptions } from "../broker/engine-broker.ts";
+import { ReplicatedSettings } from "../broker/replicated-settings.ts";
+import { nodeCrc32 } from "../host/crc32.ts";
 
 const MIB = 1_048_576;
 

@@ -3,8 +3,8 @@ import { encodeUtf8, must } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { SqsSettings } from "../api/sqs/call.ts";
 import { createSqsApi, type SqsPorts } from "../api/sqs/sqs-api.ts";
+import { nodeDigests } from "../host/digests.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
-import { nodeDigests } from "../node/digests.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 import type { MemoryNode } from "./memory-node.ts";
 

@@ -5,8 +5,8 @@
 import { connect, createServer, type LookupFunction, type Server, type Socket } from "node:net";
 import * as tls from "node:tls";
 import type { NodeId } from "@kqueuey/base";
-import type { Credentials } from "../node/certificates.ts";
-import { isTlsStart } from "../node/tls-start.ts";
+import type { Credentials } from "../host/certificates.ts";
+import { isTlsStart } from "../host/tls-start.ts";
 
 /** What a connection is dialled with. */
 export interface Dial {

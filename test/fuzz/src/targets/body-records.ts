@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength, decodeBodyRecord, encodeBodyRecord } from "@kqueuey/queue";
-import { nodeCrc32 } from "../../../../packages/server/src/node/crc32.ts";
+import { nodeCrc32 } from "../../../../packages/server/src/host/crc32.ts";
 import { numberBytes } from "../mutate.ts";
 import { BODY_RECORDS, bodyRecordBytes } from "../samples.ts";
 import { promise, type Target } from "../target.ts";

@@ -2,7 +2,7 @@
 import { clusterTime, decodeUtf8, duration, encodeUtf8, groupId } from "@kqueuey/base";
 import { parseReceiptHandle } from "@kqueuey/contract";
 import { type GrantedOutcome, queueId, type Receipt } from "@kqueuey/queue";
-import { Receipts } from "../../../../packages/server/src/engine/receipts.ts";
+import { Receipts } from "../../../../packages/server/src/broker/receipts.ts";
 import { promise, type Session, type Target } from "../target.ts";
 
 const QUEUE = queueId(5);

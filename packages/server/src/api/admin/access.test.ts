@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { ClusterKeys } from "../../access/cluster-keys.ts";
-import { KeyAdmin } from "../../access/key-admin.ts";
+import { ClusterKeys } from "../../auth/cluster-keys.ts";
+import { KeyAdmin } from "../../auth/key-admin.ts";
 import { HangUp } from "../../broker/call-signal.ts";
-import { memorySettings } from "../../engine/cluster-settings.ts";
+import { memorySettings } from "../../broker/cluster-settings.ts";
 import { createAccessHandler } from "./access.ts";
 
 function setUp() {

@@ -4,8 +4,8 @@
  * first.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
-import type { KeyAdmin } from "../../access/key-admin.ts";
-import { type KeyLimits, LIMIT_NAMES } from "../../access/throttle.ts";
+import type { KeyAdmin } from "../../auth/key-admin.ts";
+import { type KeyLimits, LIMIT_NAMES } from "../../auth/throttle.ts";
 import type { AuthMode } from "../../config/spec.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { type Knock, plainKnockOf } from "../../http/guard.ts";

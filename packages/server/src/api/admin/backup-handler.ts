@@ -11,10 +11,10 @@ import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
 import { encodeBackupHead, encodePieceLength } from "../../backup/backup-file.ts";
 import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/kept-keys.ts";
 import { rememberBackup } from "../../backup/last-backup.ts";
-import type { ClusterSettings } from "../../engine/cluster-settings.ts";
-import { CATALOGUE } from "../../engine/directory.ts";
+import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import { CATALOGUE } from "../../broker/directory.ts";
+import { nodeClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
-import { nodeClock } from "../../node/clock.ts";
 
 /** A reader that takes nothing for so long is gone. */
 const STILL_MS_MAX = 600_000;

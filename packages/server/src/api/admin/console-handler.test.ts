@@ -1,8 +1,8 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { HangUp } from "../../broker/call-signal.ts";
+import type { BuiltFiles } from "../../host/built-files.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
-import type { BuiltFiles } from "../../node/built-files.ts";
 import { createConsoleHandler, isConsoleRequest } from "./console-handler.ts";
 
 const PAGE = "<!doctype html><title>KQueuey</title>";

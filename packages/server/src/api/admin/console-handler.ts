@@ -3,13 +3,13 @@
  * everybody, since it knows nothing; what it shows is asked for with the visitor's own access key.
  */
 import { createHash } from "node:crypto";
+import type { BuiltFiles, Encoding } from "../../host/built-files.ts";
 import type {
   PlainHandler,
   PlainRequest,
   PlainResponse,
   RequestHead,
 } from "../../http/exchange.ts";
-import type { BuiltFiles, Encoding } from "../../node/built-files.ts";
 
 const PATH = "/console";
 const ASSETS = `${PATH}/assets/`;

@@ -2,8 +2,8 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HangUp } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../engine/directory.ts";
-import { nodeClock } from "../../node/clock.ts";
+import { CATALOGUE } from "../../broker/directory.ts";
+import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";

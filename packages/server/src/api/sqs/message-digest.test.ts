@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { MessageAttribute } from "../../broker/broker.ts";
-import { nodeDigests } from "../../node/digests.ts";
+import { nodeDigests } from "../../host/digests.ts";
 import { attributesDigest, digestOf, hexOf } from "./message-digest.ts";
 
 function attribute(name: string, type: string, value: string): MessageAttribute {

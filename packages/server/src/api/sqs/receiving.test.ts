@@ -1,7 +1,7 @@
 /** ReceiveMessage: ranges, selection of attributes, waiting, and what becomes of an answer nobody gets. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { nodeDigests } from "../../node/digests.ts";
+import { nodeDigests } from "../../host/digests.ts";
 import { queryForm } from "../../testing/query-form.ts";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 import { attributesDigest } from "./message-digest.ts";

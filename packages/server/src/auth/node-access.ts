@@ -1,0 +1,94 @@
+/** What a node knows of access keys, put together: those of its configuration and those that its cluster keeps. */
+import type { NodeEngine } from "@kqueuey/replica";
+import type { ClusterSettings } from "../broker/cluster-settings.ts";
+import { formatAddress } from "../config/parse.ts";
+import { readSealingKeys } from "../config/sealing-keys.ts";
+import type { ServerConfig } from "../config/spec.ts";
+import { nodeClock } from "../host/clock.ts";
+import type { Conditions } from "../observe/conditions.ts";
+import type { Logger } from "../observe/log.ts";
+import { Access } from "./access.ts";
+import { Audit } from "./audit.ts";
+import { ClusterKeys } from "./cluster-keys.ts";
+import { adviceOnOpenDoors } from "./exposure-warning.ts";
+import { hearingOf } from "./heard-all.ts";
+import { Hearing } from "./hearing.ts";
+import { CLOSED, KeyAdmin } from "./key-admin.ts";
+import { KeyFile } from "./key-file.ts";
+import { QueuePolicies } from "./queue-policies.ts";
+import { changesOf, untilChanged } from "./setting-changes.ts";
+
+export interface NodeAccessParts {
+  readonly engine: Pick<NodeEngine, "replica" | "reports">;
+  readonly settings: ClusterSettings;
+  readonly conditions: Conditions;
+  readonly logger: Logger;
+}
+
+export class NodeAccess {
+  readonly access: Access;
+  readonly keys: KeyAdmin;
+  readonly #config: ServerConfig;
+  readonly #logger: Logger;
+  readonly #conditions: Conditions;
+  readonly #fileKeys: KeyFile;
+  readonly #clusterKeys: ClusterKeys;
+
+  /** Throws CONFIG_INVALID when a file that the configuration names can't be used. */
+  constructor(config: ServerConfig, parts: NodeAccessParts) {
+    const { settings, conditions, logger } = parts;
+    const wallMs = (): number => nodeClock.nowMs();
+    this.#config = config;
+    this.#logger = logger;
+    this.#conditions = conditions;
+    this.#fileKeys = new KeyFile(config.accessKeysFile, logger);
+    const changes = changesOf(parts.engine);
+    this.#clusterKeys = new ClusterKeys({
+      settings,
+      changes,
+      sealingKeys: readSealingKeys(config.sealingKeyFile),
+      onSealed: (key) => conditions.meet("keys.sealed", { key, advice: SEALED_ADVICE }),
+    });
+    const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
+    this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
+    const hasHeard = hearingOf(parts.engine, () => nodeClock.monotonicMs());
+    const audit = new Audit({ node: config.nodeId, logger, wallMs });
+    this.access = new Access({
+      audit,
+      auth: config.auth,
+      isClosed: untilChanged(changes, () => settings.get(CLOSED) !== undefined),
+      // Those of the configuration come first: who locked himself out comes in by them.
+      keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
+      policyOf: new QueuePolicies(parts.engine, {
+        account: config.sqsAccount,
+        region: config.sqsRegion,
+      }).of,
+      hearing: new Hearing(hasHeard, config.requestTimeoutMs),
+      wallMs,
+    });
+  }
+
+  /** To be called about once a second. */
+  tick(): void {
+    this.access.audit.tick();
+    if (!this.access.knows) return;
+    const { auth } = this.access;
+    const advice = adviceOnOpenDoors({ ...this.#config, auth });
+    const address = formatAddress(this.#config.clientListen);
+    this.#conditions.set("auth.open", advice !== undefined, { address, auth, advice });
+  }
+
+  /** Reads anew what the configuration's files say now. */
+  reload(): void {
+    this.#fileKeys.reload();
+    try {
+      this.#clusterKeys.renew(readSealingKeys(this.#config.sealingKeyFile));
+    } catch (error) {
+      const why = error instanceof Error ? error.message : String(error);
+      this.#logger.error("keys.refused", { why, advice: "the sealing keys of before stay in use" });
+    }
+  }
+}
+
+const SEALED_ADVICE =
+  "no line of sealingKeyFile opens this access key's secret, so this node takes it for unknown: give it the file that the other nodes have";

@@ -1,0 +1,223 @@
+/**
+ * What a queue's access policy says of our access keys, by AWS's rules: a Deny that holds beats every right, an Allow
+ * adds to them. What is not understood never allows, and denies where it stands in a Deny.
+ */
+import { BlockList, isIP, isIPv6 } from "node:net";
+import { isMembers, type Members } from "../api/sqs/input.ts";
+import { queueNameOfArn } from "../api/sqs/queue-url.ts";
+import { parseRanges } from "../config/parse.ts";
+import { parsePolicy } from "./policy.ts";
+import { isStatement } from "./policy-statements.ts";
+
+/** Who asks. */
+export interface Asker {
+  /** Of an access key. */
+  readonly principal: string;
+  readonly from?: string | undefined;
+  readonly isEncrypted?: boolean | undefined;
+}
+
+/** Undefined: it can't be told. */
+type Verdict = boolean | undefined;
+type Test = (asker: Asker, action: string) => Verdict;
+
+interface Statement {
+  readonly isAllow: boolean;
+  readonly tests: readonly Test[];
+}
+
+export interface PolicyPlace {
+  readonly account: string;
+  readonly region: string;
+  readonly queue: string;
+}
+
+export class PolicyJudge {
+  readonly #statements: readonly Statement[];
+
+  constructor(text: string, place: PolicyPlace) {
+    const statements = parsePolicy(text)?.statements ?? [undefined];
+    this.#statements = statements.map((statement) => readStatement(statement, place));
+  }
+
+  /** Whether it denies one of the actions, named as `SendMessage`. */
+  denies(asker: Asker, actions: readonly string[]): boolean {
+    return this.#statements.some(
+      (statement) =>
+        !statement.isAllow && actions.some((action) => holds(statement, asker, action) !== false),
+    );
+  }
+
+  allows(asker: Asker, actions: readonly string[]): boolean {
+    return this.#statements.some(
+      (statement) =>
+        statement.isAllow && actions.some((action) => holds(statement, asker, action) === true),
+    );
+  }
+}
+
+const UNKNOWN: Test = () => undefined;
+
+function holds({ tests }: Statement, asker: Asker, action: string): Verdict {
+  return all(tests.map((test) => test(asker, action)));
+}
+
+function all(verdicts: readonly Verdict[]): Verdict {
+  if (verdicts.includes(false)) return false;
+  return verdicts.includes(undefined) ? undefined : true;
+}
+
+function any(verdicts: readonly Verdict[]): Verdict {
+  if (verdicts.includes(true)) return true;
+  return verdicts.includes(undefined) ? undefined : false;
+}
+
+function not(verdict: Verdict): Verdict {
+  return verdict === undefined ? undefined : !verdict;
+}
+
+function readStatement(statement: unknown, place: PolicyPlace): Statement {
+  const isAllow = isMembers(statement) && statement["Effect"] === "Allow";
+  if (!isMembers(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
+  const { Condition: condition } = statement;
+  return {
+    isAllow,
+    tests: [
+      readPrincipals(statement, { isAllow, account: place.account }),
+      readActions(statement),
+      readResources(statement, place),
+      ...(condition === undefined ? [] : readConditions(condition)),
+    ],
+  };
+}
+
+function textsOf(value: unknown): readonly string[] {
+  return (Array.isArray(value) ? value : [value]).filter((text) => typeof text === "string");
+}
+
+function readActions(statement: Members): Test {
+  const isOpposite = "NotAction" in statement;
+  const patterns = textsOf(statement[isOpposite ? "NotAction" : "Action"]).map((text) =>
+    // A batch needs the right to its single call.
+    globOf(text.replace(/^sqs:/i, "").replace(/Batch$/i, "")),
+  );
+  return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isOpposite;
+}
+
+function readResources(statement: Members, { account, region, queue }: PolicyPlace): Test {
+  const isOpposite = "NotResource" in statement;
+  const resources = textsOf(statement[isOpposite ? "NotResource" : "Resource"] ?? "*");
+  const arn = `arn:aws:sqs:${region}:${account}:${queue}`;
+  // As everywhere, another region or account in an ARN means the queue of that name.
+  const isThis = resources.some((text) => globOf(text)(arn) || queueNameOfArn(text) === queue);
+  return () => isThis !== isOpposite;
+}
+
+/**
+ * `*` and `?` as in IAM, whatever the case. No regular expression: one with many asterisks tries for hours, and whoever
+ * manages a queue writes its policy.
+ */
+function globOf(pattern: string): (text: string) => boolean {
+  const wanted = pattern.toLowerCase();
+  return (text) => isLike(text.toLowerCase(), wanted);
+}
+
+function isLike(text: string, pattern: string): boolean {
+  let at = 0;
+  let next = 0;
+  // The last asterisk, and where what follows it was tried last: those before it need not be tried again.
+  let asterisk = -1;
+  let tried = 0;
+  while (at < text.length) {
+    const wanted = pattern[next];
+    if (wanted === "*") {
+      asterisk = next;
+      tried = at;
+      next += 1;
+    } else if (wanted === "?" || wanted === text[at]) {
+      at += 1;
+      next += 1;
+    } else if (asterisk >= 0) {
+      tried += 1;
+      at = tried;
+      next = asterisk + 1;
+    } else {
+      return false;
+    }
+  }
+  return /^\**$/.test(pattern.slice(next));
+}
+
+interface Account {
+  readonly isAllow: boolean;
+  readonly account: string;
+}
+
+function readPrincipals(statement: Members, of: Account): Test {
+  const isOpposite = "NotPrincipal" in statement;
+  // Whom an Allow leaves out is no list of whom it means.
+  if (isOpposite && of.isAllow) return UNKNOWN;
+  const principal = statement[isOpposite ? "NotPrincipal" : "Principal"];
+  const texts = isMembers(principal) ? textsOf(principal["AWS"] ?? []) : textsOf(principal);
+  // As in AWS, all keys of the account are denied what it is denied, and each needs its own right, or exemption.
+  const whole = !of.isAllow && !isOpposite;
+  return ({ principal: id }) => {
+    const isMeant = any(texts.map((text) => names(text, id, { ...of, whole })));
+    return isOpposite ? not(isMeant) : isMeant;
+  };
+}
+
+const IDENTITY = /^arn:[\w-]+:(?:iam|sts)::(\d{12}):(?:(root)$|user\/(?:.*\/)?([^/]+)$|.)/;
+
+/** Whether the principal `text` is the access key `id`. Undefined for a text that says nothing here. */
+function names(text: string, id: string, of: Account & { readonly whole: boolean }): Verdict {
+  if (text === "*") return true;
+  const [, account = text, root, user] = IDENTITY.exec(text) ?? [];
+  if (!/^\d{12}$/.test(account)) return undefined;
+  const isAccount = root !== undefined || account === text;
+  // Another account is the key that is named by its number.
+  if (account !== of.account) return isAccount && id === account;
+  return isAccount ? of.whole : user === id;
+}
+
+function readConditions(condition: unknown): readonly Test[] {
+  if (!isMembers(condition)) return [UNKNOWN];
+  return Object.entries(condition).flatMap(([operator, keys]): readonly Test[] =>
+    isMembers(keys)
+      ? Object.entries(keys).map(([key, value]) => readCondition(operator, key, valuesOf(value)))
+      : [UNKNOWN],
+  );
+}
+
+/** Numbers and booleans may stand without quotes. */
+function valuesOf(value: unknown): readonly string[] {
+  return (Array.isArray(value) ? value : [value]).map(String);
+}
+
+function readCondition(operator: string, key: string, values: readonly string[]): Test {
+  switch (`${operator} ${key.toLowerCase()}`) {
+    case "Bool aws:securetransport":
+      return ({ isEncrypted }) =>
+        isEncrypted === undefined ? undefined : values.includes(String(isEncrypted));
+    case "IpAddress aws:sourceip":
+      return readRanges(values);
+    case "NotIpAddress aws:sourceip": {
+      const isWithin = readRanges(values);
+      return (asker, action) => not(isWithin(asker, action));
+    }
+    default:
+      return UNKNOWN;
+  }
+}
+
+function readRanges(values: readonly string[]): Test {
+  const ranges = parseRanges(values.join(","));
+  if (!ranges.ok || ranges.value.length === 0) return UNKNOWN;
+  const list = new BlockList();
+  const familyOf = (address: string): "ipv4" | "ipv6" => (isIPv6(address) ? "ipv6" : "ipv4");
+  for (const { address, prefix } of ranges.value) {
+    list.addSubnet(address, prefix, familyOf(address));
+  }
+  return ({ from }) =>
+    from === undefined || isIP(from) === 0 ? undefined : list.check(from, familyOf(from));
+}

@@ -1,0 +1,216 @@
+/** What the broker says when its engine answers otherwise than it should, or that a queue is gone. */
+import { encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
+import type { EngineReply } from "@kqueuey/replica";
+import { expect, test } from "vitest";
+import { nodeCrc32 } from "../host/crc32.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { HangUp } from "./call-signal.ts";
+import { memorySettings } from "./cluster-settings.ts";
+import { EngineBroker } from "./engine-broker.ts";
+
+const call = { principal: "tester", signal: new HangUp() };
+const PLAIN = { attributes: {}, extra: {}, tags: {} };
+const PEEK = { state: "all", after: 0, limit: 1, bodyBytes: 1 } as const;
+const FIGURES = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
+const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
+
+function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): EngineBroker {
+  return new EngineBroker(cluster.node.engine, {
+    clusterId: "memory",
+    crc32: nodeCrc32,
+    monotonicMs: () => monotonic(cluster.time.nowMs),
+    wallMs: () => wallTime(cluster.nowMs()),
+    after: (delayMs, run) => cluster.time.after(delayMs, run),
+    isStopping,
+    settings: memorySettings(),
+  });
+}
+
+async function setUp(): Promise<{ cluster: MemoryCluster; broker: EngineBroker }> {
+  const cluster = new MemoryCluster();
+  const broker = brokerOn(cluster);
+  await broker.createQueue(call, "q", PLAIN);
+  return { cluster, broker };
+}
+
+/** Every call there is, on queue `q` with one message that was received. */
+async function callsOn(broker: EngineBroker) {
+  await broker.send(call, "q", [MESSAGE]);
+  const delivery = await broker.receive(call, "q", { maxMessages: 1 });
+  const { messageId, receiptHandle } = must(delivery.messages[0], "a message");
+  const run = must(delivery.packed(), "a new message").receipts;
+  const lease = { receiptHandle, visibilityTimeoutMs: 1, delayMs: 0 };
+  const bodies = { bytes: MESSAGE.body, lengths: Uint32Array.of(1) };
+  return {
+    describe: () => broker.describeQueue(call, "q"),
+    list: () => broker.listQueues(call, { prefix: "", after: "", limit: 1 }),
+    tasks: () => broker.listMoveTasks(call, "q"),
+    peek: () => broker.peekMessages(call, "q", PEEK),
+    explain: () => broker.explainMessage(call, "q", messageId),
+    figures: () => broker.listQueueFigures(call, FIGURES),
+    receive: () => broker.receive(call, "q", { maxMessages: 1 }),
+    late: () => broker.send(call, "q", [{ ...MESSAGE, delayMs: 1_000_000 }]),
+    create: () => broker.createQueue(call, "new", PLAIN),
+    send: () => broker.send(call, "q", [MESSAGE]),
+    pack: () => broker.sendPacked(call, "q", bodies),
+    tombstone: () => broker.tombstone(call, "q", [receiptHandle]),
+    runs: () => broker.tombstoneRuns(call, "q", [run]),
+    extend: () => broker.extend(call, "q", [lease]),
+    release: () => broker.release(call, "q", [lease]),
+    move: () => broker.startMoveTask(call, "q", {}),
+    cancel: () => broker.cancelMoveTask(call, "q", messageId),
+    purge: () => broker.purgeQueue(call, "q"),
+    set: () => broker.setQueueAttributes(call, "q", PLAIN),
+  };
+}
+
+test("an answer of another kind is an error, and a queue that is gone is said to be", async () => {
+  const { cluster, broker } = await setUp();
+  const calls = await callsOn(broker);
+  type Name = keyof typeof calls;
+  const all = Object.keys(calls) as Name[];
+  const commands = all.slice(all.indexOf("create"));
+  const answers: [EngineReply, string, readonly Name[]][] = [
+    [{ kind: "found", entry: undefined }, "INTERNAL", all],
+    [
+      { kind: "described", view: undefined },
+      "QUEUE_NOT_FOUND",
+      ["describe", "receive", "send", "pack", "late"],
+    ],
+    [{ kind: "tasks", tasks: undefined }, "QUEUE_NOT_FOUND", ["tasks"]],
+    [{ kind: "looked", answer: { kind: "no-queue" } }, "QUEUE_NOT_FOUND", ["peek", "explain"]],
+    [
+      { kind: "looked", answer: { kind: "peeked", messages: [], nextAfter: undefined } },
+      "INTERNAL",
+      ["explain", "figures"],
+    ],
+    [
+      { kind: "outcome", outcome: { kind: "refused", reason: "limit-reached" } },
+      "LIMIT_REACHED",
+      ["receive", ...commands],
+    ],
+    [
+      { kind: "outcome", outcome: { kind: "done", changed: true, replayed: false } },
+      "INTERNAL",
+      ["receive", ...commands.filter((name) => name !== "purge" && name !== "set")],
+    ],
+  ];
+  const { engine } = cluster.node;
+  const ask = engine.call.bind(engine);
+  for (const [reply, code, names] of answers) {
+    engine.call = (group, request, done) => {
+      if (request.kind === "find") return ask(group, request, done);
+      done(reply);
+      return 0;
+    };
+    for (const name of names) {
+      const found = await calls[name]().then(
+        () => "an answer",
+        (error: unknown) => error,
+      );
+      expect(found, `${name} when told ${JSON.stringify(reply)}`).toMatchObject({ code });
+    }
+  }
+});
+
+/** Moves time on, and lets who waits for it go on. */
+async function pass(cluster: MemoryCluster, ms: number): Promise<void> {
+  for (let left = ms; left > 0; left -= 100) {
+    cluster.advance(100);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+test("who looks at messages sees when they were received, and how long that lasts", async () => {
+  const { broker } = await setUp();
+  await broker.send(call, "q", [MESSAGE, MESSAGE]);
+  await broker.receive(call, "q", { maxMessages: 1, visibilityTimeoutMs: 5_000 });
+  const { messages } = await broker.peekMessages(call, "q", { ...PEEK, limit: 5 });
+  const seen = messages.map((each) => [each.state, each.firstReceivedAtMs, each.remainingMs]);
+  expect(seen).toEqual([
+    ["in_flight", expect.any(Number), 5_000],
+    ["ready", undefined, undefined],
+  ]);
+});
+
+test("a receive waits while too much is in flight, until its time is over or there is room", async () => {
+  const { cluster, broker } = await setUp();
+  await broker.send(call, "q", [MESSAGE, MESSAGE]);
+  const [first] = (await broker.receive(call, "q", { maxMessages: 1 })).messages;
+  const receive = (waitMs: number): Promise<unknown> =>
+    broker.receive(call, "q", { maxMessages: 5, inFlightMax: 1, waitMs }).then(
+      ({ count }) => count,
+      (error: unknown) => error,
+    );
+  expect(await receive(0)).toMatchObject({ code: "LIMIT_REACHED", details: {} });
+  const late = receive(1_000);
+  await pass(cluster, 2_000);
+  expect(await late).toMatchObject({ code: "LIMIT_REACHED", details: { waitMs: 1_000 } });
+  const next = receive(20_000);
+  await pass(cluster, 500);
+  await broker.tombstone(call, "q", [first?.receiptHandle ?? ""]);
+  await pass(cluster, 2_000);
+  expect(await next).toBe(1);
+});
+
+test("on a node that stops a receive waits no more while too much is in flight", async () => {
+  const { cluster, broker } = await setUp();
+  await broker.send(call, "q", [MESSAGE, MESSAGE]);
+  await broker.receive(call, "q", { maxMessages: 1 });
+  let isStopping = false;
+  const stopping = brokerOn(cluster, () => isStopping);
+  const options = { maxMessages: 1, inFlightMax: 1, waitMs: 20_000 };
+  const asked = stopping.receive(call, "q", options).catch((error: unknown) => error);
+  await pass(cluster, 500);
+  isStopping = true;
+  await pass(cluster, 1_000);
+  const waits = new Promise((resolve) => setImmediate(() => resolve("it waits")));
+  const answer = await Promise.race([asked, waits]);
+  expect(answer).toMatchObject({ code: "LIMIT_REACHED", details: { waitMs: 20_000 } });
+});
+
+test("a receive that does not say how long it waits does so for as long as the queue says", async () => {
+  const { cluster, broker } = await setUp();
+  const attributes = { receiveWaitMs: 1_000 };
+  await broker.setQueueAttributes(call, "q", { ...PLAIN, attributes });
+  const counts: number[] = [];
+  const receive = (): Promise<void> =>
+    broker.receive(call, "q", { maxMessages: 1 }).then(({ count }) => {
+      counts.push(count);
+    });
+  const asked = receive();
+  await pass(cluster, 800);
+  expect(counts).toEqual([]);
+  await pass(cluster, 400);
+  expect(counts).toEqual([0]);
+  const again = receive();
+  await pass(cluster, 500);
+  await broker.send(call, "q", [MESSAGE]);
+  await Promise.all([asked, again]);
+  expect(counts).toEqual([0, 1]);
+});
+
+test("the figures of a queue say how old its first message is, and where its letters go", async () => {
+  const { cluster, broker } = await setUp();
+  const deadLetter = { queue: "q", maximumReceives: 1 };
+  await broker.createQueue(call, "b", { ...PLAIN, attributes: { deadLetter } });
+  cluster.advance(86_400_000);
+  await broker.send(call, "q", [MESSAGE]);
+  cluster.advance(10_000);
+  const { queues, total } = await broker.listQueueFigures(call, { ...FIGURES, limit: 5 });
+  expect(queues).toMatchObject([
+    { queue: "b", oldestMs: 0, deadLetterQueue: "q" },
+    { queue: "q", available: 1, deadLetterQueue: undefined, isPaused: false },
+  ]);
+  for (const { oldestMs } of [must(queues[1], "a queue"), total]) {
+    expect(oldestMs).toBeGreaterThanOrEqual(10_000);
+    expect(oldestMs).toBeLessThan(11_000);
+  }
+  expect(await broker.clusterStatus(call)).toMatchObject({
+    clusterId: "memory",
+    leader: 1,
+    level: 2,
+    pausedQueues: [],
+    nodes: [{ id: 1, healthy: true, conditions: [] }],
+  });
+});

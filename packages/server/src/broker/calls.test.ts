@@ -1,0 +1,109 @@
+/** Calls on an engine that says what the test wants. */
+import { groupId } from "@kqueuey/base";
+import { queueId, type RefusalReason } from "@kqueuey/queue";
+import type { EngineReply } from "@kqueuey/replica";
+import { describe, expect, test } from "vitest";
+import type { CallSignal } from "./call-signal.ts";
+import { callEngine, refusalError } from "./calls.ts";
+
+const DESCRIBED: EngineReply = { kind: "described", view: undefined };
+
+class Caller implements CallSignal {
+  aborted = false;
+  readonly listeners = new Set<() => void>();
+
+  addEventListener(_type: "abort", listener: () => void): void {
+    this.listeners.add(listener);
+  }
+
+  removeEventListener(_type: "abort", listener: () => void): void {
+    this.listeners.delete(listener);
+  }
+}
+
+/** Answers at once when it has an answer, or when `answer` is called. */
+class Engine {
+  readonly cancelled: number[] = [];
+  answer: ((reply: EngineReply) => void) | undefined;
+  readonly #atOnce: EngineReply | undefined;
+
+  constructor(atOnce?: EngineReply) {
+    this.#atOnce = atOnce;
+  }
+
+  call(_group: number, _request: unknown, done: (reply: EngineReply) => void): number {
+    this.answer = done;
+    if (this.#atOnce !== undefined) done(this.#atOnce);
+    return 7;
+  }
+
+  cancel(handle: number): void {
+    this.cancelled.push(handle);
+  }
+}
+
+function ask(engine: Engine, caller: CallSignal | undefined): Promise<unknown> {
+  const request = { kind: "describe", queueId: queueId(1), caller } as const;
+  return callEngine(engine, groupId(3), request);
+}
+
+describe("a call on the engine", () => {
+  test("ends with the answer, and its caller is let go", async () => {
+    const caller = new Caller();
+    expect(await ask(new Engine(DESCRIBED), caller)).toBe(DESCRIBED);
+    expect(caller.listeners.size).toBe(0);
+    const engine = new Engine();
+    const asked = ask(engine, caller);
+    const [hangUp] = caller.listeners;
+    engine.answer?.(DESCRIBED);
+    expect([await asked, caller.listeners.size]).toEqual([DESCRIBED, 0]);
+    // Its caller went just when the answer came.
+    hangUp?.();
+    expect(engine.cancelled).toEqual([]);
+  });
+
+  test("fails as the engine does", async () => {
+    const failed: EngineReply = { kind: "failed", code: "LIMIT_REACHED", message: "no room" };
+    await expect(ask(new Engine(failed), undefined)).rejects.toMatchObject({
+      code: "LIMIT_REACHED",
+      message: "no room",
+    });
+    const answer = ask(new Engine({ kind: "not-leader", leader: 0 }), undefined);
+    await expect(answer).rejects.toMatchObject({ code: "UNAVAILABLE" });
+  });
+
+  test("is cancelled when its caller is gone, and not begun when that was so before", async () => {
+    const caller = new Caller();
+    const engine = new Engine();
+    const asked = ask(engine, caller);
+    for (const hangUp of caller.listeners) hangUp();
+    await expect(asked).rejects.toMatchObject({ code: "CANCELLED" });
+    expect(engine.cancelled).toEqual([7]);
+    caller.aborted = true;
+    const other = new Engine(DESCRIBED);
+    await expect(ask(other, caller)).rejects.toMatchObject({ code: "CANCELLED" });
+    expect(other.answer).toBeUndefined();
+  });
+});
+
+test("every refusal is an error of the table", () => {
+  const codes: Readonly<Record<RefusalReason, string>> = {
+    "queue-not-found": "QUEUE_NOT_FOUND",
+    "queue-deleted": "QUEUE_NOT_FOUND",
+    "session-expired": "SESSION_EXPIRED",
+    "request-id-reused": "INVALID_ARGUMENT",
+    "in-flight-limit": "LIMIT_REACHED",
+    "limit-reached": "LIMIT_REACHED",
+    "task-running": "TASK_RUNNING",
+    "task-not-found": "TASK_NOT_FOUND",
+    "wrong-kind": "INVALID_ARGUMENT",
+    "purged-recently": "LIMIT_REACHED",
+    "not-as-expected": "UNAVAILABLE",
+    "wrong-state": "UNAVAILABLE",
+    "wrong-group": "UNAVAILABLE",
+    malformed: "INTERNAL",
+  };
+  const reasons = Object.keys(codes) as RefusalReason[];
+  const found = reasons.map((reason) => [reason, refusalError(reason, "q").code]);
+  expect(Object.fromEntries(found)).toEqual(codes);
+});

@@ -1,0 +1,214 @@
+/**
+ * The broker of one node, and of three where each call goes to another and leaders change, does what a plain queue in
+ * this file does: what was sent is received once a lease, batches are answered in their order, and every node tells the
+ * same of the queue.
+ */
+import { decodeUtf8, encodeUtf8, must, toHex } from "@kqueuey/base";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import type { Broker, CallContext } from "./broker.ts";
+import { HangUp } from "./call-signal.ts";
+
+const CALL: CallContext = { principal: "tester", signal: new HangUp() };
+const LEASE_MS = 600_000;
+const DELAY_MS = 1_000;
+const SMALL = 1_024;
+const LARGE = 2_048;
+
+/** `putOff`: a release with a delay. */
+type Settling = "delete" | "release" | "putOff";
+
+type Step =
+  | { readonly kind: "send"; readonly lengths: readonly number[] }
+  | { readonly kind: "receive"; readonly most: number }
+  /** Of the leases that were ever given, by number. */
+  | { readonly kind: Settling; readonly which: readonly number[] }
+  | { readonly kind: "limit"; readonly bytes: number }
+  | { readonly kind: "purge" | "expire" | "wait" | "changeLeader" | "check" };
+
+const steps: fc.Arbitrary<Step> = fc.oneof(
+  fc.record({
+    kind: fc.constant("send" as const),
+    lengths: fc.array(fc.constantFrom(10, SMALL, SMALL + 1, LARGE + 1), {
+      minLength: 1,
+      maxLength: 4,
+    }),
+  }),
+  fc.record({ kind: fc.constant("receive" as const), most: fc.integer({ min: 1, max: 5 }) }),
+  fc.record({
+    kind: fc.constantFrom<Settling[]>("delete", "release", "putOff"),
+    which: fc.array(fc.nat(20), { minLength: 1, maxLength: 3 }),
+  }),
+  fc.record({ kind: fc.constant("limit" as const), bytes: fc.constantFrom(SMALL, LARGE) }),
+  fc.record({
+    kind: fc.constantFrom("expire" as const, "wait" as const, "changeLeader" as const),
+  }),
+  fc.record({ kind: fc.constantFrom("purge" as const, "check" as const) }),
+);
+
+/** A message of the plain queue; `lease` numbers the receive that holds it, or held it last. */
+interface Message {
+  readonly id: string;
+  readonly body: string;
+  state: "ready" | "leased" | "delayed" | "gone";
+  lease: number;
+}
+
+const AFTER = { delete: "gone", release: "ready", putOff: "delayed" } as const;
+
+class Comparison {
+  readonly #cluster: MemoryCluster;
+  readonly #messages: Message[] = [];
+  /** Every lease ever given. */
+  readonly #leases: { readonly message: Message; readonly handle: string }[] = [];
+  #bytesMax = SMALL;
+  #calls = 0;
+  #bodies = 0;
+
+  constructor(cluster: MemoryCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Each call goes to another node. */
+  get #broker(): Broker {
+    this.#calls += 1;
+    const { nodes } = this.#cluster;
+    return must(nodes[this.#calls % nodes.length], "there is a node").broker;
+  }
+
+  async begin(): Promise<void> {
+    const attributes = { visibilityTimeoutMs: LEASE_MS, maximumMessageBytes: this.#bytesMax };
+    await this.#broker.createQueue(CALL, "q", { attributes, extra: {}, tags: {} });
+  }
+
+  async take(step: Step): Promise<void> {
+    switch (step.kind) {
+      case "send":
+        return this.#send(step.lengths);
+      case "receive":
+        return this.#receive(step.most);
+      case "delete":
+      case "release":
+      case "putOff":
+        return this.#settle(step.kind, step.which);
+      case "limit":
+        this.#bytesMax = step.bytes;
+        await this.#broker.setQueueAttributes(CALL, "q", {
+          attributes: { maximumMessageBytes: step.bytes },
+          extra: {},
+        });
+        // At once, and at another node.
+        return this.#send([SMALL + 1]);
+      case "purge":
+        await this.#broker.purgeQueue(CALL, "q");
+        for (const message of this.#messages) message.state = "gone";
+        return;
+      case "expire":
+        this.#cluster.advance(LEASE_MS + 1_000);
+        for (const message of this.#messages) {
+          if (message.state !== "gone") message.state = "ready";
+        }
+        return;
+      case "wait":
+        this.#cluster.advance(DELAY_MS);
+        for (const message of this.#messages) {
+          if (message.state === "delayed") message.state = "ready";
+        }
+        return;
+      case "changeLeader":
+        if (this.#cluster.nodes.length > 1) this.#cluster.changeLeader();
+        return;
+      case "check":
+        return this.check();
+    }
+  }
+
+  async #send(lengths: readonly number[]): Promise<void> {
+    const bodies = lengths.map((length) => {
+      this.#bodies += 1;
+      return String(this.#bodies).padEnd(length, "x");
+    });
+    const messages = bodies.map((body) => ({ body: encodeUtf8(body), attributes: [] }));
+    const results = await this.#broker.send(CALL, "q", messages);
+    expect(results.map(({ ok }) => ok)).toEqual(lengths.map((length) => length <= this.#bytesMax));
+    results.forEach((result, at) => {
+      if (!result.ok) return;
+      const body = must(bodies[at], "a result is of a message");
+      this.#messages.push({ id: result.messageId, body, state: "ready", lease: -1 });
+    });
+    expect(new Set(this.#messages.map(({ id }) => id)).size).toBe(this.#messages.length);
+  }
+
+  async #receive(most: number): Promise<void> {
+    const ready = this.#messages.filter(({ state }) => state === "ready");
+    const delivery = await this.#broker.receive(CALL, "q", { maxMessages: most, waitMs: 0 });
+    delivery.written();
+    expect(delivery.count).toBe(Math.min(most, ready.length));
+    const packed = delivery.packed();
+    if (packed !== undefined) {
+      const ids = delivery.messages.map(({ messageId }) => messageId.replaceAll("-", ""));
+      expect(toHex(packed.messageIds)).toBe(ids.join(""));
+    }
+    for (const received of delivery.messages) {
+      const message = ready.find(({ id }) => id === received.messageId);
+      expect(message).toMatchObject({ body: decodeUtf8(received.body), state: "ready" });
+      if (message === undefined) return;
+      message.state = "leased";
+      message.lease = this.#leases.length;
+      this.#leases.push({ message, handle: received.receiptHandle });
+    }
+  }
+
+  async #settle(kind: Settling, which: readonly number[]): Promise<void> {
+    const numbers = [...new Set(which)].filter((number) => number < this.#leases.length);
+    if (numbers.length === 0) return;
+    const leases = numbers.map((number) => must(this.#leases[number], "it was given"));
+    const handles = leases.map(({ handle }) => handle);
+    const delayMs = kind === "putOff" ? DELAY_MS : 0;
+    const releases = handles.map((receiptHandle) => ({ receiptHandle, delayMs }));
+    const results =
+      kind === "delete"
+        ? await this.#broker.tombstone(CALL, "q", handles)
+        : await this.#broker.release(CALL, "q", releases);
+    const expected = leases.map(({ message }, at) => {
+      const isLast = message.lease === numbers[at];
+      // The last handle deletes a message whose time is over, and gives none back.
+      const isEffective =
+        isLast && (message.state === "leased" || (kind === "delete" && message.state !== "gone"));
+      if (isEffective) message.state = AFTER[kind];
+      return isEffective;
+    });
+    expect(results.map((result) => result.ok && result.effective)).toEqual(expected);
+  }
+
+  /** Every node tells the same, at once. Asking brings their copies up to date, so it is not done after every step. */
+  async check(): Promise<void> {
+    const count = (state: Message["state"]): number =>
+      this.#messages.filter((message) => message.state === state).length;
+    const expected = {
+      attributes: { visibilityTimeoutMs: LEASE_MS, maximumMessageBytes: this.#bytesMax },
+      available: count("ready"),
+      inFlight: count("leased"),
+      delayed: count("delayed"),
+    };
+    for (const { broker } of this.#cluster.nodes) {
+      expect(await broker.describeQueue(CALL, "q")).toMatchObject(expected);
+    }
+  }
+}
+
+test.each([
+  [1, 25],
+  [3, 12],
+])("%i nodes do what a plain queue does", async (nodes, numRuns) => {
+  await fc.assert(
+    fc.asyncProperty(fc.array(steps, { maxLength: 30 }), async (history) => {
+      const comparison = new Comparison(new MemoryCluster({ nodes }));
+      await comparison.begin();
+      for (const step of history) await comparison.take(step);
+      await comparison.check();
+    }),
+    { numRuns },
+  );
+});

@@ -1,0 +1,236 @@
+/** The broker over this node's engine: what the APIs ask, as commands and reads of the queue's group. */
+import { SETTING_MARK } from "@kqueuey/queue";
+import type { NodeEngine } from "@kqueuey/replica";
+import { lastBackup } from "../backup/last-backup.ts";
+import { readAbout } from "../members/node-info.ts";
+import { zoneOf } from "../members/zones.ts";
+import type {
+  Broker,
+  CallContext,
+  ClusterStatus,
+  Delivery,
+  LeaseExtension,
+  MoveTask,
+  NewMessage,
+  PackedBodies,
+  PackedSent,
+  QueueDescription,
+  ReceiptResult,
+  ReceiptRun,
+  ReceiveOptions,
+  SendResult,
+} from "./broker.ts";
+import { callEngine, unexpected } from "./calls.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
+import { CATALOGUE } from "./directory.ts";
+import { LookCalls } from "./look-calls.ts";
+import { MoveCalls } from "./move-calls.ts";
+import { Pausing } from "./pausing.ts";
+import { QueueAdmin } from "./queue-admin.ts";
+import { QueueCalls } from "./queue-calls.ts";
+import { Receiving, type ReceivingPorts } from "./receiving.ts";
+import { Sending, type SendingPorts } from "./sending.ts";
+import { Settling } from "./settling.ts";
+
+export interface EngineBrokerOptions extends SendingPorts, ReceivingPorts {
+  readonly clusterId: string;
+  /** Knows which queues are paused. */
+  readonly settings: ClusterSettings;
+}
+
+export class EngineBroker implements Broker {
+  readonly #engine: NodeEngine;
+  readonly #options: EngineBrokerOptions;
+  readonly #admin: QueueAdmin;
+  readonly #moves: MoveCalls;
+  readonly #sending: Sending;
+  readonly #receiving: Receiving;
+  readonly #settling: Settling;
+  readonly #pausing: Pausing;
+  readonly #looks: LookCalls;
+
+  constructor(engine: NodeEngine, options: EngineBrokerOptions) {
+    this.#engine = engine;
+    this.#options = options;
+    const calls = new QueueCalls(engine);
+    this.#pausing = new Pausing({ engine, calls }, options);
+    this.#looks = new LookCalls(calls, this.#pausing, options);
+    this.#admin = new QueueAdmin(calls, this.#pausing);
+    this.#moves = new MoveCalls(calls);
+    this.#sending = new Sending(calls, options);
+    this.#receiving = new Receiving(calls, options);
+    this.#settling = new Settling(calls);
+  }
+
+  createQueue(
+    context: CallContext,
+    name: string,
+    options: Parameters<Broker["createQueue"]>[2],
+  ): Promise<{ readonly created: boolean }> {
+    return this.#admin.create(context, name, options);
+  }
+
+  describeQueue(context: CallContext, name: string): Promise<QueueDescription> {
+    return this.#admin.describe(context, name);
+  }
+
+  async listQueues(
+    context: CallContext,
+    options: { readonly prefix: string; readonly after: string; readonly limit: number },
+  ): Promise<readonly string[]> {
+    // Settings are queues that nobody lists.
+    if (options.prefix.startsWith(SETTING_MARK)) return [];
+    const request = { kind: "list", ...options, caller: context.signal } as const;
+    const reply = await callEngine(this.#engine, CATALOGUE, request);
+    if (reply.kind !== "listed") throw unexpected(reply);
+    return reply.names;
+  }
+
+  setQueueAttributes(
+    context: CallContext,
+    name: string,
+    changes: Parameters<Broker["setQueueAttributes"]>[2],
+  ): Promise<void> {
+    return this.#admin.set(context, name, changes);
+  }
+
+  replaceText(
+    context: CallContext,
+    queue: string,
+    change: Parameters<Broker["replaceText"]>[2],
+  ): Promise<boolean> {
+    return this.#admin.replaceText(context, queue, change);
+  }
+
+  deleteQueue(context: CallContext, name: string): Promise<void> {
+    return this.#admin.delete(context, name);
+  }
+
+  purgeQueue(
+    context: CallContext,
+    name: string,
+    options: Parameters<Broker["purgeQueue"]>[2] = {},
+  ): Promise<boolean> {
+    return this.#admin.purge(context, name, options.intervalMs);
+  }
+
+  pauseQueue(context: CallContext, name: string, isPaused: boolean): Promise<boolean> {
+    return this.#pausing.set(context, name, isPaused);
+  }
+
+  peekMessages(...asked: Parameters<Broker["peekMessages"]>): ReturnType<Broker["peekMessages"]> {
+    return this.#looks.peekMessages(...asked);
+  }
+
+  explainMessage(
+    ...asked: Parameters<Broker["explainMessage"]>
+  ): ReturnType<Broker["explainMessage"]> {
+    return this.#looks.explainMessage(...asked);
+  }
+
+  listQueueFigures(
+    ...asked: Parameters<Broker["listQueueFigures"]>
+  ): ReturnType<Broker["listQueueFigures"]> {
+    return this.#looks.listQueueFigures(...asked);
+  }
+
+  startMoveTask(
+    context: CallContext,
+    queue: string,
+    options: Parameters<Broker["startMoveTask"]>[2],
+  ): Promise<{ readonly taskId: string }> {
+    return this.#moves.start(context, queue, options);
+  }
+
+  listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
+    return this.#moves.list(context, queue);
+  }
+
+  cancelMoveTask(
+    context: CallContext,
+    queue: string,
+    taskId: string,
+  ): Promise<{ readonly moved: number }> {
+    return this.#moves.cancel(context, queue, taskId);
+  }
+
+  send(
+    context: CallContext,
+    queue: string,
+    messages: readonly NewMessage[],
+  ): Promise<readonly SendResult[]> {
+    return this.#sending.send(context, queue, messages);
+  }
+
+  sendPacked(
+    context: CallContext,
+    queue: string,
+    bodies: PackedBodies,
+  ): Promise<PackedSent | readonly SendResult[]> {
+    return this.#sending.sendPacked(context, queue, bodies);
+  }
+
+  receive(context: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
+    return this.#receiving.receive(context, queue, options);
+  }
+
+  tombstone(
+    context: CallContext,
+    queue: string,
+    receiptHandles: readonly string[],
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settling.tombstone(context, queue, receiptHandles);
+  }
+
+  tombstoneRuns(
+    context: CallContext,
+    queue: string,
+    runs: readonly ReceiptRun[],
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settling.tombstoneRuns(context, queue, runs);
+  }
+
+  extend(
+    context: CallContext,
+    queue: string,
+    entries: readonly LeaseExtension[],
+    { revives }: { readonly revives: boolean } = { revives: false },
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settling.extend(context, queue, { entries, revives });
+  }
+
+  release(
+    context: CallContext,
+    queue: string,
+    entries: readonly { readonly receiptHandle: string; readonly delayMs: number }[],
+    options?: { readonly notBegun: boolean },
+  ): Promise<readonly ReceiptResult[]> {
+    if (options?.notBegun === true) return this.#settling.giveBack(context, queue, entries);
+    return this.#settling.release(context, queue, entries);
+  }
+
+  async clusterStatus(_context: CallContext): Promise<ClusterStatus> {
+    const role = this.#engine.replica(CATALOGUE)?.role;
+    const reports = this.#engine.reports(this.#options.monotonicMs());
+    const addresses = new Map(this.#engine.members.map(({ id, address }) => [id, address]));
+    return {
+      clusterId: this.#options.clusterId,
+      leader: role === undefined || role.leader === 0 ? undefined : role.leader,
+      term: role?.term ?? 0,
+      pausedQueues: this.#pausing.names,
+      level: this.#engine.replica(CATALOGUE)?.machine.level ?? 1,
+      lastBackup: lastBackup(this.#options.settings),
+      nodes: reports.map((report) => ({
+        id: report.id,
+        role: report.role,
+        clientUrl: report.clientUrl,
+        peerAddress: addresses.get(report.id) ?? "",
+        appliedIndex: report.applied,
+        healthy: report.healthy,
+        conditions: report.conditions ?? [],
+        ...readAbout(report.about),
+        zone: zoneOf(this.#options.settings, report.id),
+      })),
+    };
+  }
+}

@@ -1,0 +1,138 @@
+/** Why a message isn't delivered now, in one sentence that says who has to do what, or how long it takes. */
+import type { Explanation } from "./inspect-api.ts";
+
+export interface Reasons {
+  /** Undefined: neither the queue nor its dead-letter queue has the message. */
+  readonly message:
+    | {
+        readonly state: "ready" | "delayed" | "in_flight" | "moving";
+        readonly sequence: number;
+        readonly receiveCount: number;
+        readonly remainingMs: number | undefined;
+        readonly groupId: string | undefined;
+        readonly lastFailure: string | undefined;
+      }
+    | undefined;
+  readonly deadLetterQueue: string | undefined;
+  readonly blocker:
+    | {
+        readonly messageId: string;
+        readonly state: "ready" | "delayed" | "in_flight" | "moving";
+        readonly remainingMs: number | undefined;
+      }
+    | undefined;
+  readonly pausedForMs: number | undefined;
+  readonly ahead: number;
+  readonly isAheadInGroups: boolean;
+  readonly isNoisy: boolean;
+  readonly isFull: boolean;
+  readonly waiting: number;
+  readonly askedAgoMs: number | undefined;
+}
+
+type Verdict = Pick<Explanation, "reason" | "text"> & { readonly remainingMs?: number | undefined };
+
+export function explainBy(reasons: Reasons): Explanation {
+  const { message, blocker, deadLetterQueue } = reasons;
+  const { reason, text, remainingMs } = judge(reasons);
+  return {
+    reason,
+    text,
+    remainingMs,
+    sequence: message?.sequence,
+    receiveCount: message?.receiveCount ?? 0,
+    blockedBy: reason === "blocked" ? blocker?.messageId : undefined,
+    deadLetterQueue,
+  };
+}
+
+function judge(reasons: Reasons): Verdict {
+  const { message, deadLetterQueue } = reasons;
+  if (message === undefined) {
+    const text = "gone: it was deleted, its retention is over, or it never was in this queue";
+    return { reason: "gone", text };
+  }
+  const { state, receiveCount, remainingMs } = message;
+  if (deadLetterQueue !== undefined) {
+    const why = message.lastFailure === undefined ? "" : `; it failed with: ${message.lastFailure}`;
+    const text = `a dead letter in ${deadLetterQueue}, received ${times(receiveCount)} without success${why}`;
+    return { reason: "dead_letter", text };
+  }
+  if (state === "moving") return { reason: state, text: "on its way to another queue" };
+  if (state === "in_flight") {
+    const text = `leased to a worker for ${lasting(remainingMs)}, received ${times(receiveCount)} so far`;
+    return { reason: state, text, remainingMs };
+  }
+  if (state === "delayed") {
+    return { reason: state, text: `delayed for ${lasting(remainingMs)}`, remainingMs };
+  }
+  return judgeReady(reasons, message.groupId);
+}
+
+function judgeReady(reasons: Reasons, groupId: string | undefined): Verdict {
+  const { blocker, pausedForMs, ahead, isFull, waiting } = reasons;
+  if (pausedForMs !== undefined) {
+    const text = `the queue has been paused for ${formatSpan(pausedForMs)}: resume it`;
+    return { reason: "paused", text };
+  }
+  const group = groupId === undefined ? "its group" : `group ${groupId}`;
+  if (blocker !== undefined) {
+    const { messageId, remainingMs } = blocker;
+    const how = blocker.state === "delayed" ? "delayed" : "leased to a worker";
+    const text = `${group} waits for message ${messageId}, which is ${how} for ${lasting(remainingMs)}`;
+    return { reason: "blocked", text, remainingMs };
+  }
+  if (isFull) {
+    const text = "as many messages of the queue are in flight as a FIFO queue may have";
+    return { reason: "full", text };
+  }
+  const asked = waiting > 0 ? "" : `; ${whenAsked(reasons.askedAgoMs)}`;
+  if (reasons.isNoisy) {
+    const text = `ready, but ${group} has much in flight: messages of other groups come first${asked}`;
+    return { reason: "behind", text };
+  }
+  if (ahead === 0) return { reason: "ready", text: `ready: the next receive gets it${asked}` };
+  return { reason: "behind", text: `ready: ${formatAhead(reasons)} first${asked}` };
+}
+
+function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
+  const count = ahead.toLocaleString("en-US");
+  if (isAheadInGroups) return ahead === 1 ? "another group comes" : `${count} other groups come`;
+  return ahead === 1 ? "another message comes" : `${count} other messages come`;
+}
+
+/** What is wrong most often: nobody works. */
+function whenAsked(agoMs: number | undefined): string {
+  if (agoMs === undefined) return "no worker has asked since this leader was elected";
+  if (agoMs < 1_000) return "a worker asked just now";
+  return `no worker has asked for ${formatSpan(agoMs)}`;
+}
+
+function lasting(ms: number | undefined): string {
+  return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatSpan(ms)} more`;
+}
+
+function times(count: number): string {
+  return count === 1 ? "once" : `${count} times`;
+}
+
+const UNITS = [
+  [86_400, "d"],
+  [3_600, "h"],
+  [60, "min"],
+  [1, "s"],
+] as const;
+
+/** In two units at most: 14 s, 4 min 10 s, 3 h 5 min. */
+export function formatSpan(ms: number): string {
+  let seconds = Math.max(0, Math.round(ms / 1_000));
+  const parts: string[] = [];
+  for (const [unit, name] of UNITS) {
+    const count = Math.floor(seconds / unit);
+    if (count === 0 && parts.length === 0 && unit > 1) continue;
+    seconds -= count * unit;
+    if (count > 0 || parts.length === 0) parts.push(`${count} ${name}`);
+    if (parts.length === 2 || seconds === 0) break;
+  }
+  return parts.join(" ");
+}

@@ -1,0 +1,104 @@
+/** Calls whose answers were lost, tried again when their queue had been deleted and made anew under its name. */
+import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { expect, test } from "vitest";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import type { Broker, CallContext } from "./broker.ts";
+import { HangUp } from "./call-signal.ts";
+
+const call = { principal: "tester", signal: new HangUp() };
+const retried: CallContext = { ...call, requestId: "r" };
+const PLAIN = { attributes: {}, extra: {}, tags: {} };
+
+function messageOf(text: string): { readonly body: Uint8Array; readonly attributes: [] } {
+  return { body: encodeUtf8(text), attributes: [] };
+}
+
+async function remake(broker: Broker): Promise<void> {
+  await broker.deleteQueue(call, "q");
+  await broker.createQueue(call, "q", PLAIN);
+}
+
+/** The bodies that a receive gets. */
+async function receive(
+  broker: Broker,
+  context: CallContext = call,
+): Promise<(string | undefined)[]> {
+  const delivery = await broker.receive(context, "q", { maxMessages: 10 });
+  delivery.written();
+  return delivery.messages.map(({ body }) => decodeUtf8(body));
+}
+
+async function setUp(): Promise<Broker> {
+  const { broker } = new MemoryCluster();
+  await broker.createQueue(call, "q", PLAIN);
+  return broker;
+}
+
+test("a message is in the queue once, however often it is sent again", async () => {
+  const broker = await setUp();
+  const bodies = { bytes: encodeUtf8("b"), lengths: Uint32Array.of(1) };
+  const packed = { ...retried, requestId: "p" };
+  const send = async (): Promise<unknown[]> => [
+    await broker.send(retried, "q", [messageOf("a")]),
+    await broker.sendPacked(packed, "q", bodies),
+  ];
+  const [before] = await send();
+  await remake(broker);
+  const [after] = await send();
+  expect(after).not.toEqual(before);
+  expect((await send())[0]).toEqual(after);
+  expect(await receive(broker)).toEqual(["a", "b"]);
+});
+
+test("a message that the new queue does not take is refused for that", async () => {
+  const broker = await setUp();
+  const large = messageOf("a".repeat(2_000));
+  await broker.send(retried, "q", [large]);
+  await broker.deleteQueue(call, "q");
+  await broker.createQueue(call, "q", { ...PLAIN, attributes: { maximumMessageBytes: 1_024 } });
+  expect(await broker.send(retried, "q", [large])).toMatchObject([
+    { ok: false, error: { code: "MESSAGE_TOO_LARGE" } },
+  ]);
+});
+
+test("a receive gets messages of the new queue", async () => {
+  const broker = await setUp();
+  await broker.send(call, "q", [messageOf("old")]);
+  expect(await receive(broker, retried)).toEqual(["old"]);
+  await remake(broker);
+  await broker.send(call, "q", [messageOf("new")]);
+  expect(await receive(broker, retried)).toEqual(["new"]);
+});
+
+test("what was done to the former queue is a success, and not done to the new one", async () => {
+  const broker = await setUp();
+  await broker.createQueue(call, "other", PLAIN);
+  const options = { destination: "other" };
+  const change = { name: "Policy", from: "", to: "all" };
+  const ask = async (): Promise<unknown[]> => [
+    await broker.purgeQueue(retried, "q", { intervalMs: 60_000 }),
+    await broker.setQueueAttributes(retried, "q", { attributes: { delayMs: 5_000 }, extra: {} }),
+    await broker.replaceText(retried, "q", change),
+    await broker.startMoveTask(retried, "q", options),
+  ];
+  const first = await ask();
+  await remake(broker);
+  await broker.send(call, "q", [messageOf("new")]);
+  expect(await ask()).toEqual(first);
+  const { available, attributes, extra } = await broker.describeQueue(call, "q");
+  expect([available, attributes.delayMs, extra["Policy"]]).toEqual([1, 0, undefined]);
+  expect(await broker.listMoveTasks(call, "q")).toEqual([]);
+});
+
+test("the end of a task of the former queue is none of the new one's", async () => {
+  const broker = await setUp();
+  await broker.createQueue(call, "other", PLAIN);
+  await broker.send(call, "q", [messageOf("a"), messageOf("b")]);
+  const options = { destination: "other", messagesPerSecond: 1 };
+  const { taskId } = await broker.startMoveTask(call, "q", options);
+  await broker.cancelMoveTask(retried, "q", taskId);
+  await remake(broker);
+  await expect(broker.cancelMoveTask(retried, "q", taskId)).rejects.toMatchObject({
+    code: "TASK_NOT_FOUND",
+  });
+});

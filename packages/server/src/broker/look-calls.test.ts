@@ -1,0 +1,256 @@
+/** Looks and pauses through a node that does not lead: what people are told, and that nothing is taken. */
+import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
+import { queueId, sequence } from "@kqueuey/queue";
+import type { LookAnswer } from "@kqueuey/replica";
+import { expect, test, vi } from "vitest";
+import { HeardEngine } from "../testing/heard-engine.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import type { Delivery, NewMessage } from "./broker.ts";
+import { HangUp } from "./call-signal.ts";
+import { CATALOGUE } from "./directory.ts";
+import { LookCalls } from "./look-calls.ts";
+import { Pausing } from "./pausing.ts";
+import { QueueCalls } from "./queue-calls.ts";
+
+const call = { principal: "tester", signal: new HangUp() };
+const ALL = { state: "all", after: 0, limit: 100, bodyBytes: 1_000 } as const;
+
+async function setUp(name: string, deadLetterQueue?: string): Promise<MemoryCluster> {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const attributes = {
+    visibilityTimeoutMs: 20_000,
+    ...(name.endsWith(".fifo")
+      ? { fifo: { deduplicationScope: "queue", contentBasedDeduplication: true } as const }
+      : {}),
+    ...(deadLetterQueue === undefined
+      ? {}
+      : { deadLetter: { queue: deadLetterQueue, maximumReceives: 1 } }),
+  };
+  const { broker } = cluster.leader;
+  if (deadLetterQueue !== undefined) {
+    await broker.createQueue(call, deadLetterQueue, { attributes: {}, extra: {}, tags: {} });
+  }
+  await broker.createQueue(call, name, { attributes, extra: {}, tags: {} });
+  cluster.advance(1_000);
+  return cluster;
+}
+
+function text(body: string, more: Partial<NewMessage> = {}): NewMessage {
+  return { body: encodeUtf8(body), attributes: [], ...more };
+}
+
+async function idsOf(cluster: MemoryCluster, queue: string): Promise<string[]> {
+  const { messages } = await cluster.follower.broker.peekMessages(call, queue, ALL);
+  return messages.map(({ messageId }) => messageId);
+}
+
+async function explain(cluster: MemoryCluster, queue: string, id = ""): Promise<string> {
+  return (await cluster.follower.broker.explainMessage(call, queue, id)).text;
+}
+
+test("a message says where it is, from its send to its end as a dead letter", async () => {
+  const cluster = await setUp("q", "q-failed");
+  const { broker } = cluster.follower;
+  await broker.send(call, "q", [text("one"), text("two"), text("late", { delayMs: 70_000 })]);
+  const [one, two, late] = await idsOf(cluster, "q");
+  expect(await explain(cluster, "q", one)).toBe(
+    "ready: the next receive gets it; no worker has asked since this leader was elected",
+  );
+  expect(await explain(cluster, "q", late)).toBe("delayed for 1 min 10 s more");
+  expect((await broker.receive(call, "q", { maxMessages: 1 })).count).toBe(1);
+  cluster.advance(6_000);
+  expect(await explain(cluster, "q", one)).toBe(
+    "leased to a worker for 14 s more, received once so far",
+  );
+  expect(await explain(cluster, "q", two)).toBe(
+    "ready: the next receive gets it; no worker has asked for 6 s",
+  );
+  cluster.advance(15_000);
+  expect(await explain(cluster, "q", one)).toBe(
+    "a dead letter in q-failed, received once without success",
+  );
+  const letters = await broker.peekMessages(call, "q", { ...ALL, state: "dead_letters" });
+  expect(letters.queue).toBe("q-failed");
+  expect(letters.messages).toMatchObject([
+    { messageId: one, state: "ready", receiveCount: 1, deadLetterSource: "q" },
+  ]);
+  expect(await explain(cluster, "q", "00000000-0000-8000-8000-000000000000")).toMatch(/^gone/);
+  await expect(explain(cluster, "q", "12")).rejects.toThrow("no message id");
+});
+
+test("bodies are cut where it was said, and nothing is taken", async () => {
+  const cluster = await setUp("q");
+  const { broker } = cluster.follower;
+  await broker.send(call, "q", [text("0123456789")]);
+  const cut = { state: "next", after: 0, limit: 10, bodyBytes: 4 } as const;
+  const { messages } = await broker.peekMessages(call, "q", cut);
+  expect(messages).toMatchObject([{ body: encodeUtf8("0123"), bodyLength: 10, receiveCount: 0 }]);
+  expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 1, inFlight: 0 });
+});
+
+test("a group says which message it waits for", async () => {
+  const cluster = await setUp("f.fifo");
+  const { broker } = cluster.follower;
+  const group = { groupId: "7" };
+  await broker.send(call, "f.fifo", [text("a", group), text("b", group), text("c", group)]);
+  await broker.receive(call, "f.fifo", { maxMessages: 1 });
+  const [first, , third] = await idsOf(cluster, "f.fifo");
+  cluster.advance(6_000);
+  const why = await broker.explainMessage(call, "f.fifo", third ?? "");
+  expect(why).toMatchObject({ reason: "blocked", blockedBy: first });
+  expect(why.text).toBe(
+    `group 7 waits for message ${first}, which is leased to a worker for 14 s more`,
+  );
+});
+
+test("a paused queue looks empty to receives, and who waits has its messages when it goes on", async () => {
+  const cluster = await setUp("q");
+  const { leader, follower } = cluster;
+  const { broker } = follower;
+  expect(await leader.broker.pauseQueue(call, "q", true)).toBe(true);
+  expect(await leader.broker.pauseQueue(call, "q", true)).toBe(false);
+  cluster.advance(1_000);
+  const pausedQueues = async (): Promise<unknown> =>
+    (await broker.clusterStatus(call)).pausedQueues;
+  await expect.poll(pausedQueues).toEqual(["q"]);
+  await broker.send(call, "q", [text("one")]);
+  expect((await broker.receive(call, "q", { maxMessages: 1 })).count).toBe(0);
+  const paused = await broker.describeQueue(call, "q");
+  expect(paused).toMatchObject({ available: 1, pausedAtMs: expect.any(Number) });
+  const [one] = await idsOf(cluster, "q");
+  expect(await explain(cluster, "q", one)).toMatch(/^the queue has been paused for /);
+
+  let delivery: Delivery | undefined;
+  const polled = broker.receive(call, "q", { maxMessages: 1, waitMs: 20_000 }).then((got) => {
+    delivery = got;
+  });
+  cluster.advance(5_000);
+  expect(delivery).toBeUndefined();
+  expect(await leader.broker.pauseQueue(call, "q", false)).toBe(true);
+  cluster.advance(100);
+  await polled;
+  expect(delivery?.count).toBe(1);
+  expect(await leader.broker.pauseQueue(call, "q", false)).toBe(false);
+});
+
+test("figures of many queues come sorted, searched and in pages, with what a second brings", async () => {
+  const cluster = await setUp("orders");
+  const { broker } = cluster.follower;
+  for (const name of ["returns", "Orders-old"]) {
+    await broker.createQueue(call, name, { attributes: {}, extra: {}, tags: {} });
+  }
+  const query = {
+    search: "",
+    queues: [],
+    sort: "available",
+    descending: true,
+    offset: 0,
+    limit: 2,
+  };
+  await broker.listQueueFigures(call, query);
+  for (let second = 0; second < 10; second++) {
+    await broker.send(call, "orders", [text("a"), text("b")]);
+    cluster.advance(1_000);
+  }
+  const page = await broker.listQueueFigures(call, query);
+  expect(page).toMatchObject({ found: 3, queueCount: 3, total: { available: 20 } });
+  expect(page.queues.map(({ queue }) => queue)).toEqual(["orders", "Orders-old"]);
+  expect(page.queues[0]?.sentPerSecond).toBeGreaterThan(1);
+  expect(page.queues[0]?.sentPerSecond).toBeLessThan(3);
+  expect(page.queues[0]?.oldestMs).toBeGreaterThanOrEqual(9_000);
+  const found = await broker.listQueueFigures(call, { ...query, search: "ORDERS", sort: "name" });
+  expect(found.queues.map(({ queue }) => queue)).toEqual(["orders", "Orders-old"]);
+  await expect(broker.listQueueFigures(call, { ...query, sort: "size" })).rejects.toThrow(
+    'sort is "size"; it must be one of name, ',
+  );
+});
+
+/** One node, whose leader answers every look like this. */
+async function answering(answer: (nowMs: number) => LookAnswer): Promise<MemoryCluster> {
+  const cluster = new MemoryCluster();
+  const { broker, node } = cluster;
+  await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+  const nowMs = must(node.engine.clusterNow(CATALOGUE, monotonic(cluster.time.nowMs)), "a time");
+  const heard = new HeardEngine(node.engine);
+  heard.answer = ({ kind }) =>
+    kind === "look" ? { kind: "looked", answer: answer(nowMs) } : undefined;
+  return cluster;
+}
+
+test("figures are those of a second, and none is paused but the queue that is", async () => {
+  const load = { available: 1, inFlight: 2, delayed: 3, waiting: 4 };
+  const rates = { sent: 2_500, received: 1_500, deleted: 500 };
+  const cluster = await answering((nowMs) => {
+    const seen = { ...load, ...rates, oldestSecond: Math.ceil(nowMs / 1_000) + 1 };
+    const queue = { ...seen, id: queueId(1), name: "q", deadLetterQueue: 0 } as const;
+    return { kind: "figures", queues: [queue], found: 1, total: seen, queueCount: 1 };
+  });
+  const { broker } = cluster;
+  await broker.pauseQueue(call, "q", true);
+  const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
+  const figures = {
+    available: 1,
+    inFlight: 2,
+    delayed: 3,
+    oldestMs: 0,
+    sentPerSecond: 2.5,
+    receivedPerSecond: 1.5,
+    deletedPerSecond: 0.5,
+    receivesWaiting: 4,
+  };
+  expect(await broker.listQueueFigures(call, query)).toEqual({
+    queues: [{ queue: "q", ...figures, isPaused: true, deadLetterQueue: undefined }],
+    total: { queue: "", ...figures, isPaused: false },
+    found: 1,
+    queueCount: 1,
+  });
+});
+
+test("a node that knows no time yet says of no message that it is old, also of a cluster's first ones", async () => {
+  const load = { available: 1, inFlight: 0, delayed: 0, waiting: 0 };
+  const total = { ...load, sent: 0, received: 0, deleted: 0, oldestSecond: 0 };
+  const { broker, node } = await answering(() => {
+    return { kind: "figures", queues: [], found: 0, total, queueCount: 1 };
+  });
+  vi.spyOn(node.engine, "clusterNow").mockReturnValue(undefined);
+  const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
+  expect((await broker.listQueueFigures(call, query)).total.oldestMs).toBe(0);
+});
+
+test("a message whose body is lost says so, and one whose lease just ended has no time left", async () => {
+  const cluster = await answering((nowMs) => {
+    const view = {
+      sequence: sequence(1),
+      state: "in-flight",
+      receiveCount: 1,
+      firstReceivedMs: 5,
+      untilMs: clusterTime(nowMs - 10),
+      originQueue: queueId(1),
+      originSequence: sequence(1),
+      sourceQueue: undefined,
+      failure: "",
+    } as const;
+    const messages = [{ view, record: undefined, bodyLength: 7 }];
+    return { kind: "peeked", messages, nextAfter: undefined };
+  });
+  const { engine, settings } = cluster.node;
+  const calls = new QueueCalls(engine);
+  const ports = { monotonicMs: () => monotonic(cluster.time.nowMs), wallMs: () => wallTime(0) };
+  const pausing = new Pausing({ engine, calls }, { settings, ...ports });
+  const { messages } = await new LookCalls(calls, pausing, ports).peekMessages(call, "q", ALL);
+  const lost = { isLost: true, body: new Uint8Array(0), bodyLength: 7, sentAtMs: 0, sender: "" };
+  expect(messages).toMatchObject([{ ...lost, remainingMs: 0, receiveCount: 1 }]);
+});
+
+test("a message of a paused queue says for how long that has been so", async () => {
+  const cluster = new MemoryCluster();
+  const { broker } = cluster;
+  await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+  await broker.send(call, "q", [text("one")]);
+  await broker.pauseQueue(call, "q", true);
+  cluster.advance(5_000);
+  const { messages } = await broker.peekMessages(call, "q", ALL);
+  expect(messages).toMatchObject([{ isLost: false }]);
+  const why = await broker.explainMessage(call, "q", messages[0]?.messageId ?? "");
+  expect(why.text).toBe("the queue has been paused for 5 s: resume it");
+});

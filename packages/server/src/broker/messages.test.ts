@@ -1,0 +1,99 @@
+/** What is said of messages before they are sent: their size, their delay, their groups and their ids. */
+import { encodeUtf8, wallTime } from "@kqueuey/base";
+import { DEFAULT_ATTRIBUTES, queueId } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import type { NewMessage } from "./broker.ts";
+import {
+  fifoMessage,
+  fifoRefusal,
+  groupedMessage,
+  keyOf,
+  sequenceNumberOf,
+} from "./fifo-messages.ts";
+import { KEPT_NAMES, keepName, keptName } from "./kept-names.ts";
+import { tooLarge, tooLate } from "./message-limits.ts";
+
+const MESSAGE: NewMessage = { body: encodeUtf8("hello"), attributes: [] };
+const DAY_MS = 86_400_000;
+
+test("a message is too large with its attributes, and not without", () => {
+  const attributes = [{ name: "ü", type: "Binary", value: new Uint8Array(10) }];
+  const message = { ...MESSAGE, attributes };
+  const judged = [22, 23].map((maximumMessageBytes) =>
+    tooLarge(message, { ...DEFAULT_ATTRIBUTES, maximumMessageBytes }),
+  );
+  expect(judged).toMatchObject([
+    { code: "MESSAGE_TOO_LARGE", details: { bytes: 23, maximum: 22 } },
+    undefined,
+  ]);
+});
+
+test("a message must not be delayed for as long as its queue keeps it, but for minutes it may", () => {
+  const isLate = (delayMs: number | undefined, retentionMs: number): boolean => {
+    const message = delayMs === undefined ? MESSAGE : { ...MESSAGE, delayMs };
+    return tooLate(message, { ...DEFAULT_ATTRIBUTES, retentionMs }) !== undefined;
+  };
+  expect([isLate(undefined, 0), isLate(900_000, 60_000), isLate(900_001, 60_000)]).toEqual([
+    false,
+    false,
+    true,
+  ]);
+  expect([isLate(DAY_MS, DAY_MS), isLate(DAY_MS - 1, DAY_MS)]).toEqual([true, false]);
+});
+
+test("a FIFO queue takes messages that have all it needs, or none", () => {
+  const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
+  const whole = { ...MESSAGE, groupId: "a", deduplicationId: "1" };
+  const { deduplicationId, ...unnamed } = whole;
+  const refusal = (messages: readonly NewMessage[], isNamedByContent = false): unknown =>
+    fifoRefusal(messages, { ...fifo, contentBasedDeduplication: isNamedByContent })?.message;
+  expect([
+    refusal([whole, { ...whole, delayMs: 0 }]),
+    refusal([whole, MESSAGE]),
+    refusal([whole, unnamed]),
+    refusal([whole, unnamed], true),
+    refusal([whole, { ...whole, delayMs: 1 }]),
+  ]).toEqual([
+    undefined,
+    "The request must contain the parameter MessageGroupId.",
+    expect.stringMatching("MessageDeduplicationId provided explicitly"),
+    undefined,
+    "a message of a FIFO queue has no delay of its own: set the queue's",
+  ]);
+  expect(deduplicationId).toBe("1");
+});
+
+test("groups and deduplication ids have keys, and a body stands for an id that is not there", () => {
+  const record = { ...MESSAGE, sentAtMs: wallTime(1), bodyMd5: new Uint8Array(16), sender: "a" };
+  const sent = { ...record, traceHeader: undefined, delayMs: undefined };
+  const hash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
+  expect(fifoMessage({ ...sent, groupId: "a" })).toEqual({
+    ...sent,
+    groupId: "a",
+    deduplicationId: hash,
+    groupKey: keyOf("a"),
+    deduplicationKey: keyOf(hash),
+  });
+  const named = fifoMessage({ ...sent, groupId: "a", deduplicationId: "7" });
+  expect([named.deduplicationId, named.deduplicationKey]).toEqual(["7", keyOf("7")]);
+  expect(groupedMessage(sent)).toEqual(sent);
+  expect(groupedMessage({ ...sent, groupId: "a" }).groupKey).toEqual(keyOf("a"));
+  expect([sequenceNumberOf(1), sequenceNumberOf(2 ** 48)]).toEqual([
+    "10000000000000000001",
+    "10000281474976710656",
+  ]);
+});
+
+test("the names of the newest ten destinations are kept", () => {
+  let text = "";
+  for (let id = 1; id <= 11; id++) text = keepName(text, queueId(id), `q${id}`);
+  text = keepName(text, queueId(2), "other");
+  const names = [1, 2, 3, 11].map((id) => keptName(text, queueId(id)));
+  expect(names).toEqual([undefined, "other", "q3", "q11"]);
+  text = keepName(text, queueId(12), "q12");
+  expect([3, 2].map((id) => keptName(text, queueId(id)))).toEqual([undefined, "other"]);
+  // What somebody else wrote there names nothing.
+  for (const odd of ["{}", '[1,["2","b"],[3,4],[5]]'])
+    expect(keptName(odd, queueId(3))).toBeUndefined();
+  expect([keptName("", queueId(1)), KEPT_NAMES]).toEqual([undefined, "kqueuey.destinations"]);
+});

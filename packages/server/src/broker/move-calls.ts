@@ -1,0 +1,163 @@
+/** Starting, listing and cancelling move tasks: commands and reads of the group of the queue that is emptied. */
+
+import { ByteWriter, type GroupId } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
+import { encodeCancelMove, encodeSetQueue, encodeStartMove } from "@kqueuey/queue";
+import type { Broker, CallContext, MoveTask } from "./broker.ts";
+import { answerOfFormer, callEngine, queueNotFound, unexpected } from "./calls.ts";
+import type { QueuePlace } from "./directory.ts";
+import { KEPT_NAMES, keepName, keptName } from "./kept-names.ts";
+import type { QueueCalls } from "./queue-calls.ts";
+import { contentOfValues } from "./request-ids.ts";
+
+type StartOptions = Parameters<Broker["startMoveTask"]>[2];
+
+interface NamedPlace extends QueuePlace {
+  readonly name: string;
+}
+
+export class MoveCalls {
+  readonly #calls: QueueCalls;
+
+  constructor(calls: QueueCalls) {
+    this.#calls = calls;
+  }
+
+  async start(
+    context: CallContext,
+    queue: string,
+    options: StartOptions,
+  ): Promise<{ readonly taskId: string }> {
+    const requestId = this.#calls.ids.make(context, "startMove", queue, (crc) =>
+      contentOfValues(options, crc),
+    );
+    // The task is named by the call that begins it, so that a retry names the same.
+    if (requestId.kind !== "hash") throw new KQueueyError("INTERNAL", "a call without an id");
+    const taskId = requestId.hash;
+    const target = await this.#target(context, options.destination);
+    const started = this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
+      if (target !== undefined && target.group !== group) {
+        throw new KQueueyError("UNSUPPORTED", `queue ${options.destination} is in another group`);
+      }
+      const place = { group, queueId };
+      if (target !== undefined) await this.#keepName(context, { place, queue }, target);
+      const writer = new ByteWriter();
+      encodeStartMove(writer, {
+        requestId,
+        queueId,
+        taskId,
+        destination: target?.queueId,
+        perSecond: options.messagesPerSecond,
+      });
+      const outcome = await this.#command(context, { group, queue }, writer.view());
+      return { taskId: textOf(outcome.taskId) };
+    });
+    return started.catch(answerOfFormer({ taskId: textOf(taskId) }));
+  }
+
+  async cancel(
+    caller: CallContext,
+    queue: string,
+    taskId: string,
+  ): Promise<{ readonly moved: number }> {
+    const bytes = bytesOf(taskId);
+    if (bytes === undefined) {
+      throw new KQueueyError("INVALID_ARGUMENT", `${taskId} is no id of a task`);
+    }
+    return this.#calls.onPresentQueue(caller, queue, async ({ group, queueId }, context) => {
+      const requestId = this.#calls.ids.make(context, "cancelMove", queue);
+      const writer = new ByteWriter();
+      encodeCancelMove(writer, { requestId, queueId, taskId: bytes });
+      const { moved } = await this.#command(context, { group, queue }, writer.view());
+      return { moved };
+    });
+  }
+
+  list(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
+    return this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
+      const request = { kind: "moveTasks", queueId, caller: context.signal } as const;
+      const reply = await callEngine(this.#calls.engine, group, request);
+      if (reply.kind !== "tasks") throw unexpected(reply);
+      if (reply.tasks === undefined) throw queueNotFound(queue);
+      const view = await this.#calls.directory.viewAtLeader({ group, queueId }, context.signal);
+      const kept = view?.extra.get(KEPT_NAMES) ?? "";
+      const from = { context, group, kept };
+      return Promise.all(reply.tasks.map((task) => this.#shown(from, task)));
+    });
+  }
+
+  /** Before the task begins, so that no task is without it. */
+  async #keepName(
+    context: CallContext,
+    { place, queue }: { readonly place: QueuePlace; readonly queue: string },
+    target: NamedPlace,
+  ): Promise<void> {
+    const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+    if (view === undefined) throw queueNotFound(queue);
+    const before = view.extra.get(KEPT_NAMES) ?? "";
+    if (keptName(before, target.queueId) === target.name) return;
+    const extra = new Map([[KEPT_NAMES, keepName(before, target.queueId, target.name)]]);
+    // An id of its own: the call's may be known from a task that went elsewhere, or from a former queue.
+    const { principal, signal } = context;
+    const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
+    const writer = new ByteWriter();
+    const { queueId, group } = place;
+    encodeSetQueue(writer, { requestId, queueId, attributes: {}, extra, tags: new Map() });
+    await this.#calls.command(context, { group, queue }, writer.take());
+  }
+
+  async #target(
+    context: CallContext,
+    destination: string | undefined,
+  ): Promise<NamedPlace | undefined> {
+    if (destination === undefined) return undefined;
+    const place = await this.#calls.directory.findAtLeader(destination, context.signal);
+    return { group: place.group, queueId: place.queueId, name: destination };
+  }
+
+  async #command(
+    context: CallContext,
+    to: { readonly group: GroupId; readonly queue: string },
+    command: Uint8Array,
+  ): Promise<MoveOutcome> {
+    const outcome = await this.#calls.command(context, to, command);
+    if (outcome.kind !== "move") throw new KQueueyError("INTERNAL", "a move task went wrong");
+    return outcome;
+  }
+
+  async #shown(
+    from: { readonly context: CallContext; readonly group: GroupId; readonly kept: string },
+    task: MoveTaskView,
+  ): Promise<MoveTask> {
+    const { status, moved, toMove, startedAtMs, destination: queueId } = task;
+    const { context, group, kept } = from;
+    return {
+      taskId: textOf(task.taskId),
+      status,
+      failure: task.failure === "none" ? undefined : task.failure,
+      destination:
+        queueId === undefined
+          ? undefined
+          : (keptName(kept, queueId) ??
+            (await this.#calls.directory.nameAtLeader({ group, queueId }, context.signal))),
+      messagesPerSecond: task.perSecond,
+      moved,
+      toMove,
+      startedAtMs,
+    };
+  }
+}
+
+/** 16 bytes as a UUID. */
+function textOf(bytes: Uint8Array): string {
+  const hex = Buffer.from(bytes).toString("hex");
+  const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
+  return [...parts, hex.slice(20)].join("-");
+}
+
+/** The bytes of a UUID; undefined for what is none. */
+function bytesOf(text: string): Uint8Array | undefined {
+  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
+  return new Uint8Array(Buffer.from(text.replaceAll("-", ""), "hex"));
+}

@@ -1,0 +1,25 @@
+/** Which queues a node takes for paused, by the settings that it finds. */
+import { wallTime } from "@kqueuey/base";
+import { queueId } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { HangUp } from "./call-signal.ts";
+import { memorySettings } from "./cluster-settings.ts";
+import { Pausing } from "./pausing.ts";
+import { QueueCalls } from "./queue-calls.ts";
+
+const call = { principal: "tester", signal: new HangUp() };
+
+test("queues that were paused before a node began are paused, and odd settings mean none", async () => {
+  const { broker, node } = new MemoryCluster();
+  const { engine } = node;
+  await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+  const settings = memorySettings();
+  for (const odd of ["0", "-1", "1.5", "x"]) await settings.put(`paused/${odd}`, "5");
+  await settings.put("paused/1", "7");
+  const calls = new QueueCalls(engine);
+  const pausing = new Pausing({ engine, calls }, { settings, wallMs: () => wallTime(9) });
+  expect([pausing.names, pausing.pausedAtMs(queueId(1))]).toEqual([["q"], 7]);
+  await settings.delete("paused/1");
+  expect(pausing.names).toEqual([]);
+});

@@ -1,0 +1,279 @@
+/** Creating, describing, changing and deleting queues: the steps in the catalogue and in the queue's group. */
+
+import { ByteWriter } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type {
+  QueueAttributes as EngineAttributes,
+  QueueAttributeChanges as EngineChanges,
+  QueueView,
+  TextChanges,
+} from "@kqueuey/queue";
+import {
+  DEFAULT_ATTRIBUTES,
+  encodeConfirmQueue,
+  encodeCreateQueue,
+  encodeDeleteQueue,
+  encodeForgetQueue,
+  encodeMarkDeleting,
+  encodePurgeQueue,
+  encodeReserveQueue,
+  encodeSetQueue,
+  queueId as queueIdOf,
+} from "@kqueuey/queue";
+import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "./broker.ts";
+import type { CallSignal } from "./call-signal.ts";
+import { answerOfFormer, queueNotFound, TriedOnFormerQueue } from "./calls.ts";
+import type { QueuePlace } from "./directory.ts";
+import { CATALOGUE } from "./directory.ts";
+import { differingAttribute, PLAIN_ATTRIBUTES } from "./existing-queue.ts";
+import type { Pausing } from "./pausing.ts";
+import type { QueueCalls } from "./queue-calls.ts";
+import { contentOfValues } from "./request-ids.ts";
+
+type CreateOptions = Parameters<Broker["createQueue"]>[2];
+type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
+
+/**
+ * Stands for the queue itself among the attributes that its name is reserved with: it has no id yet, and none gets this
+ * one, the last there is. A queue is created with it only where the leader finishes what its creator began.
+ */
+const ITSELF = queueIdOf(2 ** 48 - 1);
+
+export class QueueAdmin {
+  readonly #calls: QueueCalls;
+  readonly #pausing: Pausing | undefined;
+
+  /** Without `pausing` for queues that are never paused. */
+  constructor(calls: QueueCalls, pausing?: Pausing) {
+    this.#calls = calls;
+    this.#pausing = pausing;
+  }
+
+  async create(
+    context: CallContext,
+    name: string,
+    options: CreateOptions,
+  ): Promise<{ readonly created: boolean }> {
+    if (name.endsWith(".fifo") !== (options.attributes.fifo !== undefined)) {
+      const text = "the name of a FIFO queue ends with .fifo, and no other queue's does";
+      throw new KQueueyError("INVALID_QUEUE_NAME", text);
+    }
+    const { ids } = this.#calls;
+    const changes = await this.#engineChanges(options.attributes, context.signal, name);
+    const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes };
+    const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
+    const tags = new Map(Object.entries(options.tags));
+    const catalogue = { group: CATALOGUE, queue: name };
+    const reserving = new ByteWriter();
+    const reserve = { name, group: CATALOGUE, attributes, extra, tags };
+    encodeReserveQueue(reserving, {
+      requestId: ids.make(context, "reserve", name, (crc) => contentOfValues(options, crc)),
+      ...reserve,
+    });
+    const reserved = await this.#calls.command(context, catalogue, reserving.take());
+    if (reserved.kind !== "reserved") throw new KQueueyError("INTERNAL", "reserve went wrong");
+    const { queueId, group, placement } = reserved;
+    const place = { queueId, group };
+    const check = async (): Promise<void> => {
+      const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+      if (view === undefined) throw queueNotFound(name);
+      const { deadLetter } = view.attributes;
+      const found = { ...view, attributes: knowingItself(view.attributes, place) };
+      checkEqual(found, { changes: knowingItself(changes, place), extra });
+      if (deadLetter?.queueId !== ITSELF) return;
+      const { maximumReceives } = deadLetter;
+      const known = { deadLetter: { queue: name, maximumReceives } };
+      await this.set(context, name, { attributes: known, extra: {} });
+    };
+    if (reserved.state === "active") {
+      await check();
+      return { created: false };
+    }
+    if (reserved.state === "deleting") {
+      throw new KQueueyError("UNAVAILABLE", `queue ${name} is being deleted: try again shortly`);
+    }
+    const creating = new ByteWriter();
+    const about = {
+      requestId: ids.make(context, "create", name, (crc) => contentOfValues(options, crc)),
+      queueId,
+      placement,
+    };
+    const own = knowingItself(attributes, place);
+    encodeCreateQueue(creating, { ...about, name, attributes: own, extra, tags });
+    const made = await this.#calls.command(context, { group, queue: name }, creating.take());
+    const confirming = new ByteWriter();
+    encodeConfirmQueue(confirming, { requestId: ids.make(context, "confirm", name), queueId });
+    await this.#calls.command(context, catalogue, confirming.take());
+    // Of two who ask at once, whoever took the name first may be the one who finds the other's queue.
+    const isOurs = made.kind === "done" && made.changed;
+    if (!isOurs) await check();
+    return { created: isOurs || reserved.created };
+  }
+
+  describe(context: CallContext, name: string): Promise<QueueDescription> {
+    return this.#calls.onQueue(context, name, async (place) => {
+      const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+      if (view === undefined) throw queueNotFound(name);
+      return this.#description(view, context.signal);
+    });
+  }
+
+  async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
+    const attributes = await this.#engineChanges(options.attributes, context.signal);
+    const extra = new Map<string, string | undefined>();
+    for (const [key, text] of Object.entries(options.extra)) {
+      extra.set(key, text === "" ? undefined : text);
+    }
+    const tags = new Map(Object.entries(options.tags ?? {}));
+    const set = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const about = {
+        requestId: this.#calls.ids.make(context, "set", name, (crc) =>
+          contentOfValues(options, crc),
+        ),
+        queueId,
+      };
+      encodeSetQueue(writer, { ...about, attributes, extra, tags });
+      await this.#calls.command(context, { group, queue: name }, writer.take());
+    });
+    await set.catch(answerOfFormer(undefined));
+  }
+
+  replaceText(
+    context: CallContext,
+    name: string,
+    change: Parameters<Broker["replaceText"]>[2],
+  ): Promise<boolean> {
+    const text = (value: string): TextChanges =>
+      new Map([[change.name, value === "" ? undefined : value]]);
+    const replaced = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const requestId = this.#calls.ids.make(context, "replace", name, (crc) =>
+        contentOfValues(change, crc),
+      );
+      const about = { requestId, queueId, attributes: {}, tags: new Map() };
+      encodeSetQueue(writer, { ...about, extra: text(change.to), expected: text(change.from) });
+      const asked = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("not-as-expected", context, asked)) !== undefined;
+    });
+    return replaced.catch(answerOfFormer(true));
+  }
+
+  purge(context: CallContext, name: string, intervalMs: number | undefined): Promise<boolean> {
+    const purged = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
+      const writer = new ByteWriter();
+      const requestId = this.#calls.ids.make(context, "purge", name);
+      encodePurgeQueue(writer, { requestId, queueId, intervalMs });
+      const asked = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("purged-recently", context, asked)) !== undefined;
+    });
+    return purged.catch(answerOfFormer(true));
+  }
+
+  async delete(context: CallContext, name: string): Promise<void> {
+    const step = async (
+      { group, queueId }: QueuePlace,
+      action: string,
+      encode: typeof encodeDeleteQueue,
+    ): Promise<void> => {
+      const writer = new ByteWriter();
+      encode(writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
+      await this.#calls.command(context, { group, queue: name }, writer.take());
+    };
+    // Only the first step may turn to another queue of that name: from then on it is this one that goes.
+    const marked = this.#calls.onQueue(context, name, async (found) => {
+      await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
+      return found;
+    });
+    const place = await marked.catch((error: unknown) => {
+      if (error instanceof TriedOnFormerQueue) return undefined;
+      const isGone = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
+      if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
+      throw error;
+    });
+    // An earlier try of this call deleted it; had it ended half-way, the leader would do the rest.
+    if (place === undefined) return;
+    await step(place, "delete", encodeDeleteQueue);
+    await step({ ...place, group: CATALOGUE }, "forget", encodeForgetQueue);
+    await this.#pausing?.forget(place.queueId);
+  }
+
+  /** `created`: the name of a queue that may not be there yet. */
+  async #engineChanges(
+    changes: QueueAttributeChanges,
+    signal: CallSignal,
+    created?: string,
+  ): Promise<EngineChanges> {
+    const result: { -readonly [K in keyof EngineChanges]: EngineChanges[K] } = {};
+    for (const key of PLAIN_ATTRIBUTES) {
+      const value = changes[key];
+      if (value !== undefined) result[key] = value;
+    }
+    result.fifo = changes.fifo;
+    result.fairness = changes.fairness;
+    if (!("deadLetter" in changes)) return result;
+    const target = changes.deadLetter;
+    if (target === undefined) return { ...result, deadLetter: undefined };
+    const { maximumReceives } = target;
+    if (target.queue === created) {
+      return { ...result, deadLetter: { queueId: ITSELF, group: CATALOGUE, maximumReceives } };
+    }
+    // Kept for as long as the queue is there, so it must not come from a copy that is old.
+    const { queueId, group } = await this.#calls.directory
+      .findAtLeader(target.queue, signal)
+      .catch((error: unknown) => {
+        if (!KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
+        throw new KQueueyError(
+          "INVALID_ATTRIBUTE",
+          `the dead-letter queue ${target.queue} does not exist: create it first`,
+        );
+      });
+    return { ...result, deadLetter: { queueId, group, maximumReceives } };
+  }
+
+  async #description(view: QueueView, signal: CallSignal): Promise<QueueDescription> {
+    const { deadLetter, ...numbers } = view.attributes;
+    const target =
+      deadLetter === undefined
+        ? undefined
+        : await this.#calls.directory.nameAtLeader(deadLetter, signal);
+    return {
+      name: view.name,
+      attributes: {
+        ...numbers,
+        deadLetter:
+          deadLetter === undefined || target === undefined
+            ? undefined
+            : { queue: target, maximumReceives: deadLetter.maximumReceives },
+      },
+      extra: Object.fromEntries(view.extra),
+      tags: Object.fromEntries(view.tags),
+      available: view.available,
+      inFlight: view.inFlight,
+      delayed: view.delayed,
+      noisyGroups: view.noisyGroups,
+      availableQuiet: view.availableQuiet,
+      createdAtMs: view.createdAtMs,
+      modifiedAtMs: view.modifiedAtMs,
+      pausedAtMs: this.#pausing?.pausedAtMs(view.id),
+    };
+  }
+}
+
+/** The attributes with the queue's own place where they mean the queue itself. */
+function knowingItself<T extends EngineChanges>(attributes: T, place: QueuePlace): T {
+  const { deadLetter } = attributes;
+  if (deadLetter?.queueId !== ITSELF) return attributes;
+  return { ...attributes, deadLetter: { ...deadLetter, ...place } };
+}
+
+/** The queue exists: whatever the caller asked for must be as it is. */
+function checkEqual(view: QueueView, asked: Parameters<typeof differingAttribute>[1]): void {
+  const attribute = differingAttribute(view, asked);
+  if (attribute === undefined) return;
+  throw new KQueueyError(
+    "QUEUE_EXISTS",
+    `queue ${view.name} exists with another value of ${attribute}: change it with set`,
+    { details: { attribute } },
+  );
+}

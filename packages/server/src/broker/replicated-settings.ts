@@ -1,0 +1,150 @@
+/** The cluster's settings, kept by the state machine of the catalogue's group. */
+import { encodeUtf8 } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import { type QueueMachine, SETTING_MARK, SETTING_TEXT } from "@kqueuey/queue";
+import type { NodeEngine } from "@kqueuey/replica";
+import type { CallContext } from "./broker.ts";
+import { HangUp } from "./call-signal.ts";
+import {
+  type ClusterSettings,
+  SETTING_NAME_BYTES_MAX,
+  SETTING_VALUE_BYTES_MAX,
+  type Setting,
+} from "./cluster-settings.ts";
+import { CATALOGUE } from "./directory.ts";
+import { QueueAdmin } from "./queue-admin.ts";
+import { QueueCalls } from "./queue-calls.ts";
+
+const NAME = /^[A-Za-z0-9/._-]+$/;
+/** A node that is cut off learns of nothing; what it was told to set is set all the same. */
+const LEARN_MS_MAX = 5_000;
+
+export class ReplicatedSettings implements ClusterSettings {
+  readonly #engine: NodeEngine;
+  readonly #admin: QueueAdmin;
+  readonly #listeners = new Set<() => void>();
+  #seen: { readonly machine: QueueMachine; readonly changes: number } | undefined;
+  #isTold = true;
+
+  constructor(engine: NodeEngine) {
+    this.#engine = engine;
+    this.#admin = new QueueAdmin(new QueueCalls(engine));
+  }
+
+  get(name: string): string | undefined {
+    return this.#machine?.setting(name);
+  }
+
+  list(prefix: string): readonly Setting[] {
+    return this.#machine?.settings(prefix) ?? [];
+  }
+
+  async put(
+    name: string,
+    value: string,
+    only?: { readonly from: string | undefined },
+  ): Promise<boolean> {
+    check(name, value);
+    const isSet =
+      only === undefined ? await this.#set(name, value) : await this.#replace(name, value, only);
+    if (isSet) await this.#learn(() => this.get(name) === value);
+    return isSet;
+  }
+
+  async delete(name: string): Promise<boolean> {
+    check(name, "-");
+    try {
+      await this.#admin.delete(context(), SETTING_MARK + name);
+    } catch (error) {
+      if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
+      throw error;
+    }
+    await this.#learn(() => this.get(name) === undefined);
+    return true;
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** To be told of every entry that was applied: nobody is called back inside of it. */
+  applied(machine: QueueMachine): void {
+    const { queueChanges: changes } = machine;
+    if (this.#seen?.machine === machine && this.#seen.changes === changes) return;
+    this.#seen = { machine, changes };
+    if (!this.#isTold) return;
+    this.#isTold = false;
+    setImmediate(() => {
+      this.#isTold = true;
+      for (const listener of this.#listeners) listener();
+    });
+  }
+
+  get #machine(): QueueMachine | undefined {
+    return this.#engine.replica(CATALOGUE)?.machine;
+  }
+
+  async #set(name: string, value: string): Promise<boolean> {
+    if (await this.#create(name, value)) return true;
+    const changes = { attributes: {}, extra: { [SETTING_TEXT]: value } };
+    await this.#admin.set(context(), SETTING_MARK + name, changes);
+    return true;
+  }
+
+  async #replace(
+    name: string,
+    value: string,
+    { from }: { readonly from: string | undefined },
+  ): Promise<boolean> {
+    if (from === undefined) return this.#create(name, value);
+    const change = { name: SETTING_TEXT, from, to: value };
+    try {
+      return await this.#admin.replaceText(context(), SETTING_MARK + name, change);
+    } catch (error) {
+      if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
+      throw error;
+    }
+  }
+
+  /** False when there is a value already. */
+  async #create(name: string, value: string): Promise<boolean> {
+    const options = { attributes: {}, extra: { [SETTING_TEXT]: value }, tags: {} };
+    try {
+      return (await this.#admin.create(context(), SETTING_MARK + name, options)).created;
+    } catch (error) {
+      if (KQueueyError.is(error) && error.code === "QUEUE_EXISTS") return false;
+      throw error;
+    }
+  }
+
+  /** The leader has it; this node has it a moment later. */
+  #learn(isKnown: () => boolean): Promise<void> {
+    if (isKnown()) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        stop();
+        resolve();
+      };
+      const timer = setTimeout(end, LEARN_MS_MAX);
+      const stop = this.onChange(() => {
+        if (isKnown()) end();
+      });
+    });
+  }
+}
+
+function context(): CallContext {
+  return { principal: "cluster", signal: new HangUp() };
+}
+
+function check(name: string, value: string): void {
+  if (!NAME.test(name) || name.length > SETTING_NAME_BYTES_MAX) {
+    throw new KQueueyError("INVALID_ARGUMENT", `"${name}" can't name a setting`);
+  }
+  const bytes = encodeUtf8(value).length;
+  if (bytes > 0 && bytes <= SETTING_VALUE_BYTES_MAX) return;
+  const text = `the value of ${name} has ${bytes} bytes: it may have 1 to ${SETTING_VALUE_BYTES_MAX}`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}

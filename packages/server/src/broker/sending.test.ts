@@ -1,0 +1,239 @@
+import { encodeUtf8, must, wallTime } from "@kqueuey/base";
+import {
+  DEFAULT_ATTRIBUTES,
+  messageIdBytes,
+  type QueueAttributes,
+  validateCommand,
+} from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { nodeCrc32 } from "../host/crc32.ts";
+import { HeardEngine } from "../testing/heard-engine.ts";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
+import { HangUp } from "./call-signal.ts";
+import { QueueCalls } from "./queue-calls.ts";
+import { Sending } from "./sending.ts";
+
+const call = { principal: "tester", signal: new HangUp() };
+
+interface Parts {
+  readonly broker: Broker;
+  readonly sending: Sending;
+  readonly calls: QueueCalls;
+}
+
+function partsOf(cluster: MemoryCluster, { broker, engine } = cluster.node): Parts {
+  const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
+  const calls = new QueueCalls(engine);
+  return { broker, calls, sending: new Sending(calls, ports) };
+}
+
+async function setUp(name = "q", more = {}): Promise<Parts> {
+  const parts = partsOf(new MemoryCluster());
+  const { broker } = parts;
+  const attributes = { maximumMessageBytes: 5, ...more };
+  await broker.createQueue(call, name, { attributes, extra: {}, tags: {} });
+  return parts;
+}
+
+function message(body: string, more: Partial<NewMessage> = {}): NewMessage {
+  return { body: encodeUtf8(body), attributes: [], ...more };
+}
+
+function show(results: readonly SendResult[]): (string | number)[] {
+  return results.map((result) => (result.ok ? result.sequence : result.error.code));
+}
+
+async function idsIn(broker: Broker): Promise<string[]> {
+  const query = { state: "all", after: 0, limit: 10, bodyBytes: 9 } as const;
+  return (await broker.peekMessages(call, "q", query)).messages.map(({ messageId }) => messageId);
+}
+
+test("messages that are too large are refused one by one, and the others keep their order", async () => {
+  const { broker, sending } = await setUp();
+  const results = await sending.send(
+    call,
+    "q",
+    ["12345", "123456", "1"].map((body) => message(body)),
+  );
+  expect(show(results)).toEqual([1, "MESSAGE_TOO_LARGE", 2]);
+  const ids = results.flatMap((result) => (result.ok ? [result.messageId] : []));
+  expect(await idsIn(broker)).toEqual(ids);
+  const none = await sending.send(call, "q", [message("123456")]);
+  expect(show(none)).toEqual(["MESSAGE_TOO_LARGE"]);
+});
+
+function pack(...lengths: number[]): PackedBodies {
+  return {
+    bytes: new Uint8Array(lengths.reduce((sum, length) => sum + length, 0)),
+    lengths: Uint32Array.from(lengths),
+  };
+}
+
+test("packed bodies are stored together, or judged one by one", async () => {
+  const { broker, sending } = await setUp();
+  const sent = await sending.sendPacked(call, "q", pack(5, 1));
+  if (!("messageIds" in sent)) throw new Error("they were not stored together");
+  expect([sent.firstSequence, sent.count]).toEqual([1, 2]);
+  const ids = (await idsIn(broker)).map((id) => [...(messageIdBytes(id) ?? [])]);
+  expect([...sent.messageIds()]).toEqual(ids.flat());
+  const judged = await sending.sendPacked(call, "q", pack(6, 1));
+  expect("messageIds" in judged ? judged : show(judged)).toEqual(["MESSAGE_TOO_LARGE", 3]);
+});
+
+test("a send that is tried again is one, and its messages are as they were sent", async () => {
+  const { broker, sending } = await setUp("q", {
+    maximumMessageBytes: 100,
+    retentionMs: 1_000_000,
+  });
+  const value = encodeUtf8("v");
+  const whole = message("body", {
+    attributes: [{ name: "n", type: "String", value }],
+    traceHeader: "Root=1",
+    groupId: "g",
+    bodyMd5: new Uint8Array(16).fill(3),
+  });
+  const named = { ...call, requestId: "r" };
+  const first = await sending.send(named, "q", [whole]);
+  expect(await sending.send(named, "q", [whole])).toEqual(first);
+  const { messages } = await broker.receive(call, "q", { maxMessages: 9 });
+  expect(messages).toMatchObject([{ ...whole, sender: "tester", receiveCount: 1 }]);
+  const late = [900_000, 999_999, 1_000_000].map((delayMs) => message("late", { delayMs }));
+  expect(show(await sending.send(call, "q", late))).toEqual([2, 3, "INVALID_ARGUMENT"]);
+});
+
+test("no message is called stored that was not, though the queue took larger ones by the next try", async () => {
+  const { broker, sending } = await setUp();
+  const setMaximum = (maximumMessageBytes: number): Promise<void> =>
+    broker.setQueueAttributes(call, "q", { attributes: { maximumMessageBytes }, extra: {} });
+  const named = { ...call, requestId: "r" };
+  const send = (): Promise<readonly SendResult[]> =>
+    sending.send(named, "q", [message("123456"), message("1"), message("12345")]);
+  expect(show(await send())).toEqual(["MESSAGE_TOO_LARGE", 1, 2]);
+  await setMaximum(6);
+  await expect(send()).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+  const packed = { bytes: encodeUtf8("123456112345"), lengths: Uint32Array.of(6, 1, 5) };
+  const sent = sending.sendPacked(named, "q", packed);
+  await expect(sent).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+  await setMaximum(1);
+  await expect(send()).rejects.toMatchObject({ code: "OUTCOME_UNKNOWN" });
+});
+
+test("a message that was stored is called so, though the queue would refuse it by the next try", async () => {
+  const { broker, sending } = await setUp();
+  const named = { ...call, requestId: "r" };
+  const first = await sending.send(named, "q", [message("12345")]);
+  const changes = { attributes: { maximumMessageBytes: 1 }, extra: {} };
+  await broker.setQueueAttributes(call, "q", changes);
+  expect(await sending.send(named, "q", [message("12345")])).toEqual(first);
+  const others = { ...call, requestId: "other" };
+  expect(show(await sending.send(others, "q", [message("12345")]))).toEqual(["MESSAGE_TOO_LARGE"]);
+  expect(await idsIn(broker)).toHaveLength(1);
+});
+
+test("messages that were stored are called so, though the queue took only smaller ones by the next try", async () => {
+  const { broker, sending } = await setUp();
+  const named = { ...call, requestId: "r" };
+  const messages = [message("12345"), message("1")];
+  const first = await sending.send(named, "q", messages);
+  const attributes = { maximumMessageBytes: 1 };
+  await broker.setQueueAttributes(call, "q", { attributes, extra: {} });
+  expect(await sending.send(named, "q", messages)).toEqual(first);
+});
+
+test("a FIFO queue takes all messages or none, and numbers them", async () => {
+  const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
+  const { sending } = await setUp("q.fifo", { fifo });
+  const send = (...messages: NewMessage[]): Promise<readonly SendResult[]> =>
+    sending.send(call, "q.fifo", messages);
+  const group = { groupId: "g" };
+  await expect(send(message("a", group), message("b"))).rejects.toThrow("MessageGroupId");
+  const results = await send(message("a", group), message("b", group), message("a", group));
+  expect(results).toMatchObject([
+    { sequence: 1, sequenceNumber: "10000000000000000001" },
+    { sequence: 2, sequenceNumber: "10000000000000000002" },
+    { sequence: 1, sequenceNumber: "10000000000000000001" },
+  ]);
+  const bodies = { bytes: encodeUtf8("ab"), lengths: Uint32Array.of(1, 1) };
+  await expect(sending.sendPacked(call, "q.fifo", bodies)).rejects.toThrow("MessageGroupId");
+});
+
+test("a node whose copy of the queue is old judges by the leader's", async () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const { leader, follower } = cluster;
+  const options = { attributes: {}, extra: {}, tags: {} };
+  await leader.broker.createQueue(call, "q", options);
+  const { sending } = partsOf(cluster, follower);
+  const delayed = [message("a", { delayMs: 1_000_000 })];
+  // It has not even heard of the queue.
+  expect(show(await sending.send(call, "q", delayed))).toEqual([1]);
+  cluster.advance(1_000);
+  const attributes = { retentionMs: 1_000_000, maximumMessageBytes: 5 };
+  await leader.broker.setQueueAttributes(call, "q", { ...options, attributes });
+  expect(show(await sending.send(call, "q", delayed))).toEqual(["INVALID_ARGUMENT"]);
+  expect(show(await sending.send(call, "q", [message("123456"), message("1")]))).toEqual([
+    "MESSAGE_TOO_LARGE",
+    2,
+  ]);
+});
+
+test("packed bodies may be many or large", async () => {
+  const { sending } = await setUp("q", { maximumMessageBytes: 100_000 });
+  for (const lengths of [Array.from({ length: 200 }, () => 1), [100_000]]) {
+    const sent = await sending.sendPacked(call, "q", pack(...lengths));
+    expect(sent).toMatchObject({ count: lengths.length });
+  }
+});
+
+test("what an old copy of the queue allows is refused, and what it refuses is sent", async () => {
+  const { calls, sending } = await setUp();
+  const knows = (maximumMessageBytes: number): void => {
+    const attributes: QueueAttributes = { ...DEFAULT_ATTRIBUTES, maximumMessageBytes };
+    calls.directory.attributesHere = () => attributes;
+  };
+  knows(1);
+  expect(show(await sending.send(call, "q", [message("12345")]))).toEqual([1]);
+  knows(10);
+  const judged = await sending.sendPacked(call, "q", pack(6, 1));
+  expect("messageIds" in judged ? judged : show(judged)).toEqual(["MESSAGE_TOO_LARGE", 2]);
+});
+
+test("a send to a queue that changes all the time ends", async () => {
+  const { broker, calls, sending } = await setUp();
+  const place = must(calls.directory.findHere("q"), "a queue");
+  const view = await calls.directory.viewAtLeader(place, undefined);
+  const heard = new HeardEngine(calls.engine);
+  heard.answer = () => ({ kind: "described", view });
+  const sent = sending.send(call, "q", [message("a")]);
+  await expect(sent).rejects.toMatchObject({ code: "UNAVAILABLE" });
+  expect(heard.take()).toHaveLength(100);
+  expect(await idsIn(broker).catch(() => "no answer")).toBe("no answer");
+});
+
+test("one message without a key is sent among others that have one", async () => {
+  const { sending } = await setUp();
+  const some = [message("a", { deduplicationId: "1" }), message("b")];
+  const results = await sending.send(call, "q", some);
+  expect(show(results).sort()).toEqual([1, 2]);
+});
+
+test("messages of a FIFO queue that have ids of their own go together, or none does", async () => {
+  const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
+  const { broker, sending } = await setUp("q.fifo", { fifo });
+  const whole = message("a", { groupId: "g", deduplicationId: "1" });
+  const sent = sending.send(call, "q.fifo", [whole, message("b", { deduplicationId: "2" })]);
+  await expect(sent).rejects.toThrow("MessageGroupId");
+  expect(await broker.describeQueue(call, "q.fifo")).toMatchObject({ available: 0 });
+  expect(show(await sending.send(call, "q.fifo", [whole]))).toEqual([1]);
+});
+
+test("the leader is told the groups of messages, and where none has one it is asked as ever", async () => {
+  const { calls, sending } = await setUp();
+  const heard = new HeardEngine(calls.engine);
+  await sending.send(call, "q", [message("a"), message("b")]);
+  await sending.send(call, "q", [message("a"), message("b", { groupId: "g" })]);
+  const kinds = heard
+    .take()
+    .map((asked) => asked.kind === "command" && validateCommand(asked.command));
+  expect(kinds).toMatchObject([{ kind: "send" }, { kind: "sendGrouped" }]);
+});

@@ -1,0 +1,296 @@
+/**
+ * Sends. A node judges messages by its own copy of the queue's attributes, which may be a moment old. So what the copy
+ * refuses is judged again by the leader's, and what it lets pass is sent along with the terms that it was judged by.
+ */
+import type { Crc32, WallTimeMs } from "@kqueuey/base";
+import { ByteWriter } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type { QueueAttributes, RequestId, SendMessage, SentOutcome } from "@kqueuey/queue";
+import {
+  encodePackedSend,
+  encodeSend,
+  encodeSendFifo,
+  encodeSendGrouped,
+  messageId,
+  messageIdRun,
+  sequence,
+} from "@kqueuey/queue";
+import { sendTerms } from "@kqueuey/replica";
+import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "./broker.ts";
+import { unpackBodies } from "./broker.ts";
+import { CommandWriters } from "./command-writers.ts";
+import type { QueuePlace } from "./directory.ts";
+import { fifoMessage, fifoRefusal, groupedMessage, sequenceNumberOf } from "./fifo-messages.ts";
+import { isDelayedForLong, tooLarge, tooLate } from "./message-limits.ts";
+import type { QueueCalls } from "./queue-calls.ts";
+import { contentOfBodies, contentOfMessages, keyedId } from "./request-ids.ts";
+
+export interface SendingPorts {
+  readonly crc32: Crc32;
+  wallMs(): WallTimeMs;
+}
+
+/** For messages of an API that shows nobody a digest: computed when one is asked for. */
+const NO_MD5 = new Uint8Array(16);
+/** A call is judged anew at most so often: each time somebody changed the queue in between. */
+const JUDGEMENTS_MAX = 100;
+
+/** What the queue's attributes say of some messages. */
+interface Judgement {
+  readonly attributes: QueueAttributes;
+  /** Why none of them is stored: FIFO queues take all or nothing. */
+  readonly refusal: KQueueyError | undefined;
+  /** Why one is not stored, by its place; undefined: all can be. */
+  readonly refusals: ReadonlyMap<number, KQueueyError> | undefined;
+}
+
+interface Sent {
+  readonly context: CallContext;
+  readonly queue: string;
+  readonly place: QueuePlace;
+  readonly requestId: RequestId;
+}
+
+export class Sending {
+  readonly #calls: QueueCalls;
+  readonly #ports: SendingPorts;
+  readonly #writers = new CommandWriters();
+
+  constructor(calls: QueueCalls, ports: SendingPorts) {
+    this.#calls = calls;
+    this.#ports = ports;
+  }
+
+  async send(
+    caller: CallContext,
+    queue: string,
+    messages: readonly NewMessage[],
+  ): Promise<readonly SendResult[]> {
+    this.#calls.secret.get();
+    return this.#calls.onPresentQueue(caller, queue, (place, context) => {
+      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
+        contentOfMessages(messages, crc),
+      );
+      return this.#send({ context, queue, place, requestId }, messages);
+    });
+  }
+
+  async sendPacked(
+    caller: CallContext,
+    queue: string,
+    bodies: PackedBodies,
+  ): Promise<PackedSent | readonly SendResult[]> {
+    const { bytes: secret } = this.#calls.secret.get();
+    return this.#calls.onPresentQueue(caller, queue, async (place, context) => {
+      const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
+        contentOfBodies(bodies, crc),
+      );
+      const sent = { context, queue, place, requestId };
+      const { lengths } = bodies;
+      const attributes = this.#calls.directory.attributesHere(place);
+      if (attributes === undefined || !isPlain(lengths, attributes)) {
+        return this.#send(sent, unpackBodies(bodies));
+      }
+      const command = {
+        requestId,
+        queueId: place.queueId,
+        bodies: bodies.bytes,
+        lengths,
+        sentAtMs: this.#ports.wallMs(),
+        sender: context.principal,
+      };
+      const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
+      encodePackedSend(writer, command, this.#ports.crc32);
+      const judged = { command: writer.view(), terms: sendTerms(attributes) };
+      const outcome = await this.#calls
+        .judgedCommand(context, { group: place.group, queue }, judged)
+        .finally(() => this.#writers.giveBack(writer));
+      if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
+      if (outcome.kind !== "sent") throw new KQueueyError("INTERNAL", "send went wrong");
+      const { firstSequence, count, queueId } = outcome;
+      if (count !== lengths.length) throw storedInPart(queue);
+      const run = { first: firstSequence, count };
+      return { firstSequence, count, messageIds: () => messageIdRun(secret, queueId, run) };
+    });
+  }
+
+  async #send(sent: Sent, messages: readonly NewMessage[]): Promise<readonly SendResult[]> {
+    const judgement = await this.#judge(sent, messages);
+    const isKeyed =
+      judgement.attributes.fifo === undefined &&
+      messages.some(({ deduplicationId }) => deduplicationId !== undefined);
+    return isKeyed
+      ? this.#storeKeyed(sent, messages, judgement.attributes)
+      : this.#store(sent, messages, judgement);
+  }
+
+  /**
+   * On a standard queue a deduplication id makes a message one for a day. Each is a call of its own then, which is
+   * known again by the id alone; the others go together.
+   */
+  async #storeKeyed(
+    sent: Sent,
+    messages: readonly NewMessage[],
+    attributes: QueueAttributes,
+  ): Promise<readonly SendResult[]> {
+    const { queueId } = sent.place;
+    const store = (
+      requestId: RequestId,
+      some: readonly NewMessage[],
+    ): Promise<readonly SendResult[]> =>
+      this.#store({ ...sent, requestId }, some, judge(some, attributes));
+    const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
+    const ofOthers = others.length > 0 ? store(sent.requestId, others) : Promise.resolve([]);
+    const ofEach = messages.flatMap((message) => {
+      const { deduplicationId: key } = message;
+      return key === undefined ? [] : [store(keyedId(queueId, key), [message])];
+    });
+    const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
+    const results = { plain: plain.values(), keyed: keyed.flat().values() };
+    return messages.map(({ deduplicationId }) => {
+      const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
+      return value ?? { ok: false, error: new KQueueyError("INTERNAL", "a message got lost") };
+    });
+  }
+
+  async #store(
+    sent: Sent,
+    messages: readonly NewMessage[],
+    judged: Judgement,
+  ): Promise<readonly SendResult[]> {
+    let judgement = judged;
+    for (let judgements = 0; judgements < JUDGEMENTS_MAX; judgements++) {
+      const { attributes, refusal, refusals } = judgement;
+      const accepted =
+        refusals === undefined ? messages : messages.filter((_, at) => !refusals.has(at));
+      const isRefused = refusal !== undefined || accepted.length === 0;
+      // What an earlier try stored is told by the engine, whatever the queue takes by now.
+      if (isRefused && !this.#calls.ids.isOfRetry(sent.requestId)) {
+        if (refusal !== undefined) throw refusal;
+        return this.#results(messages, judgement, undefined);
+      }
+      const command = this.#encode(sent, isRefused ? messages : accepted, attributes);
+      const to = { group: sent.place.group, queue: sent.queue };
+      const terms = sendTerms(attributes);
+      const outcome = await this.#calls.judgedCommand(sent.context, to, { command, terms });
+      if (outcome.kind === "sent") {
+        // By other attributes an earlier try of the call may have stored more than this one would, or less.
+        if (outcome.count === messages.length) {
+          return this.#results(messages, { ...judgement, refusals: undefined }, outcome);
+        }
+        if (outcome.count !== accepted.length) throw storedInPart(sent.queue);
+        return this.#results(messages, judgement, outcome);
+      }
+      if (outcome.kind !== "misjudged") throw new KQueueyError("INTERNAL", "send went wrong");
+      judgement = judge(messages, outcome.attributes);
+    }
+    throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
+  }
+
+  /** By the copy here, unless that refuses something, or is not there, or the leader could not tell that it is old. */
+  async #judge(
+    { context, queue, place }: Sent,
+    messages: readonly NewMessage[],
+  ): Promise<Judgement> {
+    const here = this.#calls.directory.attributesHere(place);
+    if (here !== undefined && !messages.some(isDelayedForLong)) {
+      const judgement = judge(messages, here);
+      if ((judgement.refusal ?? judgement.refusals) === undefined) return judgement;
+    }
+    return judge(
+      messages,
+      await this.#calls.directory.attributesAtLeader(queue, place, context.signal),
+    );
+  }
+
+  #encode(
+    { context, place, requestId }: Sent,
+    messages: readonly NewMessage[],
+    attributes: QueueAttributes,
+  ): Uint8Array {
+    const sentAtMs = this.#ports.wallMs();
+    const { crc32 } = this.#ports;
+    const records = messages.map((message) => recordOf(message, sentAtMs, context.principal));
+    const writer = new ByteWriter(64 + sizeOf(records));
+    const about = { requestId, queueId: place.queueId };
+    if (attributes.fifo !== undefined) {
+      const grouped = records.map((message) => fifoMessage(message));
+      encodeSendFifo(writer, { messages: grouped, ...about }, crc32);
+    } else if (records.some(({ groupId }) => groupId !== undefined)) {
+      const grouped = records.map((message) => groupedMessage(message));
+      encodeSendGrouped(writer, { messages: grouped, ...about }, crc32);
+    } else {
+      encodeSend(writer, { messages: records, ...about }, crc32);
+    }
+    return writer.view();
+  }
+
+  /** One for each message, in their order. */
+  #results(
+    messages: readonly NewMessage[],
+    { attributes, refusals }: Judgement,
+    outcome: SentOutcome | undefined,
+  ): readonly SendResult[] {
+    const { bytes: secret } = this.#calls.secret.get();
+    let ordinal = 0;
+    return messages.map((_, at): SendResult => {
+      const error = refusals?.get(at);
+      if (error !== undefined || outcome === undefined) {
+        return { ok: false, error: error ?? new KQueueyError("INTERNAL", "a message got lost") };
+      }
+      const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);
+      ordinal += 1;
+      const id = messageId(secret, outcome.queueId, number);
+      const sent = { ok: true, messageId: id, sequence: number } as const;
+      return attributes.fifo === undefined
+        ? sent
+        : { sequenceNumber: sequenceNumberOf(number), ...sent };
+    });
+  }
+}
+
+function judge(messages: readonly NewMessage[], attributes: QueueAttributes): Judgement {
+  const { fifo } = attributes;
+  const refusal = fifo === undefined ? undefined : fifoRefusal(messages, fifo);
+  let refusals: Map<number, KQueueyError> | undefined;
+  messages.forEach((message, at) => {
+    const error = tooLarge(message, attributes) ?? tooLate(message, attributes);
+    if (error === undefined) return;
+    refusals ??= new Map();
+    refusals.set(at, error);
+  });
+  return { attributes, refusal, refusals };
+}
+
+/** How many messages an earlier try stored is known, and not which: none may be called stored that was not. */
+function storedInPart(queue: string): KQueueyError {
+  return new KQueueyError(
+    "OUTCOME_UNKNOWN",
+    `an earlier try stored some of the messages, and queue ${queue} was changed since: send them in a new call`,
+  );
+}
+
+/** Whether bodies alone are all that the queue needs, and none is too long. */
+function isPlain(lengths: Uint32Array, { fifo, maximumMessageBytes }: QueueAttributes): boolean {
+  return fifo === undefined && lengths.every((length) => length <= maximumMessageBytes);
+}
+
+function recordOf(message: NewMessage, sentAtMs: WallTimeMs, sender: string): SendMessage {
+  return {
+    sentAtMs,
+    bodyMd5: message.bodyMd5 ?? NO_MD5,
+    sender,
+    traceHeader: message.traceHeader,
+    groupId: message.groupId,
+    deduplicationId: message.deduplicationId,
+    attributes: message.attributes,
+    body: message.body,
+    delayMs: message.delayMs,
+  };
+}
+
+function sizeOf(messages: readonly SendMessage[]): number {
+  let bytes = 0;
+  for (const message of messages) bytes += message.body.length + 64;
+  return bytes;
+}

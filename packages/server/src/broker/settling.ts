@@ -1,0 +1,295 @@
+/** Tombstones, extensions and releases: reads the handles, proposes the good ones, answers for all. */
+
+import { ByteWriter, decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
+import type {
+  LeaseReference,
+  LeaseRun,
+  QueueId,
+  Receipt,
+  RequestId,
+  SettledOutcome,
+} from "@kqueuey/queue";
+import {
+  BURIED,
+  encodeExtend,
+  encodeFail,
+  encodePackedTombstone,
+  encodeRelease,
+  encodeTombstone,
+  encodeUndelivered,
+  FAILURE_BYTES_MAX,
+  NO_REQUEST_ID,
+  RECEIPT_PART_BYTES,
+  SETTLED,
+} from "@kqueuey/queue";
+import type {
+  CallContext,
+  LeaseExtension,
+  LeaseRelease,
+  ReceiptResult,
+  ReceiptRun,
+} from "./broker.ts";
+import type { QueuePlace } from "./directory.ts";
+import type { CommandOutcome, QueueCalls } from "./queue-calls.ts";
+import { contentOfValues } from "./request-ids.ts";
+
+/** What is done with some receipts. */
+interface Settlement {
+  readonly action: string;
+  readonly handles: readonly string[];
+  /** All that makes two such calls differ, if it is more than the handles. */
+  readonly asked?: unknown;
+  readonly encode: Encode;
+  /** What is proposed when the leader refuses that as not the caller's to do. */
+  readonly otherwise?: Encode;
+}
+
+/** `positions`: which of the handles the leases are of. */
+type Encode = (writer: ByteWriter, command: Settled, positions: readonly number[]) => void;
+
+interface Settled {
+  readonly requestId: RequestId;
+  readonly queueId: QueueId;
+  readonly leases: readonly LeaseReference[];
+}
+
+export class Settling {
+  readonly #calls: QueueCalls;
+
+  constructor(calls: QueueCalls) {
+    this.#calls = calls;
+  }
+
+  tombstone(
+    context: CallContext,
+    queue: string,
+    handles: readonly string[],
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settle(context, queue, {
+      action: "tombstone",
+      handles,
+      encode: (writer, command) => encodeTombstone(writer, command),
+    });
+  }
+
+  extend(
+    context: CallContext,
+    queue: string,
+    {
+      entries,
+      revives,
+    }: { readonly entries: readonly LeaseExtension[]; readonly revives: boolean },
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settle(context, queue, {
+      action: "extend",
+      handles: entries.map((entry) => entry.receiptHandle),
+      asked: entries,
+      encode: (writer, command, positions) => {
+        const leases = command.leases.map((lease, i) => {
+          return { ms: entries[positions[i] ?? 0]?.visibilityTimeoutMs ?? 0, ...lease };
+        });
+        encodeExtend(writer, { revives, ...command, leases });
+      },
+    });
+  }
+
+  release(
+    context: CallContext,
+    queue: string,
+    entries: readonly LeaseRelease[],
+  ): Promise<readonly ReceiptResult[]> {
+    const release: Encode = (writer, command, positions) => {
+      const leases = command.leases.map((lease, i) => {
+        return { ms: entries[positions[i] ?? 0]?.delayMs ?? 0, ...lease };
+      });
+      encodeRelease(writer, { ...command, leases });
+    };
+    const about = { handles: entries.map((entry) => entry.receiptHandle), asked: entries };
+    const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
+    if (!isFailure) {
+      return this.#settle(context, queue, { action: "release", encode: release, ...about });
+    }
+    return this.#settle(context, queue, {
+      action: "fail",
+      ...about,
+      encode: (writer, command, positions) => {
+        const leases = command.leases.map((lease, i) => {
+          const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
+          return { ms: isFinal === true ? BURIED : delayMs, failure: fitting(failure), ...lease };
+        });
+        encodeFail(writer, { ...command, leases });
+      },
+      // While some node's program doesn't read reasons. The id stands for the other command.
+      otherwise: (writer, command, positions) =>
+        release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
+    });
+  }
+
+  /** Releases what nobody has begun, uncounted; counted by an older leader that did not grant them. */
+  giveBack(
+    context: CallContext,
+    queue: string,
+    entries: readonly { readonly receiptHandle: string }[],
+  ): Promise<readonly ReceiptResult[]> {
+    return this.#settle(context, queue, {
+      action: "undelivered",
+      handles: entries.map((entry) => entry.receiptHandle),
+      encode: (writer, command) => encodeUndelivered(writer, command),
+      otherwise: (writer, command) => {
+        // The id stands for the other command.
+        const leases = command.leases.map((lease) => ({ ms: 0, ...lease }));
+        encodeRelease(writer, { ...command, requestId: NO_REQUEST_ID, leases });
+      },
+    });
+  }
+
+  async tombstoneRuns(
+    context: CallContext,
+    queue: string,
+    runs: readonly ReceiptRun[],
+  ): Promise<readonly ReceiptResult[]> {
+    const { receipts } = this.#calls.secret.get();
+    return this.#calls.onQueue(context, queue, async (place) => {
+      const read = runs.map((run) => receipts.readRun(run, place.queueId));
+      if (read.some((each) => typeof each !== "number")) {
+        await this.#calls.checkPlace(context, queue, place);
+      }
+      const good: LeaseRun[] = [];
+      read.forEach((grantFirst, at) => {
+        const parts = runs[at]?.parts;
+        if (typeof grantFirst === "number" && parts !== undefined) good.push({ grantFirst, parts });
+      });
+      const settled =
+        good.length === 0 ? undefined : await this.#tombstoneGood(context, queue, { place, good });
+      const results: ReceiptResult[] = [];
+      let ordinal = 0;
+      read.forEach((grantFirst, at) => {
+        const count = (runs[at]?.parts.length ?? 0) / RECEIPT_PART_BYTES;
+        for (let i = 0; i < count; i++) {
+          if (typeof grantFirst !== "number") results.push({ ok: false, error: grantFirst });
+          else if (settled !== undefined) results.push(receiptResult(settled, ordinal++));
+        }
+      });
+      return results;
+    });
+  }
+
+  async #tombstoneGood(
+    context: CallContext,
+    queue: string,
+    { place, good }: { readonly place: QueuePlace; readonly good: readonly LeaseRun[] },
+  ): Promise<SettledOutcome> {
+    const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
+      good.reduce((content, { parts }) => crc(parts, content), 0),
+    );
+    let bytes = 64;
+    for (const { parts } of good) bytes += parts.length * 2;
+    const writer = new ByteWriter(bytes);
+    encodePackedTombstone(writer, { requestId, queueId: place.queueId, runs: good });
+    return this.#propose(context, { group: place.group, queue }, writer.view());
+  }
+
+  async #settle(
+    context: CallContext,
+    queue: string,
+    { action, handles, asked = handles, encode, otherwise }: Settlement,
+  ): Promise<readonly ReceiptResult[]> {
+    const { receipts } = this.#calls.secret.get();
+    return this.#calls.onQueue(context, queue, async (place) => {
+      const { group, queueId } = place;
+      const results: ReceiptResult[] = [];
+      const leases: Receipt[] = [];
+      const positions: number[] = [];
+      handles.forEach((handle, at) => {
+        const receipt = receipts.read(handle, queueId);
+        if (receipt instanceof Error) {
+          results[at] = { ok: false, error: receipt };
+        } else {
+          leases.push(receipt);
+          positions.push(at);
+        }
+      });
+      if (leases.length < handles.length) await this.#calls.checkPlace(context, queue, place);
+      if (leases.length === 0) return results;
+      const requestId = this.#calls.ids.make(context, action, queue, (crc) =>
+        contentOfValues(asked, crc),
+      );
+      const command = { requestId, queueId, leases };
+      const first = written(encode, command, positions);
+      const to = { group, queue };
+      const outcome =
+        otherwise === undefined
+          ? await this.#propose(context, to, first)
+          : await this.#proposeEither(context, to, [
+              first,
+              () => written(otherwise, command, positions),
+            ]);
+      positions.forEach((at, ordinal) => {
+        results[at] = receiptResult(outcome, ordinal);
+      });
+      return results;
+    });
+  }
+
+  async #propose(
+    context: CallContext,
+    to: { readonly group: QueuePlace["group"]; readonly queue: string },
+    command: Uint8Array,
+  ): Promise<SettledOutcome> {
+    return settled(await this.#calls.command(context, to, command));
+  }
+
+  async #proposeEither(
+    context: CallContext,
+    to: { readonly group: QueuePlace["group"]; readonly queue: string },
+    [first, second]: readonly [Uint8Array, () => Uint8Array],
+  ): Promise<SettledOutcome> {
+    const asked = { ...to, command: first };
+    const outcome = await this.#calls.commandUnless("wrong-state", context, asked);
+    return outcome === undefined ? this.#propose(context, to, second()) : settled(outcome);
+  }
+}
+
+function settled(outcome: CommandOutcome): SettledOutcome {
+  if (outcome.kind === "settled") return outcome;
+  throw new KQueueyError("INTERNAL", "settling went wrong");
+}
+
+function written(encode: Encode, command: Settled, positions: readonly number[]): Uint8Array {
+  const writer = new ByteWriter(64 + command.leases.length * 16);
+  encode(writer, command, positions);
+  return writer.view();
+}
+
+/** As much of a reason as the state keeps, without half a character at its end. */
+function fitting(failure: string): string {
+  const bytes = encodeUtf8(failure);
+  if (bytes.length <= FAILURE_BYTES_MAX) return failure;
+  let end = FAILURE_BYTES_MAX;
+  while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return decodeUtf8(bytes.subarray(0, end)) ?? "";
+}
+
+function receiptResult(outcome: SettledOutcome, ordinal: number): ReceiptResult {
+  switch (outcome.results[ordinal] ?? SETTLED.stale) {
+    case SETTLED.ok:
+      return EFFECTIVE;
+    case SETTLED.gone:
+      return GONE;
+    case SETTLED.tooLong:
+      return {
+        ok: false,
+        error: new KQueueyError(
+          "INVALID_ARGUMENT",
+          "the lease would last longer than 12 hours since the message was received",
+        ),
+      };
+    default:
+      return STALE;
+  }
+}
+
+const EFFECTIVE: ReceiptResult = Object.freeze({ ok: true, effective: true });
+const GONE: ReceiptResult = Object.freeze({ ok: true, effective: false, reason: "gone" });
+const STALE: ReceiptResult = Object.freeze({ ok: true, effective: false, reason: "stale" });
