@@ -33,7 +33,7 @@ export default {
       name: "pure-imports-nothing-impure",
       comment:
         "Rings 1 and 2 do no I/O, read no clock, draw no randomness: they are told. Take a port or " +
-        "an argument; the adapter belongs to packages/server/src/node.",
+        "an argument; the adapter belongs to packages/server/src/host.",
       severity: "error",
       from: { path: PURE, pathNot: TEST },
       to: NODE_CORE,
@@ -77,23 +77,23 @@ export default {
       severity: "error",
       from: { path: "^packages/server/src/api/", pathNot: TEST },
       to: {
-        path: "^(node:)?(net|tls|http|http2|https|fs|fs/promises)$|^packages/server/src/node/",
+        path: "^(node:)?(net|tls|http|http2|https|fs|fs/promises)$|^packages/server/src/host/",
       },
     },
     {
       name: "adapters-do-not-know-the-api",
       comment: "The host's adapters and the transport carry bytes; what they mean is the API's.",
       severity: "error",
-      from: { path: "^packages/server/src/(node|transport)/", pathNot: TEST },
+      from: { path: "^packages/server/src/(host|transport)/", pathNot: TEST },
       to: { path: "^packages/server/src/api/" },
     },
     {
       name: "only-node-folder-touches-the-disk",
-      comment: "The file system is reached through the Disk port: packages/server/src/node has it.",
+      comment: "The file system is reached through the Disk port: packages/server/src/host has it.",
       severity: "error",
       from: {
         path: "^packages/server/src/",
-        pathNot: `^packages/server/src/(node|config)/|${TEST}`,
+        pathNot: `^packages/server/src/(host|config)/|${TEST}`,
       },
       to: { path: "^(node:)?(fs|fs/promises)$" },
     },
@@ -114,7 +114,7 @@ export default {
         "line, as a user would. Micro benchmarks may look inside, and the judges of histories are the " +
         "simulator's.",
       severity: "error",
-      from: { path: "^(system-test|bench|soak|examples)/", pathNot: "^bench/micro/" },
+      from: { path: "^(test/system|bench|test/soak|examples)/", pathNot: "^bench/micro/" },
       to: {
         path: "^packages/",
         pathNot: "^packages/(client|contract|sim)/(src|dist)/(testing/)?index\\.",
@@ -126,8 +126,8 @@ export default {
         "The fuzz targets look inside every package, because bytes come in through what no package " +
         "shows. So nothing may import them.",
       severity: "error",
-      from: { pathNot: "^fuzz/" },
-      to: { path: "^fuzz/" },
+      from: { pathNot: "^test/fuzz/" },
+      to: { path: "^test/fuzz/" },
     },
     {
       name: "no-barrels-inside",
@@ -174,7 +174,7 @@ export default {
         "The import leads nowhere: a wrong path, or a dependency that is not installed. Programs that a test installs " +
         "somewhere else have theirs there.",
       severity: "error",
-      from: { pathNot: "^system-test/install/programs/" },
+      from: { pathNot: "^test/system/install/programs/" },
       to: { couldNotResolve: true },
     },
   ],

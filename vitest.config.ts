@@ -18,10 +18,10 @@ const LONGEST = [
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
   "test/system/install/install.test.ts",
-  "system-test/faults/",
-  "system-test/console/",
-  "system-test/sdk/",
-  "system-test/cluster/",
+  "test/system/faults/",
+  "test/system/console/",
+  "test/system/sdk/",
+  "test/system/cluster/",
 ];
 
 /** The longest first, then one project after the other: a process goes on with files of its own project alone. */
@@ -68,7 +68,7 @@ export default defineConfig({
             "packages/*/src/**/*.test.ts",
             "packages/*/test/**/*.test.ts",
             "packages/sim/planted/**/*.test.ts",
-            "{fuzz,mutants,soak}/src/**/*.test.ts",
+            "test/{fuzz,mutation,soak}/src/**/*.test.ts",
             "scripts/**/*.test.ts",
           ],
           exclude: [
@@ -104,7 +104,7 @@ export default defineConfig({
         ...dev,
         test: {
           name: "system",
-          include: ["system-test/**/*.test.ts"],
+          include: ["test/system/**/*.test.ts"],
           exclude: ["**/node_modules/**"],
           testTimeout: 120_000,
           hookTimeout: 60_000,

@@ -18,7 +18,7 @@ const WRONG: readonly (readonly [string, string, string])[] = [
   ["packages/server/src/node/b.ts", "../api/a.ts", "adapters-do-not-know-the-api"],
   ["packages/server/src/engine.ts", "node:fs", "only-node-folder-touches-the-disk"],
   ["packages/server/src/c.ts", "../../raft/src/a.ts", "packages-through-the-front-door"],
-  ["system-test/a.ts", "../packages/raft/src/index.ts", "outside-uses-what-users-use"],
+  ["test/system/a.ts", "../../packages/raft/src/index.ts", "outside-uses-what-users-use"],
   ["packages/raft/src/c.ts", "./index.ts", "no-barrels-inside"],
   ["packages/server/src/d.ts", "./e.test.ts", "no-tests-in-production"],
   ["packages/server/src/f.ts", "./gone.ts", "resolvable"],
@@ -50,7 +50,7 @@ describe("the layer rules", () => {
   function cruise(): string {
     const program = join(root, "node_modules/dependency-cruiser/bin/dependency-cruise.mjs");
     const config = join(root, ".dependency-cruiser.mjs");
-    const args = [program, "--config", config, "packages", "system-test"];
+    const args = [program, "--config", config, "packages", "test"];
     try {
       return execFileSync(process.execPath, args, { cwd: folder, encoding: "utf8" });
     } catch (error) {

@@ -3,14 +3,14 @@
  * guard, with few keys and queues and with 10,000 of each. It measures what is built, since tsx wraps each function.
  * Run: npm run build && npx tsx bench/micro/access.bench.ts
  */
-import { guardBroker } from "../../packages/server/dist/access/guarded-broker.js";
-import { NodeAccess } from "../../packages/server/dist/access/node-access.js";
-import type { Broker, CallContext } from "../../packages/server/dist/broker.js";
-import { HangUp } from "../../packages/server/dist/call-signal.js";
-import { loadConfig } from "../../packages/server/dist/config/load.js";
-import { Conditions } from "../../packages/server/dist/observe/conditions.js";
-import { createLogger } from "../../packages/server/dist/observe/log.js";
-import { MemoryCluster } from "../../packages/server/dist/testing/memory-cluster.js";
+import { guardBroker } from "../../packages/server/src/auth/guarded-broker.ts";
+import { NodeAccess } from "../../packages/server/src/auth/node-access.ts";
+import type { Broker, CallContext } from "../../packages/server/src/broker/broker.ts";
+import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { loadConfig } from "../../packages/server/src/config/load.ts";
+import { Conditions } from "../../packages/server/src/observe/conditions.ts";
+import { createLogger } from "../../packages/server/src/observe/log.ts";
+import { MemoryCluster } from "../../packages/server/src/testing/memory-cluster.ts";
 
 const CALLS = 200_000;
 const SLICES = 7;

@@ -14,7 +14,7 @@ const bin = {
 } as const;
 
 /** Folders with TypeScript outside of packages. */
-const OUTSIDE = ["system-test", "bench", "fuzz", "mutants", "soak", "scripts", "examples"] as const;
+const OUTSIDE = ["test", "bench", "scripts", "examples"] as const;
 
 function staticPart(name: string, ...steps: (readonly string[])[]): Part {
   return { name, steps, timeoutMs: 5 * MINUTE_MS };

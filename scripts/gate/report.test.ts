@@ -70,7 +70,7 @@ describe("what a test report counts as", () => {
   test("the kind of a file is told by its name", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
-    expect(kindOf("/r/system-test/cluster/kill.test.ts")).toBe("system");
+    expect(kindOf("/r/test/system/cluster/kill.test.ts")).toBe("system");
     expect(kindOf("/r/scripts/gate/report.test.ts")).toBe("unit");
   });
 });

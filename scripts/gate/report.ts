@@ -64,7 +64,7 @@ export function countFiles(files: readonly ReportedFile[], kinds: readonly TestK
 export function kindOf(name: string): TestKind {
   if (name.endsWith(".script.test.ts")) return "script";
   if (name.endsWith(".property.test.ts")) return "property";
-  return name.includes("/system-test/") ? "system" : "unit";
+  return name.includes("/test/system/") ? "system" : "unit";
 }
 
 function failure(complaint: string): Counts {

@@ -11,9 +11,9 @@ const MANIFEST = { license: "MIT", type: "module", version: "0.1.0" };
 /** A repository that no rule complains about. */
 const CLEAN: Readonly<Record<string, string>> = {
   "package.json": JSON.stringify(MANIFEST),
-  "docs/guarantees.md": "# Promises\n\n## 1. Kept\n\nHeld by `system-test/kept.test.ts`.\n",
+  "docs/guarantees.md": "# Promises\n\n## 1. Kept\n\nHeld by `test/system/kept.test.ts`.\n",
   "docs/adr/0001-ws.md": "# `ws`\n\nSee [the promises](../guarantees.md).\n",
-  "system-test/kept.test.ts": 'test("kept", () => {});\n',
+  "test/system/kept.test.ts": 'test("kept", () => {});\n',
   "packages/queue/package.json": JSON.stringify({ ...MANIFEST, dependencies: { ws: "8.23.0" } }),
   "packages/queue/src/index.ts": "/** What a queue is: the replicated state machine, pure. */\n",
 };
@@ -69,12 +69,12 @@ describe("repository rules", () => {
   });
 
   test("a promise that names a file which is not there is caught", () => {
-    const page = "## 1. Kept\n\nHeld by `system-test/gone.test.ts`.\n";
+    const page = "## 1. Kept\n\nHeld by `test/system/gone.test.ts`.\n";
     expect(judge(repoOf({ "docs/guarantees.md": page }), RULES)).toEqual([
       {
         path: "docs/guarantees.md",
         line: 1,
-        message: "system-test/gone.test.ts does not exist",
+        message: "test/system/gone.test.ts does not exist",
         rule: "promise-without-test",
       },
     ]);

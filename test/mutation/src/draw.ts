@@ -8,7 +8,7 @@ export const FOLDERS: readonly string[] = [
   "packages/queue/src",
   "packages/storage/src",
   "packages/replica/src",
-  "packages/server/src/engine",
+  "packages/server/src/broker",
 ];
 
 const NOT_PRODUCT = /\.test\.ts$|\/testing\/|\/index\.ts$|\/describe\.ts$/;
