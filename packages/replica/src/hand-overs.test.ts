@@ -45,7 +45,7 @@ describe("a lease that a node gives back", () => {
 
   test("lasts when it was made before so many were shared that they could not be remembered", () => {
     handOvers.share(QUEUE, grantOf(100, 1), log.machine);
-    handOvers.clear(); // What an earlier leadership shared takes no room.
+    handOvers.clear(); // Records from an earlier term do not count toward the limit.
     for (let i = 0; i < 10_000; i++) handOvers.share(QUEUE, grantOf(100 + i, 1), log.machine);
     expect(mayEnd(1)).toBe(true);
     handOvers.share(QUEUE, grantOf(2, 1), log.machine);

@@ -1,12 +1,14 @@
 /**
- * Whose a grant is to give back. A node that finds nobody to hand a grant to gives it back; but it may have stood
- * still before it did, and its client may hold the messages by another try of the same request. All tries come by
- * the leader. It lets a grant be given back that it made itself and that no other try was answered with; every
- * other lease lasts until its deadline.
+ * Decides whether the leader may undo a grant that a node could not deliver.
+ *
+ * A node that finds its caller gone asks the leader to undo the grant. That node may have been paused, however, and the
+ * caller may meanwhile have received the same messages through a retry. Every retry passes through the leader, so the
+ * leader allows the undo only if it made the grant itself and returned it to no other attempt. All other leases last
+ * until their deadlines.
  */
 import type { FencingToken, GrantOfRequest, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 
-/** Grants with several tries that are remembered; past it, all that was granted so far lasts until its deadline. */
+/** How many retried grants are tracked. Past this limit, no earlier grant can be undone. */
 const SHARED_MAX = 10_000;
 
 /** A lease, as a receipt names it. */
@@ -15,14 +17,15 @@ interface Lease {
   readonly token: FencingToken;
 }
 
+/** Tracks, on the leader, the grants that were returned to more than one attempt of a receive. */
 export class HandOvers {
-  /** Grants that more than one try was answered with, by queue, in the order of their tokens. */
+  /** Grants that were returned to more than one attempt, by queue, sorted by fencing token. */
   readonly #shared = new Map<QueueId, GrantOfRequest[]>();
   #count = 0;
-  /** Cluster time up to which nothing is given back. */
+  /** Grants made at or before this cluster time cannot be undone, because their records were dropped. */
   #lostUntil = Number.NEGATIVE_INFINITY;
 
-  /** Another try of a receive comes: from now on its grant may have more than one holder. */
+  /** Records that a retry received the grant, which may now have more than one holder. */
   share(queue: QueueId, grant: GrantOfRequest, machine: QueueMachine): void {
     if (this.#count >= SHARED_MAX) {
       this.clear();
@@ -36,7 +39,7 @@ export class HandOvers {
     this.#count += 1;
   }
 
-  /** Whether a lease may be given back as undelivered; `ledSince`: cluster time from which on this node granted. */
+  /** Whether an undelivered lease may be undone. `ledSince` is the cluster time at which this node became leader. */
   mayEnd(queue: QueueId, lease: Lease, at: { machine: QueueMachine; ledSince: number }): boolean {
     const grantedAt = at.machine.grantedAt(queue, lease.sequence, lease.token);
     if (grantedAt === undefined) return false;
@@ -46,7 +49,7 @@ export class HandOvers {
     return last === undefined || lease.token >= last.first + last.count;
   }
 
-  /** Leadership is gone, and with it all that was granted under it. */
+  /** Drops all records. The replica calls this when it loses leadership. */
   clear(): void {
     this.#shared.clear();
     this.#count = 0;
@@ -54,7 +57,7 @@ export class HandOvers {
   }
 }
 
-/** Where the grants begin whose tokens all come after this one. */
+/** Returns the index of the first grant whose tokens all follow `token`. */
 function placeAfter(grants: readonly GrantOfRequest[], token: FencingToken): number {
   let [from, upTo] = [0, grants.length];
   while (from < upTo) {
