@@ -23,19 +23,19 @@ export class HandOvers {
   readonly #shared = new Map<QueueId, GrantOfRequest[]>();
   #count = 0;
   /** Grants made at or before this cluster time cannot be undone, because their records were dropped. */
-  #lostUntil = Number.NEGATIVE_INFINITY;
+  #untrackedUntil = Number.NEGATIVE_INFINITY;
 
   /** Records that a retry received the grant, which may now have more than one holder. */
   share(queue: QueueId, grant: GrantOfRequest, machine: QueueMachine): void {
     if (this.#count >= SHARED_MAX) {
       this.clear();
-      this.#lostUntil = machine.now;
+      this.#untrackedUntil = machine.now;
     }
     const grants = this.#shared.get(queue) ?? [];
-    const place = placeAfter(grants, grant.first);
-    if (grants[place - 1]?.first === grant.first) return;
+    const index = indexAfter(grants, grant.first);
+    if (grants[index - 1]?.first === grant.first) return;
     if (grants.length === 0) this.#shared.set(queue, grants);
-    grants.splice(place, 0, grant);
+    grants.splice(index, 0, grant);
     this.#count += 1;
   }
 
@@ -43,9 +43,9 @@ export class HandOvers {
   mayEnd(queue: QueueId, lease: Lease, at: { machine: QueueMachine; ledSince: number }): boolean {
     const grantedAt = at.machine.grantedAt(queue, lease.sequence, lease.token);
     if (grantedAt === undefined) return false;
-    if (grantedAt < at.ledSince || grantedAt <= this.#lostUntil) return false;
+    if (grantedAt < at.ledSince || grantedAt <= this.#untrackedUntil) return false;
     const grants = this.#shared.get(queue) ?? [];
-    const last = grants[placeAfter(grants, lease.token) - 1];
+    const last = grants[indexAfter(grants, lease.token) - 1];
     return last === undefined || lease.token >= last.first + last.count;
   }
 
@@ -53,12 +53,12 @@ export class HandOvers {
   clear(): void {
     this.#shared.clear();
     this.#count = 0;
-    this.#lostUntil = Number.NEGATIVE_INFINITY;
+    this.#untrackedUntil = Number.NEGATIVE_INFINITY;
   }
 }
 
 /** Returns the index of the first grant whose tokens all follow `token`. */
-function placeAfter(grants: readonly GrantOfRequest[], token: FencingToken): number {
+function indexAfter(grants: readonly GrantOfRequest[], token: FencingToken): number {
   let [from, upTo] = [0, grants.length];
   while (from < upTo) {
     const middle = (from + upTo) >> 1;
