@@ -1,6 +1,6 @@
 import { fencingToken, type GrantOfRequest, queueId, sequence } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
-import { HandOvers } from "./hand-overs.ts";
+import { GrantOwnership } from "./hand-overs.ts";
 import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
@@ -11,16 +11,16 @@ const grantOf = (first: number, count: number): GrantOfRequest => ({
 
 describe("GrantOwnership", () => {
   let log = new HandLog();
-  let ownership = new HandOvers();
+  let ownership = new GrantOwnership();
   /** Whether the lease of the n-th message, from 1, may end; its token is the same number here. */
   const mayUndo = (n: number, ledSince = 0, queue = QUEUE): boolean => {
     const lease = { sequence: sequence(n), token: fencingToken(n) };
-    return ownership.mayEnd(queue, lease, { machine: log.machine, ledSince });
+    return ownership.mayUndo(queue, lease, { machine: log.machine, ledSince });
   };
 
   beforeEach(() => {
     log = new HandLog();
-    ownership = new HandOvers();
+    ownership = new GrantOwnership();
     log.write(creationOf(QUEUE, "orders"), sendOf(QUEUE, ["a", "b", "c", "d", "e"]));
     expect([...log.receive(QUEUE, 4).tokens]).toEqual([1, 2, 3, 4]);
   });

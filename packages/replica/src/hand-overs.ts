@@ -18,7 +18,7 @@ interface Lease {
 }
 
 /** Tracks, on the leader, the grants that were returned to more than one attempt of a receive. */
-export class HandOvers {
+export class GrantOwnership {
   /** Grants that were returned to more than one attempt, by queue, sorted by fencing token. */
   readonly #shared = new Map<QueueId, GrantOfRequest[]>();
   #count = 0;
@@ -40,7 +40,7 @@ export class HandOvers {
   }
 
   /** Whether an undelivered lease may be undone. `ledSince` is the cluster time at which this node became leader. */
-  mayEnd(queue: QueueId, lease: Lease, at: { machine: QueueMachine; ledSince: number }): boolean {
+  mayUndo(queue: QueueId, lease: Lease, at: { machine: QueueMachine; ledSince: number }): boolean {
     const grantedAt = at.machine.grantedAt(queue, lease.sequence, lease.token);
     if (grantedAt === undefined) return false;
     if (grantedAt < at.ledSince || grantedAt <= this.#untrackedUntil) return false;

@@ -16,7 +16,7 @@ import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { ReadAnswer } from "./answer-room.ts";
 import { type EngineReply, failure, type Granted } from "./engine-request.ts";
 import { giveBackCommand } from "./give-back.ts";
-import { HandOvers } from "./hand-overs.ts";
+import { GrantOwnership } from "./hand-overs.ts";
 import { AskedTimes } from "./look/asked-times.ts";
 import type { LostBodies } from "./lost-bodies.ts";
 import type { PausedQueues } from "./paused-queues.ts";
@@ -67,7 +67,7 @@ export class Receives {
   readonly #woken = new Set<QueueId>();
   /** Grants to give back that the log did not take. */
   #refused: GrantedOutcome[] = [];
-  readonly #handOvers = new HandOvers();
+  readonly #handOvers = new GrantOwnership();
   readonly #asked = new AskedTimes();
   #serial = 0;
   #nowMs: MonotonicMs = monotonic(0);
@@ -401,7 +401,7 @@ export class Receives {
     const at = { machine: this.#outside.machine(), ledSince: this.#outside.ledSince() };
     return leases.sequences.every((number, i) => {
       const lease = { sequence: sequence(number), token: fencingToken(leases.tokens[i] ?? 0) };
-      return this.#handOvers.mayEnd(queue, lease, at);
+      return this.#handOvers.mayUndo(queue, lease, at);
     });
   }
 
