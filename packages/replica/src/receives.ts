@@ -16,7 +16,7 @@ import type { BodyRef, StoreFailure } from "@kqueuey/storage";
 import type { ReadAnswer } from "./answer-room.ts";
 import { type EngineReply, failure, type Granted } from "./engine-request.ts";
 import { giveBackCommand } from "./give-back.ts";
-import { GrantOwnership } from "./hand-overs.ts";
+import { GrantOwnership } from "./grant-ownership.ts";
 import { AskedTimes } from "./look/asked-times.ts";
 import type { LostBodies } from "./lost-bodies.ts";
 import type { PausedQueues } from "./paused-queues.ts";

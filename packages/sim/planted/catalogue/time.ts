@@ -8,7 +8,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     promise: "one holder at a time",
     patches: [
       {
-        file: "replica/src/hand-overs.ts",
+        file: "replica/src/grant-ownership.ts",
         find: "if (grantedAt === undefined) return false;",
         replace: "return true;",
       },

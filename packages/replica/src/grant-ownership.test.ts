@@ -1,6 +1,6 @@
 import { fencingToken, type GrantOfRequest, queueId, sequence } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
-import { GrantOwnership } from "./hand-overs.ts";
+import { GrantOwnership } from "./grant-ownership.ts";
 import { creationOf, HandLog, sendOf } from "./testing/hand-log.ts";
 
 const QUEUE = queueId(1);
