@@ -1,3 +1,4 @@
+/** Tests the HTTP endpoints that create, rotate and revoke access keys. */
 import { expect, test } from "vitest";
 import { ClusterKeys } from "../../auth/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/key-admin.ts";

@@ -1,7 +1,7 @@
 /**
- * Access keys over plain HTTP, for whoever may administer the cluster: `/access/keys`, `/access/secure`,
- * `/access/reseal`. Any node answers. Only bodies are accepted that a browser does not send to strangers without asking
- * first.
+ * HTTP endpoints for managing access keys: `/access/keys`, `/access/secure` and `/access/reseal`. Any node serves them,
+ * to callers that may administer the cluster. Request bodies must be JSON, which a browser does not send cross-origin
+ * without a preflight request; this prevents cross-site request forgery.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { KeyAdmin } from "../../auth/key-admin.ts";
@@ -11,26 +11,28 @@ import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { type Knock, plainKnockOf } from "../../http/guard.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 
-/** Paths that begin with this are the handler's. */
+/** The handler serves every path with this prefix. */
 export const ACCESS_PATH_PREFIX = "/access/";
 
-/** How long an old secret goes on working where nobody says it. */
+/** Default grace period during which the old secret keeps working after a rotation. */
 const KEEP_OLD_MS = 86_400_000;
 
+/** What the handler needs from the node's authentication. */
 export interface Gate {
-  /** Who has to show a key. */
+  /** The authentication mode, which determines which callers must present an access key. */
   readonly auth: AuthMode;
-  /** Who is at the door, or "anonymous". */
+  /** Returns the principal that the credentials belong to, or "anonymous". */
   identify(knock: Knock): string;
 }
 
+/** Creates the handler for all paths under `ACCESS_PATH_PREFIX`. */
 export function createAccessHandler(admin: KeyAdmin, gate: Gate): PlainHandler {
   return {
     async handle(request) {
       try {
         const by = gate.identify(plainKnockOf(request));
         const answer = await answerOf(admin, request, by);
-        // Who makes keys should know whether anybody asks for them.
+        // Include the authentication mode, so that the operator can see whether keys are enforced at all.
         return json("secret" in answer ? 201 : 200, { ...answer, auth: gate.auth });
       } catch (error) {
         const { code, message, retryable } = KQueueyError.from(error);

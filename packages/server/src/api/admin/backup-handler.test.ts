@@ -1,10 +1,11 @@
+/** Tests the HTTP endpoint that streams backups. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createBackupHandler } from "./backup-handler.ts";
 
-/** Where the cluster's first node gives copies; its time goes on. */
+/** Serves backups from the first node of an in-memory cluster and keeps the cluster's time advancing. */
 async function serve(): Promise<{ readonly server: Server; readonly url: string }> {
   const cluster = new MemoryCluster();
   const handle = createBackupHandler(cluster.node.engine, cluster.node.settings);

@@ -1,8 +1,12 @@
 /**
- * `GET /backup?from=INDEX`: the state of this node's copy of the cluster, with all that the log says up to `from` at
- * least, as a file; with `&keys=1` what it knows of keys, too. A follower is the better one to ask: it has little else
- * to do. One at a time, since a later one would take the place of what the first is still reading; others are told to
- * ask elsewhere or to wait. `POST /backup` tells the cluster where a whole one is.
+ * HTTP endpoint for backups.
+ *
+ * `GET /backup?from=INDEX` streams a backup file with this node's state, which includes at least all Raft log entries
+ * up to `from`. With `&keys=1` the file also contains the deduplication keys. Prefer a follower, which has less other
+ * work. A node serves one backup at a time, because a second snapshot would replace the one that is still being read;
+ * further callers get a 429 and can wait or try another node.
+ *
+ * `POST /backup` records in the cluster where a completed backup is stored.
  */
 import { logIndex } from "@kqueuey/base";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
@@ -16,16 +20,20 @@ import { CATALOGUE } from "../../broker/directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 
-/** A reader that takes nothing for so long is gone. */
+/** A client that reads nothing for this long is treated as disconnected. */
 const STILL_MS_MAX = 600_000;
-/** A node that is behind for longer lets another one be asked, before `fetch` gives up waiting for the answer's head. */
+/**
+ * How long a lagging node waits to catch up. It fails before `fetch` times out on the response headers, so that the
+ * client can try another node.
+ */
 const BEHIND_MS_MAX = 240_000;
 const LOOK_EVERY_MS = 20;
-/** What is offered is let go when nobody reads of it for a minute. */
+/** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
 const TOUCH_EVERY_MS = 20_000;
-/** Clients on the same machine would have all its time otherwise. */
+/** Rate limit for the download. Without it, a client on the same machine would take all of the node's CPU time. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
+/** Creates the handler for `GET /backup` and `POST /backup`. */
 export function createBackupHandler(engine: NodeEngine, settings: ClusterSettings): NodeHandler {
   let isBusy = false;
   return (request, response) => {
@@ -49,7 +57,7 @@ export function createBackupHandler(engine: NodeEngine, settings: ClusterSetting
     writeBackup(engine, { from, withKeys: searchParams.has("keys") }, response)
       .catch((error: unknown) => {
         if (response.headersSent) {
-          // Cut off: whoever reads sees that it is not whole.
+          // Abort the connection so that the client can see that the file is incomplete.
           response.destroy();
           return;
         }
@@ -69,7 +77,7 @@ interface Memory {
   readonly settings: ClusterSettings;
 }
 
-/** Programs from before this level would show what is remembered as a queue. */
+/** The feature level needed to record backups. Older versions would show the record as a queue. */
 const LEVEL = 2;
 
 async function remember(
@@ -136,7 +144,10 @@ async function writeBackup(
   }
 }
 
-/** Waits until the node has the log up to `from`: a state that it may never have is not asked for. */
+/**
+ * Waits until the node has applied the Raft log up to `from`, so that no snapshot is requested for an index that the
+ * node may never reach.
+ */
 async function hasApplied(engine: NodeEngine, from: number, response: NodeResponse): Promise<void> {
   const untilMs = nodeClock.monotonicMs() + BEHIND_MS_MAX;
   for (;;) {
@@ -150,7 +161,7 @@ async function hasApplied(engine: NodeEngine, from: number, response: NodeRespon
   }
 }
 
-/** Spreads reading over the time that it may take. */
+/** Limits the download to `BYTES_PER_SECOND`. */
 class Pace {
   #aheadMs = 0;
   #atMs = nodeClock.monotonicMs();
@@ -165,7 +176,7 @@ class Pace {
   }
 }
 
-/** Replicas and what they give are to be asked in the engine's turns. */
+/** Runs `request` inside an engine iteration, the only place where replicas and their snapshots may be called. */
 function inTurn<T>(engine: NodeEngine, ask: (done: StoreDone<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const done = (result: StoreResult<T>): void => {
@@ -176,7 +187,7 @@ function inTurn<T>(engine: NodeEngine, ask: (done: StoreDone<T>) => void): Promi
   });
 }
 
-/** Waits for a reader that is slower than the disk. */
+/** Writes with backpressure: resolves once the bytes are flushed, because the client may be slower than the disk. */
 function write(response: NodeResponse, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     const gone = (): void => {

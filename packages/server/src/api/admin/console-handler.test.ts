@@ -1,3 +1,4 @@
+/** Tests how the web console's static files are served: routing, caching, compression and security headers. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { HangUp } from "../../broker/call-signal.ts";

@@ -1,6 +1,6 @@
 /**
- * The console at `/console`: a page of static files that talks to this node by the native API. It is served to
- * everybody, since it knows nothing; what it shows is asked for with the visitor's own access key.
+ * Serves the web console at `/console`: a static single-page application that calls this node's native API. The files
+ * need no authentication because they contain no data; the page fetches its data with the visitor's own access key.
  */
 import { createHash } from "node:crypto";
 import type { BuiltFiles, Encoding } from "../../host/built-files.ts";
@@ -14,7 +14,7 @@ import type {
 const PATH = "/console";
 const ASSETS = `${PATH}/assets/`;
 
-/** Where a build leaves the page: beside the joined program, or in the package of the console. */
+/** Where a build puts the console's files: next to the bundled program, or in the console package. */
 export const CONSOLE_FOLDERS: readonly string[] = ["./console/", "../../../console/site/"];
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -26,7 +26,7 @@ const TYPES: Readonly<Record<string, string>> = {
   woff2: "font/woff2",
 };
 
-/** The page loads nothing from elsewhere, runs nothing but its own files, and nobody may frame it. */
+/** Security headers: the page loads nothing from other origins, runs only its own scripts and cannot be framed. */
 const PROTECTION: Readonly<Record<string, string>> = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
@@ -36,7 +36,10 @@ const PROTECTION: Readonly<Record<string, string>> = {
   "x-content-type-options": "nosniff",
 };
 
-/** For refusals: while nodes are updated one has the file that the other has not, and a proxy stands before both. */
+/**
+ * Headers for errors, which must not be cached: during a rolling upgrade, one node behind a proxy may have a file that
+ * another node lacks.
+ */
 const NEVER_KEPT: Readonly<Record<string, string>> = { ...PROTECTION, "cache-control": "no-store" };
 
 const MISSING = `<!doctype html><html lang="en"><meta charset="utf-8"><title>KQueuey</title>
@@ -45,12 +48,13 @@ const MISSING = `<!doctype html><html lang="en"><meta charset="utf-8"><title>KQu
 shows it then. The packages and images of a release have it.</p></html>
 `;
 
-/** Whether a request is for the console, or is a browser that came to the node's bare address. */
+/** Whether a request is for the console, or is a browser's visit to the node's root URL. */
 export function isConsoleRequest(head: RequestHead): boolean {
   const { path } = head;
   return path === PATH || path.startsWith(`${PATH}/`) || isBareVisit(head);
 }
 
+/** Creates the handler that serves the console from `files`. */
 export function createConsoleHandler(files: BuiltFiles): PlainHandler {
   return {
     async handle(request) {
@@ -68,13 +72,16 @@ export function createConsoleHandler(files: BuiltFiles): PlainHandler {
   };
 }
 
-/** `GET /` is also how SQS is asked by a query, so only what a browser sends by itself counts. */
+/**
+ * Whether a browser is visiting the root URL. The SQS query protocol also uses `GET /`, so the `Accept` header must ask
+ * for HTML.
+ */
 function isBareVisit(head: RequestHead): boolean {
   if (head.path !== "/" || head.query !== "" || head.method !== "GET") return false;
   return head.header("accept")?.includes("text/html") === true;
 }
 
-/** Their names change with their content: a browser that has one never asks again. */
+/** Serves an asset. Asset names contain a content hash, so browsers may cache them indefinitely. */
 async function asset(files: BuiltFiles, request: PlainRequest): Promise<PlainResponse> {
   const name = request.path.slice(PATH.length + 1);
   const found = await files.read(name, encodingsOf(request));
@@ -84,7 +91,7 @@ async function asset(files: BuiltFiles, request: PlainRequest): Promise<PlainRes
   return { status: 200, headers: cached, body: found.bytes };
 }
 
-/** One page stands at every address below, and finds out by itself what to show. */
+/** Serves `index.html` for every other path under `/console`; the page does its own routing. */
 async function page(files: BuiltFiles, request: PlainRequest): Promise<PlainResponse> {
   const name = "index.html";
   const found = await files.read(name, encodingsOf(request));
@@ -108,7 +115,7 @@ function headersOf(name: string, encoding: Encoding): Record<string, string> {
   };
 }
 
-/** What the browser takes, the smallest first. */
+/** The content encodings that the browser accepts, best compression first. */
 function encodingsOf(request: PlainRequest): readonly Encoding[] {
   const accepted = (request.header("accept-encoding") ?? "")
     .split(",")

@@ -1,3 +1,4 @@
+/** Tests `/healthz`, `/readyz` and `/clusterz`. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";

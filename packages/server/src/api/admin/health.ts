@@ -1,28 +1,28 @@
 /**
- * What probes and people ask a node over plain HTTP: is the process alive (`/healthz`), may it be sent
- * requests (`/readyz`), what does it know of its cluster (`/clusterz`). Answers are JSON and never cached.
+ * HTTP health endpoints for probes and operators: liveness (`/healthz`), readiness (`/readyz`) and this node's view of
+ * the cluster (`/clusterz`). Responses are JSON and are never cached.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { json } from "../../http/json.ts";
 
-/** What the probes need to know of the node. */
+/** The node state that the health endpoints report. */
 export interface NodeHealth {
   readonly nodeId: number;
-  /** Why requests should go elsewhere (starting, no leader, stopping); undefined when they may come. */
+  /** Why the node should not get requests (starting, no leader, stopping), or undefined if it is ready. */
   unreadyReason(): string | undefined;
-  /** The engine's longest turn of the last one to two minutes, ms: on the clock, and of processor time. */
+  /** The engine's longest loop iteration in the last one to two minutes, as wall-clock time and CPU time. */
   longestTurn(): { readonly wallMs: number; readonly cpuMs: number };
-  /** Synced writes of the log since the process started, and up to where its entries are applied. */
+  /** The number of synced WAL writes since the process started, and the applied index of the Raft log. */
   log(): { readonly syncs: number; readonly appliedIndex: number };
-  /** What is wrong with the node though it goes on, by name. */
+  /** The names of the active node conditions: problems that do not stop the node. */
   conditions?(): readonly string[];
 }
 
 type ProbePath = "/healthz" | "/readyz" | "/clusterz";
 
-/** The handlers by path. */
+/** Creates the health handlers, keyed by path. */
 export function createHealthHandlers(
   health: NodeHealth,
   broker: Broker,

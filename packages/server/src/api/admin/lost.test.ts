@@ -1,3 +1,4 @@
+/** Tests `/lostz`, which lists and discards messages whose bodies are lost. */
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { PlainRequest } from "../../http/exchange.ts";
@@ -5,7 +6,7 @@ import { createLostHandler, type LostPort } from "./lost.ts";
 
 const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a-uuid" };
 
-/** Stands for a disk that takes nothing. */
+/** An offset for which the fake replica fails to persist the discard, as on a full disk. */
 const FULL = 99;
 
 function setUp() {

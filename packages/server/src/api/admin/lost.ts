@@ -1,23 +1,26 @@
 /**
- * Messages whose bodies no node has any more, over plain HTTP (`/lostz`): GET names those that this node knows of, POST
- * gives some of them up. `kqueuey cluster lost` asks every node. Only bodies are accepted that a browser does not send to
- * strangers without asking first.
+ * HTTP endpoint `/lostz` for messages whose bodies no node has any more. GET lists the lost messages that this node
+ * knows of, and POST discards some of them. `kqueuey cluster lost` calls it on every node. Request bodies must be JSON,
+ * which a browser does not send cross-origin without a preflight request.
  */
 import { logIndex } from "@kqueuey/base";
 import type { Replica } from "@kqueuey/replica";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 
-/** Messages named in one answer, and given up by one request. */
+/** The maximum number of messages that one response lists or one request discards. */
 const AT_ONCE_MAX = 1_000;
-/** As the disk keeps it: a larger one would be another message's after a restart. */
+/**
+ * Offsets are stored as 32-bit integers. A larger one would be truncated and refer to another message after a restart.
+ */
 const OFFSET_MAX = 0xffff_ffff;
 
 type LostRefs = Parameters<Replica["giveUpLost"]>[0];
 
-/** This node's copy of the queues; undefined while it is being opened. */
+/** Returns this node's replica, or undefined while the replica is still opening. */
 export type LostPort = () => Pick<Replica, "isLeader" | "lost" | "giveUpLost"> | undefined;
 
+/** Creates the handler for `/lostz`. */
 export function createLostHandler(port: LostPort): PlainHandler {
   return {
     async handle(request) {

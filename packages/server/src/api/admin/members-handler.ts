@@ -1,6 +1,7 @@
 /**
- * The nodes of the cluster over plain HTTP, for `kqueuey cluster`: `/members` tells them (GET) and changes them (POST),
- * `/join` takes a new one in, which shows a token. The leader answers; others say where it is.
+ * HTTP endpoints for cluster membership, used by `kqueuey cluster`. `/members` lists the nodes (GET) and changes them
+ * (POST). `/join` admits a new node that presents a join token. Only the leader serves these requests; other nodes
+ * respond with the leader's URL.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
@@ -30,12 +31,14 @@ const newcomers = z.object({
   peerAddress: z.string().min(1).max(300),
 });
 
+/** Dependencies of the membership handlers. */
 export interface MembersHandlerParts {
   readonly members: Members;
-  /** Where clients reach the leader; undefined while nobody leads. */
+  /** The leader's client URL, or undefined while there is no leader. */
   leaderUrl(): string | undefined;
 }
 
+/** Creates the handler for `/members`. */
 export function createMembersHandler(parts: MembersHandlerParts): PlainHandler {
   return handlerOf(parts, async (request) => {
     const { members } = parts;
@@ -60,6 +63,7 @@ export function createMembersHandler(parts: MembersHandlerParts): PlainHandler {
   });
 }
 
+/** Creates the handler for `/join`. */
 export function createJoinHandler(parts: MembersHandlerParts): PlainHandler {
   return handlerOf(parts, (request) =>
     parts.members.join(read(newcomers, request, "the request to join")),
@@ -96,7 +100,10 @@ function handlerOf(
   };
 }
 
-/** Browsers send JSON to strangers only after asking, so no page can do this in a user's name. */
+/**
+ * Parses and validates a JSON body. Browsers send JSON cross-origin only after a preflight request, so requiring it
+ * prevents cross-site request forgery.
+ */
 function read<T>(schema: z.ZodType<T>, request: PlainRequest, what: string): T {
   if (!/^application\/json\b/i.test(request.header("content-type") ?? "")) {
     throw new KQueueyError("INVALID_ARGUMENT", `${what} must be application/json`);

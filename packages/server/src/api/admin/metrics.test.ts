@@ -1,4 +1,4 @@
-/** What Prometheus is told, by one node and by three. */
+/** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { HangUp } from "../../broker/call-signal.ts";
@@ -44,7 +44,7 @@ async function expose(
   return bytes.toString();
 }
 
-/** Values by name and labels. */
+/** Parses the exposition format into values keyed by metric name and labels. */
 function read(text: string): Map<string, number> {
   const lines = text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
   return new Map(

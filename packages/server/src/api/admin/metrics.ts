@@ -1,12 +1,12 @@
-/** `GET /metrics`: what Prometheus asks for. `?queues=N` tells of more or fewer queues by name. */
+/** The Prometheus endpoint, `GET /metrics`. `?queues=N` sets how many queues get per-queue series. */
 import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
 import { EXPOSITION_TYPE } from "../../observe/metrics/exposition.ts";
 
-/** A queue is four lines; who has more queues asks for them, and knows what that costs the other side. */
+/** Each queue adds four series. Operators with more queues must opt in, because of the cost to Prometheus. */
 const QUEUES_BY_DEFAULT = 500;
 const QUEUES_MAX = 100_000;
 
-/** `expose` gives the text for so many queues. */
+/** Creates the handler. `expose` renders the metrics, with per-queue series for at most `queuesMax` queues. */
 export function createMetricsHandler(
   expose: (queuesMax: number) => Promise<Uint8Array>,
 ): PlainHandler {

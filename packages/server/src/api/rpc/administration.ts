@@ -1,6 +1,6 @@
 /**
- * The calls that are not hot (queues and the cluster), on the schema's messages: both carriers use
- * them as they are.
+ * The native API's queue and cluster administration methods. They are off the hot path, so they use the generated
+ * protobuf messages. Both transports (Connect and the WebSocket stream) share them.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
@@ -47,7 +47,7 @@ import {
   toStatusResponse,
 } from "./translate.ts";
 
-/** One function a method: the schema's request in, what makes the schema's response out. */
+/** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
 export interface Administration {
   createQueue(
     caller: Caller,
@@ -99,7 +99,7 @@ export interface Administration {
   ): Promise<MessageInitShape<typeof StatusResponseSchema>>;
 }
 
-/** Administration through `broker`. */
+/** Implements the administration methods on `broker`. */
 export function createAdministration(broker: Broker): Administration {
   return {
     async createQueue(caller, request) {

@@ -1,8 +1,8 @@
 /**
- * The native API's calls, whichever carrier they came by: values are checked against the limits, then
- * the broker is asked. What is wrong with a whole call throws; what is wrong with one entry of a batch
- * is that entry's result, and the others go on. Values have the shape of the contract's hand-written
- * codecs, which is the broker's shape too: the hot path copies nothing.
+ * Transport-independent implementation of the native API's calls: each validates its input against the limits and then
+ * calls the broker. An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result,
+ * and the other entries proceed. Values have the shape of the contract's hand-written codecs, which the broker also
+ * uses, so the hot path copies nothing.
  */
 import type {
   HotExtendRequest,
@@ -41,32 +41,32 @@ import type { CallSignal } from "../../broker/call-signal.ts";
 import { describeWrongId, describeWrongMessage } from "./check-message.ts";
 import { checkTags } from "./check-tags.ts";
 
-/** Who calls; a carrier makes one for each call. */
+/** The caller of one call. The transport creates one per call. */
 export interface Caller {
   readonly principal: string;
-  /** The address that the call came from, where it is known. */
+  /** The caller's remote address, if known. */
   readonly from?: string | undefined;
-  /** Whether it came by TLS, where it is known. */
+  /** Whether the call arrived over TLS, if known. */
   readonly isEncrypted?: boolean | undefined;
   readonly signal: CallSignal;
 }
 
 const LIMITS: Limits = RELAXED_LIMITS;
 
-/** Throws unless `queue` can be a queue's name. */
+/** Throws INVALID_QUEUE_NAME unless `queue` is a valid queue name. */
 export function checkQueueName(queue: string): void {
-  // Nearly every name is right; the parser's work is for the others.
+  // Fast path for the common case. Only other names go through the parser.
   if (queue.length <= QUEUE_NAME_LENGTH_MAX && /^[A-Za-z0-9_-]+$/.test(queue)) return;
   const parsed = parseQueueName(queue);
   if (!parsed.ok) throw new KQueueyError("INVALID_QUEUE_NAME", parsed.reason);
 }
 
-/** The context of a call about `queue`, both checked. */
+/** Validates the queue name and the request id, and builds the call's context. */
 export function contextFor(caller: Caller, queue: string, requestId: string): CallContext {
   checkQueueName(queue);
   const { principal, from, isEncrypted, signal } = caller;
   if (requestId === "") return { principal, from, isEncrypted, signal };
-  // Bytes are at least as many as UTF-16 units and at most three times as many.
+  // The UTF-8 length is at most three times the UTF-16 length, so short ids need no counting.
   if (requestId.length * 3 > REQUEST_ID_BYTES.max && utf8Length(requestId) > REQUEST_ID_BYTES.max) {
     throw new KQueueyError(
       "INVALID_ARGUMENT",
@@ -85,7 +85,7 @@ function utf8Length(text: string): number {
   return bytes;
 }
 
-/** Throws unless `value` is in `range`. */
+/** Throws INVALID_ARGUMENT unless `value` is in `range`. */
 export function checkRange(name: string, value: number, range: Range): void {
   const problem = describeOutOfRange(name, value, range);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
@@ -107,7 +107,7 @@ function checkBatchCount(count: number): void {
   }
 }
 
-/** What messages weigh together: bodies and attributes. */
+/** The total size of the messages' bodies and attributes. */
 function bytesOf(messages: readonly NewMessage[]): number {
   let bytes = 0;
   for (const message of messages) {
@@ -119,7 +119,7 @@ function bytesOf(messages: readonly NewMessage[]): number {
   return bytes;
 }
 
-/** Stores messages; results in their order. */
+/** Sends a batch of messages and returns one result per message, in order. */
 export async function send(
   broker: Broker,
   caller: Caller,
@@ -143,7 +143,10 @@ export async function send(
   );
 }
 
-/** Stores bodies alone: the fast way when all are right, `send` when not. */
+/**
+ * Sends messages that consist only of a body. Falls back from the fast path to `send` if a body is empty or the batch
+ * is too large.
+ */
 export async function sendPacked(
   broker: Broker,
   caller: Caller,
@@ -160,7 +163,7 @@ export async function sendPacked(
   return broker.sendPacked(context, queue, packed);
 }
 
-/** Leases messages; the caller settles the delivery. */
+/** Leases messages. The caller must report to the `Delivery` whether the response was written. */
 export function receive(
   broker: Broker,
   caller: Caller,
@@ -188,7 +191,7 @@ export function receive(
   return broker.receive(context, queue, options);
 }
 
-/** Deletes deliveries; results in the order of the handles. */
+/** Deletes received messages and returns one result per receipt handle, in order. */
 export async function tombstone(
   broker: Broker,
   caller: Caller,
@@ -206,7 +209,7 @@ export async function tombstone(
   return broker.tombstoneRuns(context, queue, runs);
 }
 
-/** Moves deadlines; results in the order of the entries. */
+/** Changes lease deadlines and returns one result per entry, in order. */
 export async function extend(
   broker: Broker,
   caller: Caller,
@@ -229,7 +232,7 @@ export async function extend(
   );
 }
 
-/** Gives deliveries back; results in the order of the entries. */
+/** Releases leases and returns one result per entry, in order. */
 export async function release(
   broker: Broker,
   caller: Caller,
@@ -251,8 +254,8 @@ function outOfRange(name: string, value: number, range: Range): KQueueyError | u
 }
 
 /**
- * Asks for the entries with which nothing is wrong, and puts the errors of the others between the
- * answers. When all are right, which is nearly always, the list goes through as it is.
+ * Calls `execute` with the valid entries, then merges the errors of the invalid entries into the results at their
+ * original positions. If all entries are valid, which is the common case, the list is passed on without a copy.
  */
 async function eachValid<E, R>(
   entries: readonly E[],
@@ -288,11 +291,13 @@ async function eachValid<E, R>(
 /** A page of queue names. */
 export interface QueuePage {
   readonly queues: readonly string[];
-  /** Absent on the last page. */
+  /** The cursor for the next page, or undefined on the last page. */
   readonly nextAfter: string | undefined;
 }
 
-/** Names of queues after `after`. One more than asked for is fetched, to know whether there is a next page. */
+/**
+ * Lists the queue names after `after`. It fetches one name beyond the limit to find out whether there is a next page.
+ */
 export async function listQueues(
   broker: Broker,
   caller: Caller,
@@ -301,7 +306,7 @@ export async function listQueues(
   const { prefix, after } = request;
   const limit = request.limit === 0 ? LIMITS.listLimit.max : request.limit;
   checkRange("limit", limit, LIMITS.listLimit);
-  // A name may be cut off within ".fifo".
+  // A prefix may end in the middle of ".fifo".
   if (prefix !== "") checkQueueName(prefix.replace(/(?<=.)\.(?:f|fi|fif)?$/, ""));
   if (after !== "") checkQueueName(after);
   const { principal, from, signal } = caller;
@@ -353,7 +358,7 @@ export async function setQueueAttributes(
   });
 }
 
-/** Begins to move a queue's messages. */
+/** Starts a task that moves a queue's messages to another queue. */
 export function startMoveTask(
   broker: Broker,
   caller: Caller,
@@ -412,7 +417,7 @@ function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges)
   }
 }
 
-/** Why messages of `queue` can't go to `target`, which is of the other kind; undefined when it is of the same. */
+/** Returns an error text if exactly one of `queue` and `target` is a FIFO queue, and undefined otherwise. */
 function describeOtherKind(queue: string, target: string): string | undefined {
   if (isFifoQueueName(queue) === isFifoQueueName(target)) return undefined;
   return `messages of ${queue} can't go to ${target}: only one of the two is a FIFO queue`;

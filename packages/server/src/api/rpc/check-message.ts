@@ -1,4 +1,4 @@
-/** What can be wrong with one message of a send. The queue's own maximum size is the broker's to check. */
+/** Validates a single message of a native API send. The broker checks the queue's own maximum message size. */
 import type { Limits } from "@kqueuey/contract";
 import { describeOutOfRange, KQueueyError } from "@kqueuey/contract";
 import type { MessageAttribute, NewMessage } from "../../broker/broker.ts";
@@ -9,7 +9,7 @@ const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?$/;
 const NUMBER_BYTES_MAX = 64;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
-/** Why the message is not allowed, or undefined. */
+/** Returns the error for an invalid message, or undefined if the message is valid. */
 export function describeWrongMessage(
   message: NewMessage,
   limits: Limits,
@@ -32,7 +32,7 @@ export function describeWrongMessage(
   return attributes.length === 0 ? undefined : describeWrongAttributes(attributes, limits);
 }
 
-/** Why a text can't be the id of a group, of a deduplication or of an attempt; undefined for one that can, or none. */
+/** Validates a group id, deduplication id or receive attempt id. Returns undefined if the id is valid or absent. */
 export function describeWrongId(name: string, id: string | undefined): KQueueyError | undefined {
   if (id === undefined || /^[!-~]{1,128}$/.test(id)) return undefined;
   return new KQueueyError("INVALID_ARGUMENT", `${name} must have 1 to 128 characters from ! to ~`);

@@ -1,9 +1,12 @@
-/** What can be wrong with the tags of a new queue. The rules are those of SQS: either API shows what the other set. */
+/**
+ * Validates the tags of a new queue in the native API. It applies the SQS rules, because each API shows the tags that
+ * the other has set.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import { hasAllowedCharacters } from "../sqs/characters.ts";
 import { bytesOfTags, isSystemTag, TAG_LIMITS } from "../sqs/tags.ts";
 
-/** Throws INVALID_ARGUMENT unless a queue may have all of `tags` together. */
+/** Throws INVALID_ARGUMENT if a tag is invalid or the tags together exceed a limit. */
 export function checkTags(tags: Readonly<Record<string, string>>): void {
   const problem = describeWrongTags(tags);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);

@@ -1,4 +1,4 @@
-/** Errors on the Connect carrier: every one that leaves carries an ErrorDetail. */
+/** Converts errors for the Connect transport. Every error response carries an `ErrorDetail`. */
 
 import { create, toBinary, toJson } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -21,10 +21,13 @@ const CODES: Readonly<Record<ErrorSpec["rpc"], Code>> = {
   internal: Code.Internal,
 };
 
-/** What the caller is told of `error`, thrown while a call with `signal` was under way; `callId`: its request id. */
+/**
+ * Converts an error thrown by a call into the error that the client receives. `signal` is the call's abort signal and
+ * `callId` is its request id.
+ */
 export function toConnectError(error: unknown, signal: AbortSignal, callId?: string): ConnectError {
   const known = withDeadline(KQueueyError.from(error), signal);
-  // The message of an unforeseen fault may hold anything; its place is the log.
+  // The message of an unexpected error may contain sensitive data, so it goes only to the log output.
   const told = withCallId(
     known.code === "INTERNAL" && known !== error
       ? new KQueueyError("INTERNAL", "an internal fault; the node's log has it")
@@ -35,7 +38,7 @@ export function toConnectError(error: unknown, signal: AbortSignal, callId?: str
   return new ConnectError(told.message, CODES[ERRORS[told.code].rpc], undefined, [detail], error);
 }
 
-/** A call that ended because its own time ran out was not cancelled by its caller. */
+/** Reports a call that was aborted by its own timeout as DEADLINE_EXCEEDED instead of CANCELLED. */
 function withDeadline(error: KQueueyError, signal: AbortSignal): KQueueyError {
   if (error.code !== "CANCELLED" || !signal.aborted) return error;
   const reason: unknown = signal.reason;
@@ -44,10 +47,10 @@ function withDeadline(error: KQueueyError, signal: AbortSignal): KQueueyError {
   return new KQueueyError("DEADLINE_EXCEEDED", "the call's own time ran out before its answer");
 }
 
-/** Characters of an error that the library words. */
+/** The maximum length of an error message that comes from the Connect library. */
 const MESSAGE_MAX = 1_024;
 
-/** Which of our errors stands behind an error that the Connect library made itself. */
+/** Maps the codes of errors raised by the Connect library to KQueuey error codes. */
 const OWN_CODES: Readonly<Record<string, ErrorCode>> = {
   invalid_argument: "MALFORMED_REQUEST",
   resource_exhausted: "REQUEST_TOO_LARGE",
@@ -56,14 +59,14 @@ const OWN_CODES: Readonly<Record<string, ErrorCode>> = {
   unimplemented: "UNSUPPORTED",
 };
 
-/** A Connect error as the JSON of an answer, from the plain facts. */
+/** Encodes an error as the JSON body of a Connect error response. */
 export function connectErrorJson(error: KQueueyError): Uint8Array {
   return errorBytes(ERRORS[error.code].rpc, error);
 }
 
 /**
- * An answer of the library's own making (broken JSON, bytes that are no protobuf, too long a body),
- * completed with a detail. Undefined when `body` has one already, or is no such error.
+ * Adds an `ErrorDetail` to an error response that the Connect library produced itself (invalid JSON, invalid protobuf,
+ * body too large). Returns undefined if `body` already has details or is not a Connect error.
  */
 export function completeError(
   status: number,
@@ -73,9 +76,9 @@ export function completeError(
   if (typeof parsed !== "object" || parsed === null || !("code" in parsed)) return undefined;
   if ("details" in parsed) return undefined;
   const rpc = String(parsed.code);
-  // It repeats what it was sent, be it a mebibyte.
+  // The library echoes the input in its message, which can be a mebibyte long.
   const message = "message" in parsed ? String(parsed.message).slice(0, MESSAGE_MAX) : "";
-  // The library calls a request that is no protobuf its own fault; it is the caller's.
+  // The library reports invalid protobuf as an internal error, but it is a client error.
   if (rpc === "internal" && message.startsWith("parse binary: ")) {
     const error = new KQueueyError("MALFORMED_REQUEST", `the body is no protobuf: ${message}`);
     return { status: ERRORS[error.code].http, body: connectErrorJson(error) };
@@ -100,7 +103,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-/** Standard base64 without padding, as the Connect protocol has it. */
+/** Standard base64 without padding, as the Connect protocol specifies. */
 function toBase64(bytes: Uint8Array): string {
   return btoa(String.fromCharCode(...bytes)).replace(/=+$/, "");
 }

@@ -1,7 +1,7 @@
 /**
- * The Connect carrier behind the listener. The library's own adapter is not used because three things
- * are missing there: deliveries must learn whether their answer was written, the bytes of bodies are
- * bounded over all calls together, and every error carries a detail and says what would be right.
+ * Adapts the Connect library to the HTTP listener. The library's own Node adapter is not used because it lacks three
+ * things: a delivery must learn whether its response was written, request bodies must share one memory budget across
+ * all calls, and every error must carry a detail and say how to fix the request.
  */
 import { gunzipSync } from "node:zlib";
 import { Code, ConnectError, createConnectRouter, createContextValues } from "@connectrpc/connect";
@@ -27,27 +27,28 @@ import type { Caller } from "./calls.ts";
 import { completeError, connectErrorJson, toConnectError } from "./connect-errors.ts";
 import { CALL_ID, CALLER, HANDOVER, type OnFault, registerServices } from "./connect-services.ts";
 
-/** Paths that begin with this are the handler's. */
+/** The handler serves every path with this prefix. */
 export const RPC_PATH_PREFIX = "/kqueuey.v1.";
 
+/** Options for `createConnectHandler`. */
 export interface ConnectOptions {
-  /** Bytes of one request's body. */
+  /** The maximum size of one request body. */
   readonly bodyBytesMax: number;
-  /** Bytes of bodies in hand, over all calls; past it a call is throttled. */
+  /** The maximum total size of the request bodies in flight. Calls beyond it are throttled. */
   readonly bodyBytesInFlightMax: number;
-  /** How long a client may take nothing of an answer that waits for it; as in the listener's limits, unless given. */
+  /** How long a client may leave a pending response unread. Defaults to the listener's limit. */
   readonly writeTimeoutMs?: number;
   readonly onFault: OnFault;
-  /** Ends answers that go on; never, when absent. */
+  /** Ends streaming responses when aborted. Without it, the server never ends them. */
   readonly stopping?: AbortSignal;
-  /** Who calls; throws UNAUTHENTICATED. Absent: nobody is asked. */
+  /** Authenticates the caller, or throws UNAUTHENTICATED. Without it, all callers are anonymous. */
   readonly identify?: (request: NodeRequest) => Omit<Caller, "signal">;
 }
 
-/** The longest time that a caller may give a call, in ms. */
+/** The longest timeout that a client may set on a call. */
 const CALL_TIMEOUT_MS_MAX = 300_000;
 
-/** The library calls a body that is cut short its own fault; it is the caller's. */
+/** Gzip that reports a truncated body as a client error. The library reports it as an internal error. */
 const GZIP: Compression = {
   ...compressionGzip,
   decompress: async (bytes, bytesMax) => {
@@ -61,13 +62,13 @@ const GZIP: Compression = {
   },
 };
 
-/** Answers every request whose path begins with `RPC_PATH_PREFIX`. */
+/** Creates the handler for all paths under `RPC_PATH_PREFIX`. */
 export function createConnectHandler(broker: Broker, options: ConnectOptions): NodeHandler {
   const router = createConnectRouter({
     acceptCompression: [GZIP],
     readMaxBytes: options.bodyBytesMax,
     maxTimeoutMs: CALL_TIMEOUT_MS_MAX,
-    // A misspelt field would otherwise be dropped in silence, and the call do something else.
+    // Otherwise a misspelt field would be silently ignored, and the call would do something unintended.
     jsonOptions: { ignoreUnknownFields: false, alwaysEmitImplicit: true },
   });
   const { onFault, stopping = new AbortController().signal } = options;
@@ -81,7 +82,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
     const { bodyBytesMax, identify, writeTimeoutMs = HTTP_LIMITS.writeTimeoutMs } = options;
     const limits = { bodyBytesMax, writeTimeoutMs };
     serve({ request, response, handler, budget, limits, identify }).catch((error: unknown) => {
-      // The caller hung up, or its connection broke: there is nobody to tell.
+      // The client disconnected or the connection broke, so no error response can be sent.
       if (!response.writableEnded) response.destroy(error instanceof Error ? error : undefined);
     });
   };
@@ -125,7 +126,10 @@ function malformedHead(error: unknown): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", `the request's head can't be read: ${text}`);
 }
 
-/** The body's chunks, as long as the budget lasts; what they took is given back when the exchange is over. */
+/**
+ * Yields the body's chunks and charges them to the budget, throwing THROTTLED if it runs out. The bytes are released
+ * when the response closes.
+ */
 async function* countedBody(
   request: NodeRequest,
   response: NodeResponse,
@@ -137,7 +141,7 @@ async function* countedBody(
     over = true;
     budget.give(taken);
   });
-  // A loop over the request itself would destroy it, and its socket, when it is left early.
+  // Iterating over the request directly would destroy it and its socket if the loop exits early.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     if (!(chunk instanceof Uint8Array)) continue;
     if (!over) {
@@ -149,8 +153,8 @@ async function* countedBody(
 }
 
 /**
- * Reads what is left of a body that was refused, to throw it away: a client that is still writing would
- * not see the answer. One that goes on for four times the bound is cut off.
+ * Reads and discards the rest of a rejected body, because a client that is still writing would not see the response. A
+ * client that sends more than four times the limit is disconnected.
  */
 function readRest(request: NodeRequest, bodyBytesMax: number): Promise<void> {
   if (request.readableEnded || request.destroyed) return Promise.resolve();
@@ -173,7 +177,7 @@ function throttled(): Error {
   return toConnectError(error, new AbortController().signal);
 }
 
-/** Tells a delivery whether its answer was handed to the socket whole. */
+/** Reports to a delivery whether its whole response was written to the socket. */
 function settle(response: NodeResponse, delivery: Delivery): void {
   if (response.destroyed) {
     delivery.undelivered();
@@ -190,7 +194,7 @@ function settle(response: NodeResponse, delivery: Delivery): void {
   response.once("close", onEnd);
 }
 
-/** HTTP/2 reports "finish" for a stream that was reset, too. */
+/** HTTP/2 also emits "finish" for a stream that was reset, so the stream's state must be checked. */
 function wasWritten(response: NodeResponse): boolean {
   if ("stream" in response) {
     return response.writableEnded && !response.stream.aborted && response.stream.rstCode === 0;
@@ -198,7 +202,9 @@ function wasWritten(response: NodeResponse): boolean {
   return response.writableFinished;
 }
 
-/** The answer with what the library leaves out: details of its own errors, bodies of its refusals. */
+/**
+ * Adds what the library omits from error responses: an `ErrorDetail` for its own errors, and a body for 405 and 415.
+ */
 async function completed(answer: UniversalServerResponse): Promise<UniversalServerResponse> {
   if (answer.status < 400) return answer;
   if (answer.status === 415) return refused(415, WRONG_TYPE);
@@ -208,7 +214,7 @@ async function completed(answer: UniversalServerResponse): Promise<UniversalServ
   for await (const chunk of answer.body) chunks.push(chunk);
   const [sent = new Uint8Array(0)] = chunks;
   const header = new Headers(answer.header);
-  // A long one is compressed by now.
+  // The library has already compressed a long body.
   const body = header.get("content-encoding") === "gzip" ? gunzipSync(sent) : sent;
   header.delete("content-encoding");
   const told = completeError(answer.status, body) ?? { status: answer.status, body };
@@ -225,7 +231,7 @@ const WRONG_METHOD = new KQueueyError("MALFORMED_REQUEST", "calls are made with 
 function unknownMethod(path: string): UniversalHandlerFn {
   return async (request) => {
     const error = new KQueueyError("UNSUPPORTED", `there is no method ${path}`);
-    // gRPC has its errors in trailers; a call to a method that no schema has is answered alike to all.
+    // gRPC reports errors in trailers. All other protocols get the same 404 response.
     const type = request.header.get("content-type") ?? "";
     if (!type.startsWith("application/grpc")) return refused(404, error);
     const header = new Headers({ "content-type": type, "grpc-status": "12" });

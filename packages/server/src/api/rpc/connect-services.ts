@@ -1,4 +1,4 @@
-/** The services on Connect: JSON for curl, gRPC and gRPC-Web for other languages. */
+/** Registers the native API's services with a Connect router, which serves JSON (for curl), gRPC and gRPC-Web. */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { ConnectRouter, ContextKey, HandlerContext, ServiceImpl } from "@connectrpc/connect";
 import { createContextKey } from "@connectrpc/connect";
@@ -28,35 +28,36 @@ import {
 } from "./translate.ts";
 import { watched } from "./watching.ts";
 
-/** Takes charge of a delivery whose answer is about to be written: settles it when it is known how that went. */
+/** Takes over a delivery whose response is about to be written, and reports the outcome of the write to it. */
 export type Handover = (delivery: Delivery) => void;
 
-/** Where the adapter puts the call's `Handover`. By default a delivery counts as written. */
+/** Context key for the call's `DeliveryTracker`. By default a delivery counts as written. */
 export const HANDOVER: ContextKey<Handover> = createContextKey<Handover>((delivery) =>
   delivery.written(),
 );
 
-/** Who calls, where the adapter asked. */
+/** Context key for the authenticated caller. The default is the anonymous caller. */
 export const CALLER: ContextKey<Omit<Caller, "signal">> = createContextKey<Omit<Caller, "signal">>({
   principal: "anonymous",
 });
 
-/** The call's request id. */
+/** Context key for the call's request id. */
 export const CALL_ID: ContextKey<string> = createContextKey<string>("");
 
-/** Runs a call and turns what it throws into the carrier's error. */
+/** Runs a call and converts any error that it throws into a `ConnectError`. */
 type Run = <T>(context: HandlerContext, call: (caller: Caller) => Promise<T>) => Promise<T>;
 
-/** Told of every error that should not have happened, with the request id that its caller knows. */
+/** Called for every unexpected error, with the request id that the client received. */
 export type OnFault = (error: unknown, method: string, requestId: string) => void;
 
+/** Options for `registerServices`. */
 export interface ServiceOptions {
-  /** Told of every error that should not have happened. */
   readonly onFault: OnFault;
-  /** Answers that go on end with it. */
+  /** Ends streaming responses when aborted. */
   readonly stopping: AbortSignal;
 }
 
+/** Registers the queue, inspection and cluster services on `router`. */
 export function registerServices(
   router: ConnectRouter,
   broker: Broker,
@@ -192,7 +193,7 @@ function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, Administra
   };
 }
 
-/** True for what only a defect throws. */
+/** Whether an error indicates a bug in the server rather than an expected failure. */
 function isFault(error: unknown): boolean {
   return !(error instanceof Error && "code" in error) || error.code === "INTERNAL";
 }

@@ -1,3 +1,4 @@
+/** Tests the native API over Connect: with plain JSON requests, and with Connect, gRPC and gRPC-Web clients. */
 import { get } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
@@ -582,7 +583,7 @@ describe("deliveries over Connect", () => {
   });
 });
 
-/** Turns the event loop until `condition` holds. */
+/** Yields to the event loop until `condition` holds. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise<void>((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-/** What is left of a request whose sender gave up half-way may read like a whole one. */
+/** Tests that a cancelled upload is not executed, although the part that arrived may parse as a complete request. */
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { create, toBinary } from "@bufbuild/protobuf";
@@ -32,7 +32,7 @@ test("an upload by HTTP/2 that is cancelled between two messages stores neither"
   const givingUp = new AbortController();
   const cut = session.request(head, { signal: givingUp.signal }).on("error", () => undefined);
   cut.write(sendOf("the first of two"));
-  // Frames of one connection are read in their order.
+  // The frames of one connection are processed in order, so this waits until the partial upload has arrived.
   await sendWhole("before");
   givingUp.abort();
   await sendWhole("after");

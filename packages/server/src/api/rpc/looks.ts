@@ -1,4 +1,7 @@
-/** The calls that look and take nothing, on the schema's messages: both carriers use them as they are. */
+/**
+ * The native API's read-only inspection methods (peek, explain, queue statistics), on the generated protobuf messages.
+ * Both transports share them.
+ */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
@@ -29,7 +32,7 @@ const PEEK_DEFAULT = 10;
 const BODY_BYTES_DEFAULT = 1_024;
 const FIGURES_DEFAULT = 100;
 
-/** One function a method: the schema's request in, what makes the schema's response out. */
+/** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
 export interface Looks {
   peekMessages(
     caller: Caller,
@@ -45,7 +48,7 @@ export interface Looks {
   ): Promise<MessageInitShape<typeof ListQueueFiguresResponseSchema>>;
 }
 
-/** Looks through `broker`. */
+/** Implements the inspection methods on `broker`. */
 export function createLooks(broker: Broker): Looks {
   return {
     async peekMessages(caller, request) {
@@ -136,7 +139,7 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
   };
 }
 
-/** A text that was cut in the middle of a character is one all the same, without it. */
+/** Decodes a body as UTF-8. If the body was truncated in the middle of a character, that character is dropped. */
 function textOf(body: Uint8Array, length: number): string | undefined {
   const isCut = body.length < length;
   for (let lost = 0; lost <= (isCut ? 3 : 0) && lost <= body.length; lost++) {

@@ -1,7 +1,6 @@
 /**
- * What a request on the stream asks for: decodes its payload, makes the call and gives back what writes
- * the answer. The five hot methods go from bytes to the broker and back by hand-written codecs; the
- * others use the schema's.
+ * Dispatches requests on the WebSocket stream: decodes the payload, makes the call and returns an encoder for the
+ * response. The five hot-path methods use hand-written codecs; the others use the generated protobuf codecs.
  */
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -55,22 +54,22 @@ import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
 import { createLooks } from "./looks.ts";
 
-/** What a call came to. */
+/** The result of a stream call. */
 export interface StreamAnswer {
   /** Writes the response's payload. */
   readonly encode: (writer: WireWriter) => void;
-  /** For a receive: to be settled when the answer was written, or not. */
+  /** Set for a receive. The connection must report to it whether the response was written. */
   readonly delivery: Delivery | undefined;
 }
 
-/** Makes the call that `frame` asks for. Throws, or fails with, a `KQueueyError` when it can't. */
+/** Executes the request in `frame`. On failure it throws or rejects with a `KQueueyError`. */
 export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamAnswer>;
 
 function answer(encode: (writer: WireWriter) => void): StreamAnswer {
   return { encode, delivery: undefined };
 }
 
-/** One call a method. */
+/** Creates one `StreamCall` per method. */
 export function createStreamCalls(broker: Broker): Readonly<Record<MethodName, StreamCall>> {
   return { ...hotCalls(broker), ...administrativeCalls(broker), ...lookCalls(broker) };
 }
@@ -240,7 +239,7 @@ function schemaCall<I extends DescMessage, O extends DescMessage>(
   };
 }
 
-/** A message of the schema from bytes. Throws MALFORMED_REQUEST. */
+/** Decodes a protobuf message. Throws MALFORMED_REQUEST if the bytes are invalid. */
 export function decode<S extends DescMessage>(schema: S, bytes: Uint8Array): MessageShape<S> {
   try {
     return fromBinary(schema, bytes);
