@@ -11,7 +11,7 @@ function setUp() {
   const keys = new ClusterKeys({ settings, sealingKeys: [], onSealed: () => undefined });
   const admin = new KeyAdmin({ settings, keys, fileKeys: new Map(), wallMs: () => 1_000 });
   const handler = createAccessHandler(admin, { auth: "all", identify: () => "ops" });
-  const ask = (method: string, path: string, body: object = {}) =>
+  const call = (method: string, path: string, body: object = {}) =>
     handler.handle({
       method,
       path: `/access/${path}`,
@@ -21,22 +21,22 @@ function setUp() {
       origin: "http://node:9324",
       signal: new HangUp(),
     });
-  return { admin, ask };
+  return { admin, ask: call };
 }
 
-test("a key is made, given a new secret and taken away", async () => {
-  const { admin, ask } = setUp();
+test("an access key can be created, rotated and revoked over HTTP", async () => {
+  const { admin, ask: call } = setUp();
   const limits = { callsPerSecond: 10 };
-  const made = await ask("POST", "keys", { id: "shop", allow: ["all"], limits });
-  expect(made.status).toBe(201);
+  const created = await call("POST", "keys", { id: "shop", allow: ["all"], limits });
+  expect(created.status).toBe(201);
   expect(admin.show("shop").limits).toEqual(limits);
-  expect((await ask("POST", "keys/shop/rotate")).status).toBe(201);
-  expect((await ask("DELETE", "keys/shop")).status).toBe(200);
+  expect((await call("POST", "keys/shop/rotate")).status).toBe(201);
+  expect((await call("DELETE", "keys/shop")).status).toBe(200);
   expect(admin.list()).toEqual([]);
 });
 
-test("an address that is none changes no key", async () => {
-  const { admin, ask } = setUp();
+test("a request to an unknown /access path returns 501 and changes no key", async () => {
+  const { admin, ask: call } = setUp();
   await admin.create("shop", ["all"], "ops");
   const before = admin.list();
   for (const path of [
@@ -45,30 +45,30 @@ test("an address that is none changes no key", async () => {
     "keys/shop/",
     "keys/shop/turn",
   ]) {
-    const { status, body } = await ask("POST", path);
+    const { status, body } = await call("POST", path);
     expect([path, status]).toEqual([path, 501]);
     expect(String(body)).toContain("POST /access/keys/ID/rotate");
   }
   expect(admin.list()).toEqual(before);
 });
 
-test("a key whose limits can't be read is not made without", async () => {
-  const { admin, ask } = setUp();
+test("a key with invalid limits is rejected instead of being created without limits", async () => {
+  const { admin, ask: call } = setUp();
   for (const limits of [5, "10", [], [10], { callsPerSecond: "10" }, { calls: 10 }]) {
-    const { status, body } = await ask("POST", "keys", { id: "shop", allow: ["all"], limits });
+    const { status, body } = await call("POST", "keys", { id: "shop", allow: ["all"], limits });
     expect([limits, status]).toEqual([limits, 400]);
     expect(String(body)).toContain("callsPerSecond");
   }
   expect(admin.list()).toEqual([]);
 });
 
-test("who closes the cluster may say which secret he will show", async () => {
-  const { ask } = setUp();
-  const order = { id: "admin", secret: "s".repeat(40) };
+test("POST /access/secure accepts a secret chosen by the caller and is idempotent", async () => {
+  const { ask: call } = setUp();
+  const payload = { id: "admin", secret: "s".repeat(40) };
   for (let times = 0; times < 2; times++) {
-    const { status, body } = await ask("POST", "secure", order);
+    const { status, body } = await call("POST", "secure", payload);
     expect(status).toBe(201);
-    expect(JSON.parse(String(body))).toMatchObject({ ...order, allow: ["all"] });
+    expect(JSON.parse(String(body))).toMatchObject({ ...payload, allow: ["all"] });
   }
-  expect((await ask("POST", "secure", { id: "admin", secret: 5 })).status).toBe(400);
+  expect((await call("POST", "secure", { id: "admin", secret: 5 })).status).toBe(400);
 });

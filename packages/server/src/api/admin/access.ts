@@ -22,18 +22,18 @@ export interface Gate {
   /** The authentication mode, which determines which callers must present an access key. */
   readonly auth: AuthMode;
   /** Returns the principal that the credentials belong to, or "anonymous". */
-  identify(knock: Knock): string;
+  identify(credentials: Knock): string;
 }
 
 /** Creates the handler for all paths under `ACCESS_PATH_PREFIX`. */
-export function createAccessHandler(admin: KeyAdmin, gate: Gate): PlainHandler {
+export function createAccessHandler(admin: KeyAdmin, authentication: Gate): PlainHandler {
   return {
     async handle(request) {
       try {
-        const by = gate.identify(plainKnockOf(request));
-        const answer = await answerOf(admin, request, by);
+        const principal = authentication.identify(plainKnockOf(request));
+        const result = await dispatch(admin, request, principal);
         // Include the authentication mode, so that the operator can see whether keys are enforced at all.
-        return json("secret" in answer ? 201 : 200, { ...answer, auth: gate.auth });
+        return json("secret" in result ? 201 : 200, { ...result, auth: authentication.auth });
       } catch (error) {
         const { code, message, retryable } = KQueueyError.from(error);
         if (code === "INTERNAL") throw error;
@@ -43,16 +43,25 @@ export function createAccessHandler(admin: KeyAdmin, gate: Gate): PlainHandler {
   };
 }
 
-async function answerOf(admin: KeyAdmin, request: PlainRequest, by: string): Promise<object> {
+async function dispatch(
+  admin: KeyAdmin,
+  request: PlainRequest,
+  principal: string,
+): Promise<object> {
   const { method, path } = request;
-  const [what, id, ...verbs] = path.slice(ACCESS_PATH_PREFIX.length).split("/");
-  const named = id === undefined ? [what] : [what, "ID", ...verbs];
-  switch (`${method} ${named.join("/")}`) {
+  const [resource, id, ...verbs] = path.slice(ACCESS_PATH_PREFIX.length).split("/");
+  const route = id === undefined ? [resource] : [resource, "ID", ...verbs];
+  switch (`${method} ${route.join("/")}`) {
     case "GET keys":
       return { keys: admin.list() };
     case "POST keys": {
       const body = readBody(request);
-      return admin.create(textOf(body, "id"), textsOf(body, "allow"), by, limitsOf(body));
+      return admin.create(
+        readString(body, "id"),
+        readStrings(body, "allow"),
+        principal,
+        readLimits(body),
+      );
     }
     case "GET keys/ID":
       return admin.show(id ?? "");
@@ -65,48 +74,51 @@ async function answerOf(admin: KeyAdmin, request: PlainRequest, by: string): Pro
     }
     case "POST secure": {
       const body = readBody(request);
-      const own = body["secret"] === undefined ? undefined : textOf(body, "secret");
-      return admin.secure(textOf(body, "id"), by, own);
+      const chosenSecret = body["secret"] === undefined ? undefined : readString(body, "secret");
+      return admin.secure(readString(body, "id"), principal, chosenSecret);
     }
     case "POST reseal":
       readBody(request);
       return { resealed: await admin.reseal() };
     default:
-      throw new KQueueyError("UNSUPPORTED", `there is no ${method} ${path}: ${CALLS}`);
+      throw new KQueueyError("UNSUPPORTED", `unknown endpoint ${method} ${path}: ${ENDPOINT_LIST}`);
   }
 }
 
-const CALLS =
-  "there are GET and POST /access/keys, GET and DELETE /access/keys/ID, POST /access/keys/ID/rotate, POST /access/secure and POST /access/reseal";
+const ENDPOINT_LIST =
+  "the endpoints are GET and POST /access/keys, GET and DELETE /access/keys/ID, POST /access/keys/ID/rotate, POST /access/secure and POST /access/reseal";
 
 type Body = Readonly<Record<string, unknown>>;
 
 function readBody(request: PlainRequest): Body {
   if (!isJson(request)) {
-    throw new KQueueyError("MALFORMED_REQUEST", `${request.path} takes application/json`);
+    throw new KQueueyError(
+      "MALFORMED_REQUEST",
+      `${request.path} requires Content-Type application/json`,
+    );
   }
   const value = parseJson(request.body);
   if (typeof value === "object" && value !== null) return { ...value };
   throw new KQueueyError("MALFORMED_REQUEST", "the body must be a JSON object");
 }
 
-function textOf(body: Body, name: string): string {
+function readString(body: Body, name: string): string {
   const value = body[name];
   if (typeof value === "string") return value;
-  throw new KQueueyError("INVALID_ARGUMENT", `${name} must be a text`);
+  throw new KQueueyError("INVALID_ARGUMENT", `${name} must be a string`);
 }
 
-function textsOf(body: Body, name: string): readonly string[] {
+function readStrings(body: Body, name: string): readonly string[] {
   const value = body[name];
   const texts = Array.isArray(value) ? value.filter((text) => typeof text === "string") : [];
   if (Array.isArray(value) && texts.length === value.length) return texts;
-  throw new KQueueyError("INVALID_ARGUMENT", `${name} must be a list of texts`);
+  throw new KQueueyError("INVALID_ARGUMENT", `${name} must be an array of strings`);
 }
 
-function limitsOf({ limits }: Body): KeyLimits | undefined {
+function readLimits({ limits }: Body): KeyLimits | undefined {
   if (limits === undefined) return undefined;
   if (typeof limits !== "object" || Array.isArray(limits)) {
-    const text = `limits must be an object with some of ${LIMIT_NAMES.join(", ")}`;
+    const text = `limits must be an object with one or more of ${LIMIT_NAMES.join(", ")}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const known: Record<string, number> = {};
@@ -114,7 +126,7 @@ function limitsOf({ limits }: Body): KeyLimits | undefined {
     const isKnown = LIMIT_NAMES.some((each) => each === name);
     if (isKnown && typeof value === "number") known[name] = value;
     else {
-      const text = `limits has "${name}": ${String(value)}; there are ${LIMIT_NAMES.join(", ")}, all numbers`;
+      const text = `invalid limit "${name}": ${String(value)}; the supported limits are ${LIMIT_NAMES.join(", ")}, and each must be a number`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
   }

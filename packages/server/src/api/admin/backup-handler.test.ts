@@ -22,12 +22,12 @@ async function serve(): Promise<{ readonly server: Server; readonly url: string 
   return { server, url: `http://127.0.0.1:${port}/backup` };
 }
 
-test("whoever gave up waiting for a node that is behind keeps nobody else from a copy", async () => {
+test("a client that disconnects while waiting for a lagging node does not block the next backup", async () => {
   const { server, url } = await serve();
   const impatient = new AbortController();
-  const asked = once(server, "request");
+  const requested = once(server, "request");
   const waiting = fetch(`${url}?from=1000000`, { signal: impatient.signal });
-  await asked;
+  await requested;
   let { status } = await fetch(url);
   expect(status).toBe(429);
   impatient.abort();

@@ -21,15 +21,15 @@ import { nodeClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 
 /** A client that reads nothing for this long is treated as disconnected. */
-const STILL_MS_MAX = 600_000;
+const STALL_MS_MAX = 600_000;
 /**
  * How long a lagging node waits to catch up. It fails before `fetch` times out on the response headers, so that the
  * client can try another node.
  */
-const BEHIND_MS_MAX = 240_000;
-const LOOK_EVERY_MS = 20;
+const CATCH_UP_MS_MAX = 240_000;
+const POLL_INTERVAL_MS = 20;
 /** A snapshot is released after a minute without reads, so it is read at this interval to keep it alive. */
-const TOUCH_EVERY_MS = 20_000;
+const KEEP_ALIVE_INTERVAL_MS = 20_000;
 /** Rate limit for the download. Without it, a client on the same machine would take all of the node's CPU time. */
 const BYTES_PER_SECOND = 32 * 1_048_576;
 
@@ -39,18 +39,18 @@ export function createBackupHandler(engine: NodeEngine, settings: ClusterSetting
   return (request, response) => {
     const { searchParams } = new URL(request.url ?? "", "http://node");
     if (request.method === "POST") {
-      void remember({ engine, settings }, searchParams, response);
+      void handleRecordRequest({ engine, settings }, searchParams, response);
       return;
     }
     const from = Number(searchParams.get("from") ?? 0);
     if (request.method !== "GET" || !Number.isSafeInteger(from) || from < 0) {
       response.writeHead(400, TEXT);
-      response.end("ask GET /backup?from=INDEX\n");
+      response.end("expected GET /backup?from=INDEX\n");
       return;
     }
     if (isBusy) {
       response.writeHead(429, { ...TEXT, "retry-after": "5" });
-      response.end("another backup is being read from this node\n");
+      response.end("this node is already serving a backup: retry later or use another node\n");
       return;
     }
     isBusy = true;
@@ -72,25 +72,28 @@ export function createBackupHandler(engine: NodeEngine, settings: ClusterSetting
 
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 
-interface Memory {
+interface BackupRecordDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
 }
 
 /** The feature level needed to record backups. Older versions would show the record as a queue. */
-const LEVEL = 2;
+const BACKUP_RECORD_LEVEL = 2;
 
-async function remember(
-  { engine, settings }: Memory,
-  said: URLSearchParams,
+async function handleRecordRequest(
+  { engine, settings }: BackupRecordDeps,
+  parameters: URLSearchParams,
   response: NodeResponse,
 ): Promise<void> {
   try {
-    if ((engine.replica(CATALOGUE)?.machine.level ?? 1) < LEVEL) {
-      const advice = "once all nodes are updated, kqueuey cluster upgrade lets it";
-      throw new KQueueyError("UNSUPPORTED", `this cluster remembers no backups yet: ${advice}`);
+    if ((engine.replica(CATALOGUE)?.machine.level ?? 1) < BACKUP_RECORD_LEVEL) {
+      const advice = "update all nodes, then run kqueuey cluster upgrade";
+      throw new KQueueyError(
+        "UNSUPPORTED",
+        `the cluster's feature level is too low to record backups: ${advice}`,
+      );
     }
-    await rememberBackup(settings, said);
+    await rememberBackup(settings, parameters);
     response.writeHead(204);
     response.end();
   } catch (error) {
@@ -105,41 +108,41 @@ async function writeBackup(
   { from, withKeys }: { readonly from: number; readonly withKeys: boolean },
   response: NodeResponse,
 ): Promise<void> {
-  await hasApplied(engine, from, response);
+  await waitUntilApplied(engine, from, response);
   const replica = engine.replica(CATALOGUE);
   if (replica === undefined) throw new Error("this node is starting");
-  const madeAtMs = nodeClock.nowMs();
-  let knownAt = 0;
+  const createdAtMs = nodeClock.nowMs();
+  let snapshotTime = 0;
   const snapshot = await inTurn<SnapshotSender>(engine, (done) => {
     const { appliedIndex, now } = replica.machine;
-    knownAt = now;
+    snapshotTime = now;
     replica.snapshot(done, logIndex(Math.max(from, appliedIndex)));
   });
-  const keys = withKeys ? keysKnownAt(replica.machine.finishedRequests(), knownAt) : undefined;
+  const keys = withKeys ? keysKnownAt(replica.machine.finishedRequests(), snapshotTime) : undefined;
   const read = (number: number): Promise<Uint8Array> =>
     inTurn<Uint8Array>(engine, (done) => snapshot.readPiece(number, done));
-  const touching = setInterval(() => void read(0).catch(() => undefined), TOUCH_EVERY_MS);
+  const keepAlive = setInterval(() => void read(0).catch(() => undefined), KEEP_ALIVE_INTERVAL_MS);
   try {
-    const head = encodeBackupHead(snapshot.manifest, madeAtMs);
+    const head = encodeBackupHead(snapshot.manifest, createdAtMs);
     const length =
       head.length + snapshot.bytes + 4 * snapshot.pieceCount + (keys ? bytesOfKeys(keys) : 0);
     const type = "application/octet-stream";
     response.writeHead(200, { "content-type": type, "content-length": length });
     await write(response, head);
-    const pace = new Pace();
+    const limiter = new RateLimiter();
     for (let number = 0; number < snapshot.pieceCount; number++) {
-      const piece = await read(number);
-      await write(response, encodePieceLength(piece.length));
-      await write(response, piece);
-      await pace.after(piece.length);
+      const chunk = await read(number);
+      await write(response, encodePieceLength(chunk.length));
+      await write(response, chunk);
+      await limiter.after(chunk.length);
     }
     for (const frame of keys ? encodeKeys(keys) : []) {
       await write(response, frame);
-      await pace.after(frame.length);
+      await limiter.after(frame.length);
     }
     response.end();
   } finally {
-    clearInterval(touching);
+    clearInterval(keepAlive);
     engine.inTurn(() => snapshot.release());
   }
 }
@@ -148,21 +151,27 @@ async function writeBackup(
  * Waits until the node has applied the Raft log up to `from`, so that no snapshot is requested for an index that the
  * node may never reach.
  */
-async function hasApplied(engine: NodeEngine, from: number, response: NodeResponse): Promise<void> {
-  const untilMs = nodeClock.monotonicMs() + BEHIND_MS_MAX;
+async function waitUntilApplied(
+  engine: NodeEngine,
+  from: number,
+  response: NodeResponse,
+): Promise<void> {
+  const untilMs = nodeClock.monotonicMs() + CATCH_UP_MS_MAX;
   for (;;) {
     const applied = engine.replica(CATALOGUE)?.machine.appliedIndex ?? 0;
     if (applied >= from) return;
-    if (response.destroyed) throw new Error("the reader is gone");
+    if (response.destroyed) throw new Error("the client disconnected");
     if (nodeClock.monotonicMs() >= untilMs) {
-      throw new Error(`this node has the log up to ${applied} and not to ${from}: ask another`);
+      throw new Error(
+        `this node has applied the Raft log only up to index ${applied}, not ${from}: use another node`,
+      );
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 }
 
 /** Limits the download to `BYTES_PER_SECOND`. */
-class Pace {
+class RateLimiter {
   #aheadMs = 0;
   #atMs = nodeClock.monotonicMs();
 
@@ -177,32 +186,32 @@ class Pace {
 }
 
 /** Runs `request` inside an engine iteration, the only place where replicas and their snapshots may be called. */
-function inTurn<T>(engine: NodeEngine, ask: (done: StoreDone<T>) => void): Promise<T> {
+function inTurn<T>(engine: NodeEngine, request: (done: StoreDone<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const done = (result: StoreResult<T>): void => {
       if (result.ok) resolve(result.value);
       else reject(new Error(result.failure.message));
     };
-    engine.inTurn(() => ask(done));
+    engine.inTurn(() => request(done));
   });
 }
 
 /** Writes with backpressure: resolves once the bytes are flushed, because the client may be slower than the disk. */
 function write(response: NodeResponse, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
-    const gone = (): void => {
-      clearTimeout(still);
-      reject(new Error("the reader is gone"));
+    const onDisconnect = (): void => {
+      clearTimeout(stallTimer);
+      reject(new Error("the client disconnected"));
     };
-    const still = setTimeout(gone, STILL_MS_MAX);
+    const stallTimer = setTimeout(onDisconnect, STALL_MS_MAX);
     if (response.destroyed) {
-      gone();
+      onDisconnect();
       return;
     }
-    response.once("close", gone);
+    response.once("close", onDisconnect);
     response.write(bytes, () => {
-      clearTimeout(still);
-      response.off("close", gone);
+      clearTimeout(stallTimer);
+      response.off("close", onDisconnect);
       resolve();
     });
   });

@@ -34,10 +34,10 @@ function textOf(body: string | Uint8Array): string {
   return typeof body === "string" ? body : new TextDecoder().decode(body);
 }
 
-describe("the console's files", () => {
+describe("console handler", () => {
   const handler = createConsoleHandler(built);
 
-  test("one page stands at every address of the console, compressed for who takes it", async () => {
+  test("every console path serves the same page, compressed if the client accepts it", async () => {
     const plain = await handler.handle(get("/console/queues/orders"));
     expect(textOf(plain.body)).toBe(PAGE);
     const gzip = await handler.handle(get("/console", { "accept-encoding": "gzip, br;q=0" }));
@@ -45,7 +45,7 @@ describe("the console's files", () => {
     expect(gunzipSync(gzip.body).toString()).toBe(PAGE);
   });
 
-  test("the page is asked for anew and answered in a word; its assets are kept", async () => {
+  test("the page is revalidated with an ETag, and assets are cached as immutable", async () => {
     const { headers } = await handler.handle(get("/console"));
     expect(headers["cache-control"]).toBe("no-cache");
     const again = await handler.handle(get("/console", { "if-none-match": headers["etag"] ?? "" }));
@@ -55,35 +55,35 @@ describe("the console's files", () => {
     expect(asset.headers["content-type"]).toContain("text/javascript");
   });
 
-  test("nothing but its own files runs on the page", async () => {
+  test("the content security policy allows only the console's own scripts", async () => {
     const { headers } = await handler.handle(get("/console"));
     expect(headers["content-security-policy"]).toMatch(/default-src 'none'; script-src 'self';/);
     expect(headers["content-security-policy"]).not.toContain("unsafe");
   });
 
-  test("refuses what is not there, and other methods", async () => {
+  test("a missing asset returns 404, POST returns 405 and HEAD returns no body", async () => {
     expect((await handler.handle(get("/console/assets/..%2f..%2fetc"))).status).toBe(404);
     expect((await handler.handle(get("/console", {}, "POST"))).status).toBe(405);
     expect((await handler.handle(get("/console", {}, "HEAD"))).body).toBe("");
   });
 
-  test("has nobody keep the word that a file is missing: the next node may have it", async () => {
-    const gone = await handler.handle(get("/console/assets/main-3c4d.js"));
-    const bare = createConsoleHandler({ read: async () => undefined });
-    const kept = [gone, await bare.handle(get("/console"))].map(
+  test("responses for missing files are not cacheable, because another node may have the file", async () => {
+    const missing = await handler.handle(get("/console/assets/main-3c4d.js"));
+    const unbuilt = createConsoleHandler({ read: async () => undefined });
+    const cacheControl = [missing, await unbuilt.handle(get("/console"))].map(
       ({ headers }) => headers["cache-control"],
     );
-    expect(kept).toEqual(["no-store", "no-store"]);
+    expect(cacheControl).toEqual(["no-store", "no-store"]);
   });
 
-  test("says what to do when the files were not built", async () => {
-    const bare = createConsoleHandler({ read: async () => undefined });
-    const answer = await bare.handle(get("/console"));
-    expect(answer.status).toBe(503);
-    expect(answer.body).toContain("npm run build");
+  test("a console that was not built returns 503 with build instructions", async () => {
+    const unbuilt = createConsoleHandler({ read: async () => undefined });
+    const response = await unbuilt.handle(get("/console"));
+    expect(response.status).toBe(503);
+    expect(response.body).toContain("npm run build");
   });
 
-  test("sends a browser on that came to the bare address, and leaves requests of SQS alone", async () => {
+  test("a browser at the root URL is redirected to the console, and SQS requests are not", async () => {
     const visit = get("/", { accept: "text/html,application/xhtml+xml" });
     expect(isConsoleRequest(visit)).toBe(true);
     expect(await handler.handle(visit)).toMatchObject({ status: 303 });

@@ -27,7 +27,7 @@ const TYPES: Readonly<Record<string, string>> = {
 };
 
 /** Security headers: the page loads nothing from other origins, runs only its own scripts and cannot be framed. */
-const PROTECTION: Readonly<Record<string, string>> = {
+const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   "content-security-policy":
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; " +
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
@@ -40,18 +40,21 @@ const PROTECTION: Readonly<Record<string, string>> = {
  * Headers for errors, which must not be cached: during a rolling upgrade, one node behind a proxy may have a file that
  * another node lacks.
  */
-const NEVER_KEPT: Readonly<Record<string, string>> = { ...PROTECTION, "cache-control": "no-store" };
+const UNCACHED_HEADERS: Readonly<Record<string, string>> = {
+  ...SECURITY_HEADERS,
+  "cache-control": "no-store",
+};
 
-const MISSING = `<!doctype html><html lang="en"><meta charset="utf-8"><title>KQueuey</title>
+const NOT_BUILT_PAGE = `<!doctype html><html lang="en"><meta charset="utf-8"><title>KQueuey</title>
 <h1>The console is not part of this build</h1>
-<p>The node itself works. In a clone of the repository, <code>npm run build</code> makes the page, and this address
-shows it then. The packages and images of a release have it.</p></html>
+<p>The node itself is running. In a clone of the repository, run <code>npm run build</code> to build the console,
+then reload this page. Release packages and images include the console.</p></html>
 `;
 
 /** Whether a request is for the console, or is a browser's visit to the node's root URL. */
 export function isConsoleRequest(head: RequestHead): boolean {
   const { path } = head;
-  return path === PATH || path.startsWith(`${PATH}/`) || isBareVisit(head);
+  return path === PATH || path.startsWith(`${PATH}/`) || isRootVisit(head);
 }
 
 /** Creates the handler that serves the console from `files`. */
@@ -60,14 +63,14 @@ export function createConsoleHandler(files: BuiltFiles): PlainHandler {
     async handle(request) {
       const { method, path } = request;
       if (method !== "GET" && method !== "HEAD") {
-        const refusal = plain(405, `${PATH} answers GET, not ${method}`);
-        return { ...refusal, headers: { ...refusal.headers, allow: "GET, HEAD" } };
+        const rejection = plain(405, `${PATH} supports GET, not ${method}`);
+        return { ...rejection, headers: { ...rejection.headers, allow: "GET, HEAD" } };
       }
-      if (isBareVisit(request)) return { status: 303, headers: { location: PATH }, body: "" };
-      const answer = path.startsWith(ASSETS)
+      if (isRootVisit(request)) return { status: 303, headers: { location: PATH }, body: "" };
+      const response = path.startsWith(ASSETS)
         ? await asset(files, request)
         : await page(files, request);
-      return method === "HEAD" ? { ...answer, body: "" } : answer;
+      return method === "HEAD" ? { ...response, body: "" } : response;
     },
   };
 }
@@ -76,7 +79,7 @@ export function createConsoleHandler(files: BuiltFiles): PlainHandler {
  * Whether a browser is visiting the root URL. The SQS query protocol also uses `GET /`, so the `Accept` header must ask
  * for HTML.
  */
-function isBareVisit(head: RequestHead): boolean {
+function isRootVisit(head: RequestHead): boolean {
   if (head.path !== "/" || head.query !== "" || head.method !== "GET") return false;
   return head.header("accept")?.includes("text/html") === true;
 }
@@ -85,7 +88,7 @@ function isBareVisit(head: RequestHead): boolean {
 async function asset(files: BuiltFiles, request: PlainRequest): Promise<PlainResponse> {
   const name = request.path.slice(PATH.length + 1);
   const found = await files.read(name, encodingsOf(request));
-  if (found === undefined) return plain(404, "the console has no such file: load the page again");
+  if (found === undefined) return plain(404, "console file not found: reload the page");
   const headers = headersOf(name, found.encoding);
   const cached = { ...headers, "cache-control": "public, max-age=31536000, immutable" };
   return { status: 200, headers: cached, body: found.bytes };
@@ -96,8 +99,12 @@ async function page(files: BuiltFiles, request: PlainRequest): Promise<PlainResp
   const name = "index.html";
   const found = await files.read(name, encodingsOf(request));
   if (found === undefined) {
-    const headers = { ...NEVER_KEPT, "content-type": TYPES["html"] ?? "", "retry-after": "30" };
-    return { status: 503, headers, body: MISSING };
+    const headers = {
+      ...UNCACHED_HEADERS,
+      "content-type": TYPES["html"] ?? "",
+      "retry-after": "30",
+    };
+    return { status: 503, headers, body: NOT_BUILT_PAGE };
   }
   const etag = `"${createHash("sha256").update(found.bytes).digest("base64url").slice(0, 22)}"`;
   const headers = { ...headersOf(name, found.encoding), "cache-control": "no-cache", etag };
@@ -108,7 +115,7 @@ async function page(files: BuiltFiles, request: PlainRequest): Promise<PlainResp
 function headersOf(name: string, encoding: Encoding): Record<string, string> {
   const type = TYPES[name.slice(name.lastIndexOf(".") + 1)] ?? "application/octet-stream";
   return {
-    ...PROTECTION,
+    ...SECURITY_HEADERS,
     "content-type": type,
     vary: "accept-encoding",
     ...(encoding === "identity" ? {} : { "content-encoding": encoding }),
@@ -126,6 +133,6 @@ function encodingsOf(request: PlainRequest): readonly Encoding[] {
 }
 
 function plain(status: number, message: string): PlainResponse {
-  const headers = { ...NEVER_KEPT, "content-type": "text/plain; charset=utf-8" };
+  const headers = { ...UNCACHED_HEADERS, "content-type": "text/plain; charset=utf-8" };
   return { status, headers, body: `${message}\n` };
 }

@@ -29,7 +29,7 @@ function setUp() {
       signal: new AbortController().signal,
     };
     const handler = new Map<string, PlainHandler>(handlers).get(path);
-    if (handler === undefined) throw new Error(`nothing serves ${path}`);
+    if (handler === undefined) throw new Error(`no handler for ${path}`);
     return handler.handle(request);
   };
   return {
@@ -45,8 +45,8 @@ function bodyOf(response: PlainResponse): unknown {
   return JSON.parse(String(response.body));
 }
 
-describe("the probes", () => {
-  it("say that the process is alive", async () => {
+describe("health endpoints", () => {
+  it("/healthz returns 200 with the node's statistics and conditions", async () => {
     const { get } = setUp();
     const response = await get("/healthz");
     expect(response.status).toBe(200);
@@ -59,7 +59,7 @@ describe("the probes", () => {
     });
   });
 
-  it("say whether requests may come, and why not", async () => {
+  it("/readyz returns 200 when the node is ready, and otherwise 503 with the reason", async () => {
     const { get, setReason } = setUp();
     expect((await get("/readyz")).status).toBe(200);
     setReason("no leader is known");
@@ -73,7 +73,7 @@ describe("the probes", () => {
     });
   });
 
-  it("show the cluster, or the error's code", async () => {
+  it("/clusterz returns the cluster status, or the error code if the status is unavailable", async () => {
     const { get, node } = setUp();
     expect(bodyOf(await get("/clusterz"))).toMatchObject({ clusterId: "memory", leader: 1 });
     node.failWith(new KQueueyError("UNAVAILABLE", "no leader"));
@@ -86,7 +86,7 @@ describe("the probes", () => {
     });
   });
 
-  it("answer GET and HEAD alone", async () => {
+  it("the health endpoints accept only GET and HEAD", async () => {
     const { get } = setUp();
     expect((await get("/healthz", "HEAD")).body).toBe("");
     const response = await get("/healthz", "POST");

@@ -34,16 +34,16 @@ export function createHealthHandlers(
   ]);
 }
 
-function readOnly(answer: (request: PlainRequest) => Promise<PlainResponse>): PlainHandler {
+function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): PlainHandler {
   return {
     async handle(request) {
       if (request.method === "GET" || request.method === "HEAD") {
-        const response = await answer(request);
+        const response = await respond(request);
         return request.method === "HEAD" ? { ...response, body: "" } : response;
       }
-      const message = `${request.path} answers GET, not ${request.method}`;
-      const refused = json(405, { message });
-      return { ...refused, headers: { ...refused.headers, allow: "GET, HEAD" } };
+      const message = `${request.path} supports GET, not ${request.method}`;
+      const rejection = json(405, { message });
+      return { ...rejection, headers: { ...rejection.headers, allow: "GET, HEAD" } };
     },
   };
 }

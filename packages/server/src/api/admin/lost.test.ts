@@ -20,7 +20,7 @@ function setUp() {
     },
   };
   const handler = createLostHandler(() => replica);
-  const ask = (method: string, body = "", type = "application/json") => {
+  const call = (method: string, body = "", type = "application/json") => {
     const request: PlainRequest = {
       method,
       path: "/lostz",
@@ -32,25 +32,25 @@ function setUp() {
     };
     return handler.handle(request);
   };
-  return { ask, givenUp };
+  return { ask: call, givenUp };
 }
 
-test("names what is lost", async () => {
+test("GET /lostz lists the lost messages", async () => {
   const { status, body } = await setUp().ask("GET");
   expect(status).toBe(200);
   expect(JSON.parse(String(body))).toEqual({ isLeader: true, count: 1, messages: [MESSAGE] });
 });
 
-test("gives up what it is told", async () => {
-  const { ask, givenUp } = setUp();
-  expect((await ask("POST", '{"messages":[{"entry":7,"offset":30}]}')).status).toBe(200);
+test("POST /lostz discards the given messages", async () => {
+  const { ask: call, givenUp } = setUp();
+  expect((await call("POST", '{"messages":[{"entry":7,"offset":30}]}')).status).toBe(200);
   expect(givenUp).toEqual([{ entry: 7, offset: 30 }]);
 });
 
-test("says when a restart would forget it", async () => {
+test("POST /lostz returns 507 when the discard could not be persisted", async () => {
   const { status, body } = await setUp().ask("POST", '{"messages":[{"entry":7,"offset":99}]}');
   expect(status).toBe(507);
-  expect(String(body)).toContain("until this node starts again");
+  expect(String(body)).toContain("until this node restarts");
 });
 
 test.each([
@@ -61,16 +61,16 @@ test.each([
   ['{"messages":[{"entry":7,"offset":-1}]}', 400],
   ['{"messages":[{"entry":7,"offset":4294967326}]}', 400],
   [`{"messages":[${Array(1_001).fill('{"entry":7,"offset":1}').join(",")}]}`, 400],
-])("bad input gives nothing up: %#", async (body, status) => {
-  const { ask, givenUp } = setUp();
-  expect((await ask("POST", body)).status).toBe(status);
+])("POST /lostz with invalid input discards nothing: %#", async (body, status) => {
+  const { ask: call, givenUp } = setUp();
+  expect((await call("POST", body)).status).toBe(status);
   expect(givenUp).toEqual([]);
 });
 
-test("neither a form of another site nor another method gives anything up", async () => {
-  const { ask, givenUp } = setUp();
-  const order = '{"messages":[{"entry":7,"offset":30}]}';
-  expect((await ask("POST", order, "text/plain")).status).toBe(415);
-  expect((await ask("DELETE", order)).status).toBe(405);
+test("a cross-site form post or an unsupported method discards nothing", async () => {
+  const { ask: call, givenUp } = setUp();
+  const payload = '{"messages":[{"entry":7,"offset":30}]}';
+  expect((await call("POST", payload, "text/plain")).status).toBe(415);
+  expect((await call("DELETE", payload)).status).toBe(405);
   expect(givenUp).toEqual([]);
 });

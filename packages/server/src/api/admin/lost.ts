@@ -9,7 +9,7 @@ import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/excha
 import { isJson, json, parseJson } from "../../http/json.ts";
 
 /** The maximum number of messages that one response lists or one request discards. */
-const AT_ONCE_MAX = 1_000;
+const MESSAGES_MAX = 1_000;
 /**
  * Offsets are stored as 32-bit integers. A larger one would be truncated and refer to another message after a restart.
  */
@@ -21,45 +21,49 @@ type LostRefs = Parameters<Replica["giveUpLost"]>[0];
 export type LostPort = () => Pick<Replica, "isLeader" | "lost" | "giveUpLost"> | undefined;
 
 /** Creates the handler for `/lostz`. */
-export function createLostHandler(port: LostPort): PlainHandler {
+export function createLostHandler(getReplica: LostPort): PlainHandler {
   return {
     async handle(request) {
-      const replica = port();
-      if (replica === undefined) return json(503, { message: "this node is starting: try again" });
+      const replica = getReplica();
+      if (replica === undefined)
+        return json(503, { message: "this node is starting: retry later" });
       if (request.method === "GET") return list(replica);
-      if (request.method === "POST") return giveUp(replica, request);
-      const refused = json(405, { message: `/lostz answers GET and POST, not ${request.method}` });
-      return { ...refused, headers: { ...refused.headers, allow: "GET, POST" } };
+      if (request.method === "POST") return discard(replica, request);
+      const rejection = json(405, {
+        message: `/lostz supports GET and POST, not ${request.method}`,
+      });
+      return { ...rejection, headers: { ...rejection.headers, allow: "GET, POST" } };
     },
   };
 }
 
 function list({ isLeader, lost }: Pick<Replica, "isLeader" | "lost">): PlainResponse {
-  return json(200, { isLeader, count: lost.count, messages: lost.list(AT_ONCE_MAX) });
+  return json(200, { isLeader, count: lost.count, messages: lost.list(MESSAGES_MAX) });
 }
 
-async function giveUp(
+async function discard(
   replica: Pick<Replica, "giveUpLost">,
   request: PlainRequest,
 ): Promise<PlainResponse> {
   if (!isJson(request)) {
-    return json(415, { message: "/lostz takes application/json" });
+    return json(415, { message: "/lostz requires Content-Type application/json" });
   }
   const refs = readRefs(request.body);
   if (refs === undefined) {
     const form = '{"messages":[{"entry":1,"offset":0}]}';
-    return json(400, { message: `expected ${form} with 1 to ${AT_ONCE_MAX} messages` });
+    return json(400, { message: `expected ${form} with 1 to ${MESSAGES_MAX} messages` });
   }
-  const isKept = await new Promise<boolean>((resolve) => replica.giveUpLost(refs, resolve));
-  if (isKept) return json(200, { givenUp: refs.length });
-  const message = "given up until this node starts again: its disk did not take the list";
+  const isPersisted = await new Promise<boolean>((resolve) => replica.giveUpLost(refs, resolve));
+  if (isPersisted) return json(200, { givenUp: refs.length });
+  const message =
+    "the messages are discarded only until this node restarts: the list could not be written to disk";
   return json(507, { message });
 }
 
 function readRefs(body: Uint8Array): LostRefs | undefined {
   const parsed = parseJson(body);
   const messages = isRecord(parsed) ? parsed["messages"] : undefined;
-  if (!Array.isArray(messages) || messages.length < 1 || messages.length > AT_ONCE_MAX) {
+  if (!Array.isArray(messages) || messages.length < 1 || messages.length > MESSAGES_MAX) {
     return undefined;
   }
   const refs: { entry: ReturnType<typeof logIndex>; offset: number }[] = [];

@@ -13,7 +13,7 @@ const INVITATION_MS = 60 * MINUTE_MS;
 const INVITATION_MS_MAX = 7 * 24 * 60 * MINUTE_MS;
 const node = z.number().int().min(1).max(65_535);
 
-const orders = z.discriminatedUnion("action", [
+const membershipRequestSchema = z.discriminatedUnion("action", [
   z.object({
     action: z.literal("invite"),
     replaces: node.optional(),
@@ -25,7 +25,7 @@ const orders = z.discriminatedUnion("action", [
   z.object({ action: z.literal("drain"), node, undo: z.boolean().default(false) }),
 ]);
 
-const newcomers = z.object({
+const joinRequestSchema = z.object({
   token: z.string().max(1_000),
   directory: z.string().min(1).max(100),
   peerAddress: z.string().min(1).max(300),
@@ -39,58 +39,62 @@ export interface MembersHandlerParts {
 }
 
 /** Creates the handler for `/members`. */
-export function createMembersHandler(parts: MembersHandlerParts): PlainHandler {
-  return handlerOf(parts, async (request) => {
-    const { members } = parts;
+export function createMembersHandler(deps: MembersHandlerParts): PlainHandler {
+  return handlerOf(deps, async (request) => {
+    const { members } = deps;
     if (request.method === "GET") {
       return { nodes: members.list(), risk: members.risk(), ...members.level() };
     }
-    const order = read(orders, request, "the order");
-    switch (order.action) {
+    const command = read(membershipRequestSchema, request, "the membership request");
+    switch (command.action) {
       case "invite":
-        return members.invite(order);
+        return members.invite(command);
       case "remove":
-        return order.dryRun ? members.planRemoval(order.node) : members.remove(order.node);
+        return command.dryRun ? members.planRemoval(command.node) : members.remove(command.node);
       case "upgrade":
         return members.upgrade();
       case "transfer":
-        await members.transfer(order.node);
+        await members.transfer(command.node);
         return {};
       case "drain":
-        await members.drain(order.node, !order.undo);
+        await members.drain(command.node, !command.undo);
         return {};
     }
   });
 }
 
 /** Creates the handler for `/join`. */
-export function createJoinHandler(parts: MembersHandlerParts): PlainHandler {
-  return handlerOf(parts, (request) =>
-    parts.members.join(read(newcomers, request, "the request to join")),
+export function createJoinHandler(deps: MembersHandlerParts): PlainHandler {
+  return handlerOf(deps, (request) =>
+    deps.members.join(read(joinRequestSchema, request, "the join request")),
   );
 }
 
 function handlerOf(
   { members, leaderUrl }: MembersHandlerParts,
-  answer: (request: PlainRequest) => Promise<unknown>,
+  respond: (request: PlainRequest) => Promise<unknown>,
 ): PlainHandler {
   return {
     async handle(request) {
       if (request.method !== "GET" && request.method !== "POST") {
-        const refused = json(405, {
+        const rejection = json(405, {
           code: "UNSUPPORTED",
-          message: "GET and POST are answered here",
+          message: "only GET and POST are supported",
         });
-        return { ...refused, headers: { ...refused.headers, allow: "GET, POST" } };
+        return { ...rejection, headers: { ...rejection.headers, allow: "GET, POST" } };
       }
       try {
         if (!members.isLeader) {
           const leader = leaderUrl();
           if (leader === undefined)
-            throw new KQueueyError("UNAVAILABLE", "no node leads: try again");
-          return json(421, { code: "UNAVAILABLE", message: `ask the leader, ${leader}`, leader });
+            throw new KQueueyError("UNAVAILABLE", "the cluster has no leader: retry later");
+          return json(421, {
+            code: "UNAVAILABLE",
+            message: `this node is not the leader: send the request to ${leader}`,
+            leader,
+          });
         }
-        return json(200, await answer(request));
+        return json(200, await respond(request));
       } catch (error) {
         if (!KQueueyError.is(error)) throw error;
         const { code, message } = error;
@@ -104,13 +108,13 @@ function handlerOf(
  * Parses and validates a JSON body. Browsers send JSON cross-origin only after a preflight request, so requiring it
  * prevents cross-site request forgery.
  */
-function read<T>(schema: z.ZodType<T>, request: PlainRequest, what: string): T {
+function read<T>(schema: z.ZodType<T>, request: PlainRequest, description: string): T {
   if (!/^application\/json\b/i.test(request.header("content-type") ?? "")) {
-    throw new KQueueyError("INVALID_ARGUMENT", `${what} must be application/json`);
+    throw new KQueueyError("INVALID_ARGUMENT", `${description} must be application/json`);
   }
   const result = schema.safeParse(parse(request.body));
   if (result.success) return result.data;
-  throw new KQueueyError("INVALID_ARGUMENT", `${what}: ${z.prettifyError(result.error)}`);
+  throw new KQueueyError("INVALID_ARGUMENT", `${description}: ${z.prettifyError(result.error)}`);
 }
 
 function parse(body: Uint8Array): unknown {

@@ -12,7 +12,7 @@ import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createMetricsHandler } from "./metrics.ts";
 
 const call = { principal: "tester", signal: new HangUp() };
-const NOTHING = { attributes: {}, extra: {}, tags: {} };
+const NO_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 
 async function expose(
   node: MemoryCluster["leader"],
@@ -55,11 +55,11 @@ function read(text: string): Map<string, number> {
   );
 }
 
-test("the leader tells of its calls, its queues and its log", async () => {
+test("the leader exports metrics for its calls, its queues and its WAL", async () => {
   const { leader } = new MemoryCluster({ nodes: 3 });
   const calls = new CallMetrics(() => nodeClock.monotonicMs());
   const broker = calls.measure(leader.broker);
-  await broker.createQueue(call, "orders", NOTHING);
+  await broker.createQueue(call, "orders", NO_SETTINGS);
   const messages = ["a", "b", "c"].map((text) => ({ body: encodeUtf8(text), attributes: [] }));
   await broker.send(call, "orders", messages);
   await broker.receive(call, "orders", { maxMessages: 1 });
@@ -84,31 +84,31 @@ test("the leader tells of its calls, its queues and its log", async () => {
   });
 });
 
-test("every metric of the catalogue is told, and no other", async () => {
+test("the exported metrics are exactly those in the metric catalogue", async () => {
   const { leader } = new MemoryCluster({ nodes: 3 });
   const calls = new CallMetrics(() => nodeClock.monotonicMs());
   const broker = calls.measure(leader.broker);
-  await broker.createQueue(call, "q", NOTHING);
+  await broker.createQueue(call, "q", NO_SETTINGS);
   await broker.describeQueue(call, "none").catch(() => undefined);
   const queues = leader.engine.replica(CATALOGUE)?.machine.loads() ?? [];
   leader.engine.paused.set(queues.map(({ id }) => id));
   const text = await expose(leader, calls);
-  const told = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
-  expect(told.sort()).toEqual(Object.keys(METRICS).sort());
+  const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
+  expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
   expect(read(text).get('kqueuey_queue_paused{queue="q"}')).toBe(1);
 });
 
-test("a follower tells of no queues, so that sums are right", async () => {
+test("a follower exports no queue metrics, so that sums over all nodes are correct", async () => {
   const { follower } = new MemoryCluster({ nodes: 3 });
   const text = await expose(follower, new CallMetrics(() => 0));
   expect(text).toContain("kqueuey_leader 0");
   expect(text).not.toContain("kqueuey_messages{");
 });
 
-test("of many queues those with the most messages are named", async () => {
+test("when there are more queues than the limit, those with the most messages are exported", async () => {
   const { leader } = new MemoryCluster();
   const { broker } = leader;
-  for (const name of ["a", "b", "c"]) await broker.createQueue(call, name, NOTHING);
+  for (const name of ["a", "b", "c"]) await broker.createQueue(call, name, NO_SETTINGS);
   await broker.send(call, "b", [{ body: encodeUtf8("x"), attributes: [] }]);
   const values = read(await expose(leader, new CallMetrics(() => 0), 1));
   const named = [...values.keys()].filter((name) => name.startsWith("kqueuey_queue_oldest"));
@@ -116,40 +116,40 @@ test("of many queues those with the most messages are named", async () => {
   expect(values.get("kqueuey_queues")).toBe(3);
 });
 
-test("calls have their turns while many queues are told, and no queue is left out", async () => {
+test("exporting many queues yields to the event loop and omits no queue", async () => {
   const { leader } = new MemoryCluster();
   const names = Array.from({ length: 1_600 }, (_, at) => `q${at}`);
-  await Promise.all(names.map((name) => leader.broker.createQueue(call, name, NOTHING)));
-  let turns = 0;
+  await Promise.all(names.map((name) => leader.broker.createQueue(call, name, NO_SETTINGS)));
+  let iterations = 0;
   const count = (): void => {
-    turns += 1;
+    iterations += 1;
     next = setImmediate(count);
   };
   let next = setImmediate(count);
   const values = read(await expose(leader, new CallMetrics(() => 0), names.length));
   clearImmediate(next);
-  expect(turns).toBeGreaterThanOrEqual(4);
-  const told = [...values.keys()].filter((name) => name.startsWith("kqueuey_queue_oldest"));
-  expect(told).toHaveLength(names.length);
+  expect(iterations).toBeGreaterThanOrEqual(4);
+  const exported = [...values.keys()].filter((name) => name.startsWith("kqueuey_queue_oldest"));
+  expect(exported).toHaveLength(names.length);
 });
 
-test("a disk that does not answer keeps no metric back but its own", async () => {
+test("an unresponsive disk omits only the free-space metric", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const { leader } = new MemoryCluster();
   const never = new Promise<number>(() => undefined);
-  const told = expose(leader, new CallMetrics(() => 0), 500, never);
+  const exported = expose(leader, new CallMetrics(() => 0), 500, never);
   await vi.advanceTimersByTimeAsync(1_000);
-  const text = await told;
+  const text = await exported;
   expect(text).toContain("kqueuey_leader 1");
   expect(text).not.toContain("kqueuey_disk_free_bytes");
 });
 
-test("what is asked wrongly is said", async () => {
+test("/metrics parses the queues parameter and rejects invalid values and methods", async () => {
   const handler = createMetricsHandler((queuesMax) =>
     Promise.resolve(encodeUtf8(String(queuesMax))),
   );
-  const ask = async (method: string, query: string): Promise<readonly [number, string]> => {
+  const scrape = async (method: string, query: string): Promise<readonly [number, string]> => {
     const { status, body } = await handler.handle({
       method,
       query,
@@ -161,8 +161,11 @@ test("what is asked wrongly is said", async () => {
     });
     return [status, Buffer.from(body).toString()];
   };
-  expect(await ask("GET", "")).toEqual([200, "500"]);
-  expect(await ask("GET", "queues=2000")).toEqual([200, "2000"]);
-  expect(await ask("GET", "queues=all")).toEqual([400, expect.stringContaining("whole number")]);
-  expect(await ask("POST", "")).toEqual([405, expect.stringContaining("GET")]);
+  expect(await scrape("GET", "")).toEqual([200, "500"]);
+  expect(await scrape("GET", "queues=2000")).toEqual([200, "2000"]);
+  expect(await scrape("GET", "queues=all")).toEqual([
+    400,
+    expect.stringContaining("must be an integer"),
+  ]);
+  expect(await scrape("POST", "")).toEqual([405, expect.stringContaining("GET")]);
 });

@@ -14,14 +14,14 @@ export function createMetricsHandler(
     async handle({ method, query }) {
       if (method !== "GET" && method !== "HEAD") {
         return {
-          ...plain(405, `/metrics answers GET, not ${method}`),
+          ...plain(405, `/metrics supports GET, not ${method}`),
           headers: { allow: "GET, HEAD" },
         };
       }
       const text = new URLSearchParams(query).get("queues") ?? String(QUEUES_BY_DEFAULT);
       const queuesMax = /^\d{1,6}$/.test(text) ? Number(text) : Number.NaN;
       if (!(queuesMax <= QUEUES_MAX)) {
-        return plain(400, `queues must be a whole number up to ${QUEUES_MAX}, not "${text}"`);
+        return plain(400, `queues must be an integer from 0 to ${QUEUES_MAX}, not "${text}"`);
       }
       const body = method === "HEAD" ? "" : await expose(queuesMax);
       return { status: 200, headers: { "content-type": EXPOSITION_TYPE }, body };

@@ -95,20 +95,20 @@ function checkBatchCount(count: number): void {
   if (count === 0) {
     throw new KQueueyError(
       "BATCH_EMPTY",
-      `the call has no entries; it must have ${LIMITS.batchEntries.min} to ${LIMITS.batchEntries.max}`,
+      `the batch is empty; it must have ${LIMITS.batchEntries.min} to ${LIMITS.batchEntries.max} entries`,
     );
   }
   if (count > LIMITS.batchEntries.max) {
     throw new KQueueyError(
       "BATCH_TOO_LARGE",
-      `the call has ${count} entries; at most ${LIMITS.batchEntries.max} are allowed. Split it`,
+      `the batch has ${count} entries; at most ${LIMITS.batchEntries.max} are allowed. Split it into smaller batches`,
       { details: { entries: count, entriesMax: LIMITS.batchEntries.max } },
     );
   }
 }
 
 /** The total size of the messages' bodies and attributes. */
-function bytesOf(messages: readonly NewMessage[]): number {
+function totalBytes(messages: readonly NewMessage[]): number {
   let bytes = 0;
   for (const message of messages) {
     bytes += message.body.length;
@@ -128,15 +128,15 @@ export async function send(
   const { queue, messages } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(messages.length);
-  const bytes = bytesOf(messages);
+  const bytes = totalBytes(messages);
   if (bytes > LIMITS.batchBytes.max) {
     throw new KQueueyError(
       "BATCH_TOO_LARGE",
-      `the messages have ${bytes} bytes together; at most ${LIMITS.batchBytes.max} are allowed. Split the call`,
+      `the messages total ${bytes} bytes; at most ${LIMITS.batchBytes.max} are allowed. Split them into smaller batches`,
       { details: { bytes, bytesMax: LIMITS.batchBytes.max } },
     );
   }
-  return eachValid(
+  return executeValidEntries(
     messages,
     (message) => describeWrongMessage(message, LIMITS),
     (valid) => broker.send(context, queue, valid),
@@ -222,7 +222,7 @@ export async function extend(
     receiptHandle,
     visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
   }));
-  return eachValid(
+  return executeValidEntries(
     entries,
     ({ visibilityTimeoutMs }) =>
       Number.isNaN(visibilityTimeoutMs)
@@ -241,7 +241,7 @@ export async function release(
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
-  return eachValid(
+  return executeValidEntries(
     request.entries,
     ({ delayMs }) => outOfRange("delay_ms", delayMs, LIMITS.delayMs),
     (valid) => broker.release(context, queue, valid, { notBegun: request.notBegun }),
@@ -257,23 +257,23 @@ function outOfRange(name: string, value: number, range: Range): KQueueyError | u
  * Calls `execute` with the valid entries, then merges the errors of the invalid entries into the results at their
  * original positions. If all entries are valid, which is the common case, the list is passed on without a copy.
  */
-async function eachValid<E, R>(
+async function executeValidEntries<E, R>(
   entries: readonly E[],
-  wrong: (entry: E) => KQueueyError | undefined,
-  ask: (valid: readonly E[]) => Promise<readonly R[]>,
+  validate: (entry: E) => KQueueyError | undefined,
+  execute: (valid: readonly E[]) => Promise<readonly R[]>,
 ): Promise<readonly (R | { readonly ok: false; readonly error: KQueueyError })[]> {
   let errors: Map<number, KQueueyError> | undefined;
   for (let index = 0; index < entries.length; index++) {
     const entry = entries[index];
-    const error = entry === undefined ? undefined : wrong(entry);
+    const error = entry === undefined ? undefined : validate(entry);
     if (error === undefined) continue;
     errors ??= new Map();
     errors.set(index, error);
   }
-  if (errors === undefined) return ask(entries);
+  if (errors === undefined) return execute(entries);
   const failed = errors;
   const valid = entries.filter((_, index) => !failed.has(index));
-  const answers = valid.length === 0 ? [] : await ask(valid);
+  const responses = valid.length === 0 ? [] : await execute(valid);
   const results: (R | { readonly ok: false; readonly error: KQueueyError })[] = [];
   let next = 0;
   for (let index = 0; index < entries.length; index++) {
@@ -282,8 +282,8 @@ async function eachValid<E, R>(
       results.push({ ok: false, error });
       continue;
     }
-    const answer = answers[next++];
-    if (answer !== undefined) results.push(answer);
+    const response = responses[next++];
+    if (response !== undefined) results.push(response);
   }
   return results;
 }
@@ -349,7 +349,7 @@ export async function setQueueAttributes(
   const context = contextFor(caller, request.queue, request.requestId);
   checkAttributes(request.queue, request.attributes);
   if (request.attributes.fifo !== undefined && !isFifoQueueName(request.queue)) {
-    const text = "fifo is for queues whose names end with .fifo: leave it out";
+    const text = "fifo applies only to queues whose names end in .fifo: omit it";
     throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "fifo" } });
   }
   await broker.setQueueAttributes(context, request.queue, {
@@ -373,9 +373,12 @@ export function startMoveTask(
   const context = contextFor(caller, queue, request.requestId);
   if (destination !== undefined) checkQueueName(destination);
   if (destination === queue) {
-    throw new KQueueyError("INVALID_ARGUMENT", "destination is the queue itself: name another one");
+    throw new KQueueyError(
+      "INVALID_ARGUMENT",
+      "destination must be different from the source queue",
+    );
   }
-  const problem = destination === undefined ? undefined : describeOtherKind(queue, destination);
+  const problem = destination === undefined ? undefined : describeTypeMismatch(queue, destination);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
   if (messagesPerSecond !== undefined) {
     checkRange("messages_per_second", messagesPerSecond, LIMITS.moveMessagesPerSecond);
@@ -411,16 +414,16 @@ function checkFairness(queue: string, { fairness, fifo }: QueueAttributeChanges)
     describeOutOfRange("fairness.in_flight_percent", inFlightPercent, LIMITS.fairPercent) ??
     (fifo === undefined && !isFifoQueueName(queue)
       ? undefined
-      : "fairness is for standard queues: leave fifo or it out");
+      : "fairness applies only to standard queues: omit either fifo or fairness");
   if (problem !== undefined) {
     throw new KQueueyError("INVALID_ATTRIBUTE", problem, { details: { attribute: "fairness" } });
   }
 }
 
 /** Returns an error text if exactly one of `queue` and `target` is a FIFO queue, and undefined otherwise. */
-function describeOtherKind(queue: string, target: string): string | undefined {
+function describeTypeMismatch(queue: string, target: string): string | undefined {
   if (isFifoQueueName(queue) === isFifoQueueName(target)) return undefined;
-  return `messages of ${queue} can't go to ${target}: only one of the two is a FIFO queue`;
+  return `cannot move messages from ${queue} to ${target}: both must be FIFO queues or both must be standard queues`;
 }
 
 function checkAttributes(queue: string, attributes: QueueAttributeChanges): void {
@@ -436,7 +439,7 @@ function checkAttributes(queue: string, attributes: QueueAttributeChanges): void
   if (deadLetter === undefined) return;
   const parsed = parseQueueName(deadLetter.queue);
   const problem = parsed.ok
-    ? (describeOtherKind(queue, deadLetter.queue) ??
+    ? (describeTypeMismatch(queue, deadLetter.queue) ??
       describeOutOfRange(
         "dead_letter.maximum_receives",
         deadLetter.maximumReceives,

@@ -25,20 +25,23 @@ export function describeWrongMessage(
       `the trace header has ${traceHeader.length} characters; at most ${TRACE_HEADER_LENGTH_MAX} are allowed`,
     );
   }
-  const wrongId =
+  const idError =
     describeWrongId("group_id", message.groupId) ??
     describeWrongId("deduplication_id", message.deduplicationId);
-  if (wrongId !== undefined) return wrongId;
-  return attributes.length === 0 ? undefined : describeWrongAttributes(attributes, limits);
+  if (idError !== undefined) return idError;
+  return attributes.length === 0 ? undefined : validateAttributes(attributes, limits);
 }
 
 /** Validates a group id, deduplication id or receive attempt id. Returns undefined if the id is valid or absent. */
 export function describeWrongId(name: string, id: string | undefined): KQueueyError | undefined {
   if (id === undefined || /^[!-~]{1,128}$/.test(id)) return undefined;
-  return new KQueueyError("INVALID_ARGUMENT", `${name} must have 1 to 128 characters from ! to ~`);
+  return new KQueueyError(
+    "INVALID_ARGUMENT",
+    `${name} must have 1 to 128 printable ASCII characters (! to ~)`,
+  );
 }
 
-function describeWrongAttributes(
+function validateAttributes(
   attributes: readonly MessageAttribute[],
   limits: Limits,
 ): KQueueyError | undefined {
@@ -55,15 +58,15 @@ function describeWrongAttributes(
         `attribute name ${shown} must have 1 to 256 letters, digits, dots, hyphens and underscores`,
       );
     }
-    if (names.has(name)) return invalid(`attribute ${name} stands twice`);
+    if (names.has(name)) return invalid(`attribute ${name} appears more than once`);
     names.add(name);
-    const problem = describeWrongValue(attribute);
+    const problem = describeInvalidValue(attribute);
     if (problem !== undefined) return invalid(`attribute ${name} ${problem}`);
   }
   return undefined;
 }
 
-function describeWrongValue(attribute: MessageAttribute): string | undefined {
+function describeInvalidValue(attribute: MessageAttribute): string | undefined {
   const { type, value } = attribute;
   const match = ATTRIBUTE_TYPE.exec(type);
   if (match === null) {
@@ -71,7 +74,7 @@ function describeWrongValue(attribute: MessageAttribute): string | undefined {
   }
   if (value.length === 0) return "has no value";
   if (match[1] === "Number" && !isNumber(value)) {
-    return "has the type Number and a value that is none";
+    return "has the type Number, but its value is not a number";
   }
   return undefined;
 }

@@ -8,11 +8,11 @@ import { bytesOfTags, isSystemTag, TAG_LIMITS } from "../sqs/tags.ts";
 
 /** Throws INVALID_ARGUMENT if a tag is invalid or the tags together exceed a limit. */
 export function checkTags(tags: Readonly<Record<string, string>>): void {
-  const problem = describeWrongTags(tags);
+  const problem = describeInvalidTags(tags);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-function describeWrongTags(tags: Readonly<Record<string, string>>): string | undefined {
+function describeInvalidTags(tags: Readonly<Record<string, string>>): string | undefined {
   const { count, keyCharacters, valueCharacters, bytes: bytesMax } = TAG_LIMITS;
   const entries = Object.entries(tags);
   if (entries.length > count)
@@ -26,11 +26,11 @@ function describeWrongTags(tags: Readonly<Record<string, string>>): string | und
       return `${name}: its value has ${value.length} characters; at most ${valueCharacters} are allowed`;
     }
     if (!hasAllowedCharacters(key) || !hasAllowedCharacters(value)) {
-      return `${name} has a character that XML can't carry`;
+      return `${name} contains a character that is not allowed in XML`;
     }
-    if (isSystemTag(key)) return `${name}: keys that begin with aws: are not yours to set`;
+    if (isSystemTag(key)) return `${name}: keys that begin with aws: are reserved`;
   }
   const bytes = bytesOfTags(entries);
   if (bytes <= bytesMax) return undefined;
-  return `the tags have ${bytes} bytes together, with 7 for each; at most ${bytesMax} are allowed`;
+  return `the tags total ${bytes} bytes, including 7 bytes of overhead per tag; at most ${bytesMax} are allowed`;
 }

@@ -28,14 +28,20 @@ const CODES: Readonly<Record<ErrorSpec["rpc"], Code>> = {
 export function toConnectError(error: unknown, signal: AbortSignal, callId?: string): ConnectError {
   const known = withDeadline(KQueueyError.from(error), signal);
   // The message of an unexpected error may contain sensitive data, so it goes only to the log output.
-  const told = withCallId(
+  const reported = withCallId(
     known.code === "INTERNAL" && known !== error
-      ? new KQueueyError("INTERNAL", "an internal fault; the node's log has it")
+      ? new KQueueyError("INTERNAL", "internal error; see the node's log for details")
       : known,
     callId,
   );
-  const detail = { desc: ErrorDetailSchema, value: errorToDetail(told) };
-  return new ConnectError(told.message, CODES[ERRORS[told.code].rpc], undefined, [detail], error);
+  const detail = { desc: ErrorDetailSchema, value: errorToDetail(reported) };
+  return new ConnectError(
+    reported.message,
+    CODES[ERRORS[reported.code].rpc],
+    undefined,
+    [detail],
+    error,
+  );
 }
 
 /** Reports a call that was aborted by its own timeout as DEADLINE_EXCEEDED instead of CANCELLED. */
@@ -44,14 +50,14 @@ function withDeadline(error: KQueueyError, signal: AbortSignal): KQueueyError {
   const reason: unknown = signal.reason;
   const timedOut = reason instanceof ConnectError && reason.code === Code.DeadlineExceeded;
   if (!timedOut) return error;
-  return new KQueueyError("DEADLINE_EXCEEDED", "the call's own time ran out before its answer");
+  return new KQueueyError("DEADLINE_EXCEEDED", "the call's deadline expired before it completed");
 }
 
 /** The maximum length of an error message that comes from the Connect library. */
 const MESSAGE_MAX = 1_024;
 
 /** Maps the codes of errors raised by the Connect library to KQueuey error codes. */
-const OWN_CODES: Readonly<Record<string, ErrorCode>> = {
+const LIBRARY_CODES: Readonly<Record<string, ErrorCode>> = {
   invalid_argument: "MALFORMED_REQUEST",
   resource_exhausted: "REQUEST_TOO_LARGE",
   deadline_exceeded: "DEADLINE_EXCEEDED",
@@ -80,10 +86,16 @@ export function completeError(
   const message = "message" in parsed ? String(parsed.message).slice(0, MESSAGE_MAX) : "";
   // The library reports invalid protobuf as an internal error, but it is a client error.
   if (rpc === "internal" && message.startsWith("parse binary: ")) {
-    const error = new KQueueyError("MALFORMED_REQUEST", `the body is no protobuf: ${message}`);
+    const error = new KQueueyError(
+      "MALFORMED_REQUEST",
+      `the request body is not valid protobuf: ${message}`,
+    );
     return { status: ERRORS[error.code].http, body: connectErrorJson(error) };
   }
-  return { status, body: errorBytes(rpc, new KQueueyError(OWN_CODES[rpc] ?? "INTERNAL", message)) };
+  return {
+    status,
+    body: errorBytes(rpc, new KQueueyError(LIBRARY_CODES[rpc] ?? "INTERNAL", message)),
+  };
 }
 
 function errorBytes(rpc: string, error: KQueueyError): Uint8Array {

@@ -56,7 +56,7 @@ const GZIP: Compression = {
       return await compressionGzip.decompress(bytes, bytesMax);
     } catch (error) {
       if (!(error instanceof ConnectError) || error.code !== Code.Internal) throw error;
-      const text = "the body is no whole gzip stream";
+      const text = "the request body is not a complete gzip stream";
       throw new ConnectError(text, Code.InvalidArgument, undefined, undefined, error);
     }
   },
@@ -103,27 +103,27 @@ async function serve(exchange: Exchange): Promise<void> {
   const callId = callIdOf(typeof given === "string" ? given : undefined, () => crypto.randomUUID());
   response.setHeader(CALL_ID_HEADER, callId);
   const values = createContextValues()
-    .set(HANDOVER, (delivery) => settle(response, delivery))
+    .set(HANDOVER, (delivery) => trackDelivery(response, delivery))
     .set(CALL_ID, callId);
-  let answer: UniversalServerResponse;
+  let reply: UniversalServerResponse;
   try {
     if (identify !== undefined) values.set(CALLER, identify(request));
     const universal = universalRequestFromNodeRequest(request, response, undefined, values);
     const body = countedBody(request, response, exchange.budget);
-    answer = await completed(await handler({ ...universal, body }));
+    reply = await withErrorDetail(await handler({ ...universal, body }));
   } catch (error) {
-    answer = KQueueyError.is(error)
-      ? refused(ERRORS[error.code].http, error)
-      : refused(400, malformedHead(error));
+    reply = KQueueyError.is(error)
+      ? errorResponse(ERRORS[error.code].http, error)
+      : errorResponse(400, malformedHead(error));
   }
-  await readRest(request, limits.bodyBytesMax);
+  await drainBody(request, limits.bodyBytesMax);
   limitWaiting(response, limits.writeTimeoutMs);
-  await universalResponseToNodeResponse(answer, response);
+  await universalResponseToNodeResponse(reply, response);
 }
 
 function malformedHead(error: unknown): KQueueyError {
   const text = error instanceof Error ? error.message : String(error);
-  return new KQueueyError("MALFORMED_REQUEST", `the request's head can't be read: ${text}`);
+  return new KQueueyError("MALFORMED_REQUEST", `invalid request line or headers: ${text}`);
 }
 
 /**
@@ -136,15 +136,15 @@ async function* countedBody(
   budget: BodyBudget,
 ): AsyncGenerator<Uint8Array> {
   let taken = 0;
-  let over = false;
+  let isClosed = false;
   response.once("close", () => {
-    over = true;
+    isClosed = true;
     budget.give(taken);
   });
   // Iterating over the request directly would destroy it and its socket if the loop exits early.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     if (!(chunk instanceof Uint8Array)) continue;
-    if (!over) {
+    if (!isClosed) {
       if (!budget.take(chunk.length)) throw throttled();
       taken += chunk.length;
     }
@@ -156,7 +156,7 @@ async function* countedBody(
  * Reads and discards the rest of a rejected body, because a client that is still writing would not see the response. A
  * client that sends more than four times the limit is disconnected.
  */
-function readRest(request: NodeRequest, bodyBytesMax: number): Promise<void> {
+function drainBody(request: NodeRequest, bodyBytesMax: number): Promise<void> {
   if (request.readableEnded || request.destroyed) return Promise.resolve();
   return new Promise((resolve) => {
     let bytes = 0;
@@ -171,14 +171,14 @@ function readRest(request: NodeRequest, bodyBytesMax: number): Promise<void> {
 }
 
 function throttled(): Error {
-  const error = new KQueueyError("THROTTLED", "too many bytes of requests are in hand; try again", {
+  const error = new KQueueyError("THROTTLED", "too many request bytes are in flight; retry later", {
     details: { retryAfterMs: 100 },
   });
   return toConnectError(error, new AbortController().signal);
 }
 
 /** Reports to a delivery whether its whole response was written to the socket. */
-function settle(response: NodeResponse, delivery: Delivery): void {
+function trackDelivery(response: NodeResponse, delivery: Delivery): void {
   if (response.destroyed) {
     delivery.undelivered();
     return;
@@ -205,42 +205,44 @@ function wasWritten(response: NodeResponse): boolean {
 /**
  * Adds what the library omits from error responses: an `ErrorDetail` for its own errors, and a body for 405 and 415.
  */
-async function completed(answer: UniversalServerResponse): Promise<UniversalServerResponse> {
-  if (answer.status < 400) return answer;
-  if (answer.status === 415) return refused(415, WRONG_TYPE);
-  if (answer.status === 405) return refused(405, WRONG_METHOD);
-  if (answer.body === undefined) return answer;
+async function withErrorDetail(
+  response: UniversalServerResponse,
+): Promise<UniversalServerResponse> {
+  if (response.status < 400) return response;
+  if (response.status === 415) return errorResponse(415, WRONG_TYPE);
+  if (response.status === 405) return errorResponse(405, WRONG_METHOD);
+  if (response.body === undefined) return response;
   const chunks: Uint8Array[] = [];
-  for await (const chunk of answer.body) chunks.push(chunk);
+  for await (const chunk of response.body) chunks.push(chunk);
   const [sent = new Uint8Array(0)] = chunks;
-  const header = new Headers(answer.header);
+  const header = new Headers(response.header);
   // The library has already compressed a long body.
   const body = header.get("content-encoding") === "gzip" ? gunzipSync(sent) : sent;
   header.delete("content-encoding");
-  const told = completeError(answer.status, body) ?? { status: answer.status, body };
-  header.set("content-length", String(told.body.length));
-  return { ...answer, status: told.status, header, body: iterate(told.body) };
+  const detailed = completeError(response.status, body) ?? { status: response.status, body };
+  header.set("content-length", String(detailed.body.length));
+  return { ...response, status: detailed.status, header, body: iterate(detailed.body) };
 }
 
 const WRONG_TYPE = new KQueueyError(
   "MALFORMED_REQUEST",
-  "the Content-Type must be application/json, application/proto or one of gRPC's or gRPC-Web's",
+  "the Content-Type must be application/json, application/proto, or a gRPC or gRPC-Web content type",
 );
-const WRONG_METHOD = new KQueueyError("MALFORMED_REQUEST", "calls are made with POST");
+const WRONG_METHOD = new KQueueyError("MALFORMED_REQUEST", "the HTTP method must be POST");
 
 function unknownMethod(path: string): UniversalHandlerFn {
   return async (request) => {
-    const error = new KQueueyError("UNSUPPORTED", `there is no method ${path}`);
+    const error = new KQueueyError("UNSUPPORTED", `unknown method ${path}`);
     // gRPC reports errors in trailers. All other protocols get the same 404 response.
     const type = request.header.get("content-type") ?? "";
-    if (!type.startsWith("application/grpc")) return refused(404, error);
+    if (!type.startsWith("application/grpc")) return errorResponse(404, error);
     const header = new Headers({ "content-type": type, "grpc-status": "12" });
     header.set("grpc-message", encodeURIComponent(error.message));
     return { status: 200, header };
   };
 }
 
-function refused(status: number, error: KQueueyError): UniversalServerResponse {
+function errorResponse(status: number, error: KQueueyError): UniversalServerResponse {
   const body = connectErrorJson(error);
   const header = new Headers({
     "content-type": "application/json",

@@ -69,9 +69,9 @@ export function registerServices(
       const signal = new KnownCall(context.signal, callId);
       return await call({ ...context.values.get(CALLER), signal });
     } catch (error) {
-      const told = toConnectError(error, context.signal, callId);
+      const converted = toConnectError(error, context.signal, callId);
       if (isFault(error)) onFault(error, context.method.name, callId);
-      throw told;
+      throw converted;
     }
   };
   const watch = <Schema extends DescMessage>(
@@ -85,17 +85,17 @@ export function registerServices(
     ...administrativeMethods(administration, run),
     ...messageMethods(broker, run),
   });
-  const looks = createLooks(broker);
+  const inspection = createLooks(broker);
   router.service(LookService, {
     peekMessages: (request, context) =>
-      run(context, (caller) => looks.peekMessages(caller, request)),
+      run(context, (caller) => inspection.peekMessages(caller, request)),
     explainMessage: (request, context) =>
-      run(context, (caller) => looks.explainMessage(caller, request)),
+      run(context, (caller) => inspection.explainMessage(caller, request)),
     listQueueFigures: (request, context) =>
-      run(context, (caller) => looks.listQueueFigures(caller, request)),
+      run(context, (caller) => inspection.listQueueFigures(caller, request)),
     watchQueueFigures: (request, context) =>
       watch(ListQueueFiguresResponseSchema, context, (caller) =>
-        looks.listQueueFigures(caller, request),
+        inspection.listQueueFigures(caller, request),
       ),
   });
   router.service(ClusterService, {

@@ -60,11 +60,11 @@ async function failure(call: Promise<unknown>): Promise<{ code: Code; detail: st
     const [detail] = connectError.findDetails(ErrorDetailSchema);
     return { code: connectError.code, detail: `${detail?.code}: ${detail?.message}` };
   }
-  throw new Error("the call succeeded");
+  throw new Error("expected the call to fail");
 }
 
-describe("the native API with curl", () => {
-  it("takes packed bodies, and answers with the fields of the usual form alone", async () => {
+describe("native API over plain JSON", () => {
+  it("packed request fields are accepted, and the JSON response uses the unpacked form", async () => {
     await using t = await setUp();
     await t.post("CreateQueue", { queue: "q" });
     const sent = await t.post("Send", { queue: "q", bodies: "YWJj", bodyLengths: [1, 2] });
@@ -77,15 +77,15 @@ describe("the native API with curl", () => {
     const received = await t.post("Receive", { queue: "q", maxMessages: 10, packed: true });
     expect(await received.json()).toMatchObject({ messages: [{ text: "a" }, { text: "bc" }] });
     const runs = [{ head: "AQ==", parts: "AAAAAAAAAAA=", tail: "AQ==" }];
-    const refused = await t.post("Tombstone", { queue: "q", runs });
-    expect(await refused.json()).toMatchObject({
+    const rejected = await t.post("Tombstone", { queue: "q", runs });
+    expect(await rejected.json()).toMatchObject({
       results: [{ outcome: "error", error: { code: "RECEIPT_INVALID" } }],
     });
     const both = { queue: "q", bodies: "YQ==", bodyLengths: [1], messages: [{ text: "b" }] };
     expect((await t.post("Send", both)).status).toBe(400);
   });
 
-  it("answers with the request id that came, or with one of its own, and tells it with errors", async () => {
+  it("responses and errors carry the client's request id, or a generated one", async () => {
     await using t = await setUp();
     const given = await t.post("ListQueues", {}, { "x-request-id": "checkout-7" });
     expect(given.headers.get("x-request-id")).toBe("checkout-7");
@@ -96,7 +96,7 @@ describe("the native API with curl", () => {
     expect(await failed.json()).toMatchObject({ details: [{ debug: { details: { requestId } } }] });
   });
 
-  it("creates a queue, sends, receives and deletes", async () => {
+  it("a JSON client can create a queue, then send, receive and delete messages", async () => {
     await using t = await setUp();
     expect(await (await t.post("CreateQueue", { queue: "q" })).json()).toEqual({ created: true });
     const sent = await t.post("Send", {
@@ -137,12 +137,12 @@ describe("the native API with curl", () => {
   });
 
   it.each<readonly [title: string, method: string, body: unknown, status: number, code: string]>([
-    ["broken JSON", "Send", "{", 400, "MALFORMED_REQUEST"],
+    ["invalid JSON", "Send", "{", 400, "MALFORMED_REQUEST"],
     ["a misspelt field", "Send", { queu: "q" }, 400, "MALFORMED_REQUEST"],
-    ["a field of another kind", "Send", { queue: 1 }, 400, "MALFORMED_REQUEST"],
+    ["a field of the wrong type", "Send", { queue: 1 }, 400, "MALFORMED_REQUEST"],
     ["an unknown queue", "Send", { queue: "x", messages: [{ text: "a" }] }, 404, "QUEUE_NOT_FOUND"],
-    ["a bad name", "CreateQueue", { queue: "a b" }, 400, "INVALID_QUEUE_NAME"],
-    ["no name", "DescribeQueue", {}, 400, "INVALID_QUEUE_NAME"],
+    ["an invalid queue name", "CreateQueue", { queue: "a b" }, 400, "INVALID_QUEUE_NAME"],
+    ["a missing queue name", "DescribeQueue", {}, 400, "INVALID_QUEUE_NAME"],
     ["an empty batch", "Send", { queue: "q" }, 400, "BATCH_EMPTY"],
     [
       "too many messages",
@@ -152,8 +152,20 @@ describe("the native API with curl", () => {
       "BATCH_TOO_LARGE",
     ],
     ["a negative timeout", "Receive", { queue: "q", waitMs: -1 }, 400, "MALFORMED_REQUEST"],
-    ["a long wait", "Receive", { queue: "q", waitMs: 20_001 }, 400, "INVALID_ARGUMENT"],
-    ["too many to receive", "Receive", { queue: "q", maxMessages: 1_001 }, 400, "INVALID_ARGUMENT"],
+    [
+      "a wait time above the limit",
+      "Receive",
+      { queue: "q", waitMs: 20_001 },
+      400,
+      "INVALID_ARGUMENT",
+    ],
+    [
+      "maxMessages above the limit",
+      "Receive",
+      { queue: "q", maxMessages: 1_001 },
+      400,
+      "INVALID_ARGUMENT",
+    ],
     [
       "an attribute out of range",
       "CreateQueue",
@@ -162,14 +174,14 @@ describe("the native API with curl", () => {
       "INVALID_ATTRIBUTE",
     ],
     [
-      "a dead-letter limit of none",
+      "a dead-letter policy without a receive limit",
       "CreateQueue",
       { queue: "r", attributes: { deadLetter: { queue: "q" } } },
       400,
       "INVALID_ATTRIBUTE",
     ],
     [
-      "a contradiction",
+      "setting and removing the dead-letter policy together",
       "SetQueueAttributes",
       {
         queue: "q",
@@ -180,27 +192,30 @@ describe("the native API with curl", () => {
       "INVALID_ARGUMENT",
     ],
     [
-      "a long request id",
+      "a request id above the length limit",
       "PurgeQueue",
       { queue: "q", requestId: "é".repeat(33) },
       400,
       "INVALID_ARGUMENT",
     ],
     ["an unknown method", "Explode", {}, 404, "UNSUPPORTED"],
-  ])("refuses %s with its code", async (_title, method, body, status, code) => {
-    await using t = await setUp();
-    await t.post("CreateQueue", { queue: "q" });
-    const response = await t.post(method, body);
-    expect(response.status).toBe(status);
-    const error = await response.json();
-    expect(error).toMatchObject({
-      message: expect.any(String),
-      details: [{ type: "kqueuey.v1.ErrorDetail", debug: { code } }],
-    });
-  });
+  ])(
+    "the native API rejects %s with the matching error code",
+    async (_title, method, body, status, code) => {
+      await using t = await setUp();
+      await t.post("CreateQueue", { queue: "q" });
+      const response = await t.post(method, body);
+      expect(response.status).toBe(status);
+      const error = await response.json();
+      expect(error).toMatchObject({
+        message: expect.any(String),
+        details: [{ type: "kqueuey.v1.ErrorDetail", debug: { code } }],
+      });
+    },
+  );
 
   it.each(["connect.binary", "\u00ff\u00ff\u00ff\u00ff\u00ff\u00ff"])(
-    "calls bytes that are no protobuf the caller's mistake",
+    "a body that is not valid protobuf is reported as a client error",
     async (body) => {
       await using t = await setUp();
       const response = await t.post("Send", body, { "content-type": "application/proto" });
@@ -213,7 +228,7 @@ describe("the native API with curl", () => {
   );
 
   it.each(["{}", "\u001f", "@"])(
-    "calls a body that is no gzip the caller's mistake",
+    "a body that is not valid gzip is reported as a client error",
     async (body) => {
       await using t = await setUp();
       const response = await t.post("Send", body, {
@@ -228,16 +243,19 @@ describe("the native API with curl", () => {
     },
   );
 
-  it.each(["gzip", "identity"])("says briefly what is wrong with much (%s)", async (encoding) => {
-    await using t = await setUp();
-    const wrong = { ["x".repeat(200_000)]: 1 };
-    const text = await (await t.post("Send", wrong, { "accept-encoding": encoding })).text();
-    const debug = { code: "MALFORMED_REQUEST", message: expect.stringContaining('key "xxx') };
-    expect(JSON.parse(text)).toMatchObject({ details: [{ debug }] });
-    expect(text.length).toBeLessThan(10_000);
-  });
+  it.each(["gzip", "identity"])(
+    "the error for a very long invalid field name is truncated (%s)",
+    async (encoding) => {
+      await using t = await setUp();
+      const wrong = { ["x".repeat(200_000)]: 1 };
+      const text = await (await t.post("Send", wrong, { "accept-encoding": encoding })).text();
+      const debug = { code: "MALFORMED_REQUEST", message: expect.stringContaining('key "xxx') };
+      expect(JSON.parse(text)).toMatchObject({ details: [{ debug }] });
+      expect(text.length).toBeLessThan(10_000);
+    },
+  );
 
-  it("says which content type would be right, and that calls are made with POST", async () => {
+  it("a wrong content type or HTTP method gets an error that names the right one", async () => {
     await using t = await setUp();
     const form = await t.post("Send", "a=b", {
       "content-type": "application/x-www-form-urlencoded",
@@ -246,10 +264,10 @@ describe("the native API with curl", () => {
     expect((await read<ErrorJson>(form)).message).toContain("must be application/json");
     const got = await fetch(`${t.server.url}/kqueuey.v1.QueueService/ListQueues`);
     expect(got.status).toBe(405);
-    expect((await read<ErrorJson>(got)).message).toBe("calls are made with POST");
+    expect((await read<ErrorJson>(got)).message).toBe("the HTTP method must be POST");
   });
 
-  it("answers wrong entries of a batch one by one and stores the others", async () => {
+  it("invalid batch entries fail individually, and the valid ones are stored", async () => {
     await using t = await setUp();
     await t.post("CreateQueue", { queue: "q" });
     const messages = [
@@ -276,7 +294,7 @@ describe("the native API with curl", () => {
     ]);
   });
 
-  it("describes a queue that keeps its messages for longer than the fields can say", async () => {
+  it("DescribeQueue clamps durations that do not fit into 32 bits", async () => {
     await using t = await setUp();
     const context = { principal: "x", signal: new AbortController().signal };
     const attributes = { retentionMs: 63_072_000_000, delayMs: 31_536_000_000 };
@@ -286,7 +304,7 @@ describe("the native API with curl", () => {
     });
   });
 
-  it("bounds a body, and all bodies together", async () => {
+  it("bodies that exceed the in-flight budget are throttled, and smaller ones still succeed", async () => {
     await using t = await setUp({ bodyBytesInFlightMax: 1_000_000 });
     await t.post("CreateQueue", { queue: "q" });
     const large = await t.post("Send", { queue: "q", messages: [{ text: "x".repeat(2_000_000) }] });
@@ -300,7 +318,7 @@ describe("the native API with curl", () => {
     expect(fine.status).toBe(200);
   });
 
-  it("survives heads that are none", async () => {
+  it("the server keeps serving after malformed request headers", async () => {
     await using t = await setUp();
     const status = await new Promise<number | undefined>((resolve, reject) => {
       const path = "/kqueuey.v1.QueueService/Send";
@@ -325,92 +343,104 @@ describe("the native API with curl", () => {
   });
 });
 
-describe("the native API with its clients", () => {
+describe("native API with generated clients", () => {
   it.each<readonly [name: string, make: (baseUrl: string) => Transport]>([
     ["Connect", (baseUrl) => createConnectTransport({ baseUrl, httpVersion: "1.1" })],
     ["gRPC", (baseUrl) => createGrpcTransport({ baseUrl })],
     ["gRPC-Web", (baseUrl) => createGrpcWebTransport({ baseUrl, httpVersion: "1.1" })],
-  ])("%s runs a message's life and gets typed errors", async (_name, make) => {
-    await using t = await setUp();
-    const transport = make(t.server.url);
-    const queues = createClient(QueueService, transport);
-    await queues.createQueue({
-      queue: "q",
-      attributes: { visibilityTimeoutMs: 60_000 },
-      tags: { team: "a" },
-    });
-    await queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
-    const { messages } = await queues.receive({ queue: "q", maxMessages: 2, bodiesAsData: true });
-    expect(messages[0]?.body).toEqual({ case: "data", value: new Uint8Array([0x31]) });
-    expect(messages[0]?.fencingToken).toBe(1n);
-    const receiptHandle = messages[0]?.receiptHandle ?? "";
-    const extended = await queues.extend({
-      queue: "q",
-      entries: [
-        { receiptHandle, visibilityTimeoutMs: 1_000 },
-        { receiptHandle },
-        { receiptHandle, visibilityTimeoutMs: 43_200_001 },
-      ],
-    });
-    expect(extended.results.map((r) => r.error?.code ?? r.outcome)).toEqual([
-      "effective",
-      "INVALID_ARGUMENT",
-      "INVALID_ARGUMENT",
-    ]);
-    const released = await queues.release({ queue: "q", entries: [{ receiptHandle, delayMs: 5 }] });
-    expect(released.results.map((r) => r.outcome)).toEqual(["effective"]);
-    expect(await queues.describeQueue({ queue: "q" })).toMatchObject({
-      available: 0,
-      delayed: 1,
-      inFlight: 0,
-      tags: { team: "a" },
-      attributes: { visibilityTimeoutMs: 60_000, retentionMs: 345_600_000 },
-    });
-    await queues.setQueueAttributes({ queue: "q", attributes: { delayMs: 7 } });
-    await queues.createQueue({ queue: "other" });
-    const started = { queue: "q", destination: "other", messagesPerSecond: 1 };
-    const { taskId } = await queues.startMoveTask(started);
-    expect(await queues.listMoveTasks({ queue: "q" })).toMatchObject({
-      tasks: [{ taskId, status: "running", destination: "other", messagesPerSecond: 1, moved: 0n }],
-    });
-    expect(await queues.cancelMoveTask({ queue: "q", taskId })).toMatchObject({ moved: 0n });
-    for (const wrong of [{ destination: "q" }, { messagesPerSecond: 0 }, { destination: "a b" }]) {
-      await expect(queues.startMoveTask({ queue: "q", ...wrong })).rejects.toThrow();
-    }
-    await queues.deleteQueue({ queue: "other" });
-    await queues.purgeQueue({ queue: "q" });
-    expect(await queues.describeQueue({ queue: "q" })).toMatchObject({
-      delayed: 0,
-      attributes: { delayMs: 7 },
-    });
-    await queues.deleteQueue({ queue: "q" });
-    expect(await failure(queues.describeQueue({ queue: "q" }))).toEqual({
-      code: Code.NotFound,
-      detail: "QUEUE_NOT_FOUND: queue q does not exist: create it first",
-    });
-    const status = await createClient(ClusterService, transport).status({});
-    expect(status).toMatchObject({ clusterId: "memory", leader: 1, nodes: [{ role: "leader" }] });
-  });
+  ])(
+    "a %s client can run the whole message lifecycle and gets typed errors",
+    async (_name, make) => {
+      await using t = await setUp();
+      const transport = make(t.server.url);
+      const queues = createClient(QueueService, transport);
+      await queues.createQueue({
+        queue: "q",
+        attributes: { visibilityTimeoutMs: 60_000 },
+        tags: { team: "a" },
+      });
+      await queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
+      const { messages } = await queues.receive({ queue: "q", maxMessages: 2, bodiesAsData: true });
+      expect(messages[0]?.body).toEqual({ case: "data", value: new Uint8Array([0x31]) });
+      expect(messages[0]?.fencingToken).toBe(1n);
+      const receiptHandle = messages[0]?.receiptHandle ?? "";
+      const extended = await queues.extend({
+        queue: "q",
+        entries: [
+          { receiptHandle, visibilityTimeoutMs: 1_000 },
+          { receiptHandle },
+          { receiptHandle, visibilityTimeoutMs: 43_200_001 },
+        ],
+      });
+      expect(extended.results.map((r) => r.error?.code ?? r.outcome)).toEqual([
+        "effective",
+        "INVALID_ARGUMENT",
+        "INVALID_ARGUMENT",
+      ]);
+      const released = await queues.release({
+        queue: "q",
+        entries: [{ receiptHandle, delayMs: 5 }],
+      });
+      expect(released.results.map((r) => r.outcome)).toEqual(["effective"]);
+      expect(await queues.describeQueue({ queue: "q" })).toMatchObject({
+        available: 0,
+        delayed: 1,
+        inFlight: 0,
+        tags: { team: "a" },
+        attributes: { visibilityTimeoutMs: 60_000, retentionMs: 345_600_000 },
+      });
+      await queues.setQueueAttributes({ queue: "q", attributes: { delayMs: 7 } });
+      await queues.createQueue({ queue: "other" });
+      const started = { queue: "q", destination: "other", messagesPerSecond: 1 };
+      const { taskId } = await queues.startMoveTask(started);
+      expect(await queues.listMoveTasks({ queue: "q" })).toMatchObject({
+        tasks: [
+          { taskId, status: "running", destination: "other", messagesPerSecond: 1, moved: 0n },
+        ],
+      });
+      expect(await queues.cancelMoveTask({ queue: "q", taskId })).toMatchObject({ moved: 0n });
+      for (const wrong of [
+        { destination: "q" },
+        { messagesPerSecond: 0 },
+        { destination: "a b" },
+      ]) {
+        await expect(queues.startMoveTask({ queue: "q", ...wrong })).rejects.toThrow();
+      }
+      await queues.deleteQueue({ queue: "other" });
+      await queues.purgeQueue({ queue: "q" });
+      expect(await queues.describeQueue({ queue: "q" })).toMatchObject({
+        delayed: 0,
+        attributes: { delayMs: 7 },
+      });
+      await queues.deleteQueue({ queue: "q" });
+      expect(await failure(queues.describeQueue({ queue: "q" }))).toEqual({
+        code: Code.NotFound,
+        detail: "QUEUE_NOT_FOUND: queue q does not exist: create it first",
+      });
+      const status = await createClient(ClusterService, transport).status({});
+      expect(status).toMatchObject({ clusterId: "memory", leader: 1, nodes: [{ role: "leader" }] });
+    },
+  );
 
-  it("creates no queue whose tags are more than it can keep", async () => {
+  it("CreateQueue rejects tags that are invalid or exceed the limits", async () => {
     await using t = await setUp();
     const tagsOf = (count: number, value: string): Record<string, string> =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, value]));
-    for (const [tags, why] of [
+    for (const [tags, expected] of [
       [tagsOf(51, ""), "there are 51 tags; at most 50 are allowed"],
       [tagsOf(1, "x".repeat(257)), "its value has 257 characters; at most 256"],
       [{ "": "x" }, "its key has 0 characters; it must have 1 to 128"],
       [{ ["k".repeat(129)]: "x" }, "its key has 129 characters"],
-      [{ k: "\0" }, "a character that XML can't carry"],
+      [{ k: "\0" }, "a character that is not allowed in XML"],
       [{ "AWS:k": "x" }, "keys that begin with aws:"],
-      [tagsOf(50, "ä".repeat(256)), "bytes together, with 7 for each; at most 24576"],
+      [tagsOf(50, "ä".repeat(256)), "bytes, including 7 bytes of overhead per tag; at most 24576"],
     ] as const) {
-      const refused = await failure(t.queues.createQueue({ queue: "q", tags }));
-      expect(refused).toMatchObject({
+      const rejected = await failure(t.queues.createQueue({ queue: "q", tags }));
+      expect(rejected).toMatchObject({
         code: Code.InvalidArgument,
         detail: expect.stringMatching(/^INVALID_ARGUMENT: /),
       });
-      expect(refused.detail).toContain(why);
+      expect(rejected.detail).toContain(expected);
     }
     expect((await t.queues.listQueues({})).queues).toEqual([]);
     const tags = tagsOf(50, "x".repeat(256));
@@ -418,24 +448,24 @@ describe("the native API with its clients", () => {
     expect((await t.queues.describeQueue({ queue: "q" })).tags).toEqual(tags);
   });
 
-  it("sends dead letters and moves messages to queues of the same kind alone", async () => {
+  it("dead-letter queues and move destinations must have the same queue type as the source", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     await t.queues.createQueue({ queue: "q.fifo", attributes: { fifo: {} } });
     const deadLetterTo = (queue: string) => ({ deadLetter: { queue, maximumReceives: 1 } });
-    const refused = await Promise.all([
+    const rejected = await Promise.all([
       failure(t.queues.createQueue({ queue: "r", attributes: deadLetterTo("q.fifo") })),
       failure(t.queues.setQueueAttributes({ queue: "q.fifo", attributes: deadLetterTo("q") })),
       failure(t.queues.startMoveTask({ queue: "q", destination: "q.fifo" })),
     ]);
-    expect(refused.map(({ detail }) => detail.split(":", 1)[0])).toEqual([
+    expect(rejected.map(({ detail }) => detail.split(":", 1)[0])).toEqual([
       "INVALID_ATTRIBUTE",
       "INVALID_ATTRIBUTE",
       "INVALID_ARGUMENT",
     ]);
   });
 
-  it("refuses to set what queues of the other kind have", async () => {
+  it("SetQueueAttributes rejects attributes that belong to the other queue type", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     await t.queues.createQueue({ queue: "q.fifo", attributes: { fifo: {} } });
@@ -445,11 +475,11 @@ describe("the native API with its clients", () => {
       ["q.fifo", { fairness }],
     ] as const) {
       const { detail } = await failure(t.queues.setQueueAttributes({ queue, attributes }));
-      expect(detail).toMatch(/^INVALID_ATTRIBUTE: .* queues.* leave/);
+      expect(detail).toMatch(/^INVALID_ATTRIBUTE: .* queues.* omit/);
     }
   });
 
-  it("lists FIFO queues by the beginnings of their names", async () => {
+  it("ListQueues finds FIFO queues by a prefix that ends inside .fifo", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q.fifo", attributes: { fifo: {} } });
     for (const prefix of ["q", "q.", "q.fi", "q.fifo"]) {
@@ -458,7 +488,7 @@ describe("the native API with its clients", () => {
     expect((await failure(t.queues.listQueues({ prefix: "q.x" }))).code).toBe(Code.InvalidArgument);
   });
 
-  it("lists queues a page at a time", async () => {
+  it("ListQueues paginates with limit and after", async () => {
     await using t = await setUp();
     for (const queue of ["a", "b-1", "b-2", "b-3"]) await t.queues.createQueue({ queue });
     const first = await t.queues.listQueues({ prefix: "b-", limit: 2 });
@@ -468,7 +498,7 @@ describe("the native API with its clients", () => {
     expect(second.nextAfter).toBeUndefined();
   });
 
-  it("leaves successes out when asked to", async () => {
+  it("Send with omitSuccesses returns only the failed entries", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     const sent = await t.queues.send({
@@ -479,14 +509,14 @@ describe("the native API with its clients", () => {
     expect(sent.results.map((r) => [r.index, r.error?.code])).toEqual([[1, "INVALID_MESSAGE"]]);
   });
 
-  it("passes on what the cluster can't do now, with its hint", async () => {
+  it("an UNAVAILABLE error reaches the client with its retry delay and leader URL", async () => {
     await using t = await setUp();
     const details = { retryAfterMs: 250, leaderUrl: "http://10.0.0.2:9324" };
-    t.node.failWith(new KQueueyError("UNAVAILABLE", "an election is under way", { details }));
+    t.node.failWith(new KQueueyError("UNAVAILABLE", "an election is in progress", { details }));
     const error = await t.queues
       .listQueues({})
       .catch((reason: unknown) => ConnectError.from(reason));
-    if (!(error instanceof ConnectError)) throw new Error("the call succeeded");
+    if (!(error instanceof ConnectError)) throw new Error("expected the call to fail");
     expect(error.code).toBe(Code.Unavailable);
     expect(error.findDetails(ErrorDetailSchema)).toMatchObject([
       {
@@ -498,17 +528,17 @@ describe("the native API with its clients", () => {
     ]);
   });
 
-  it("keeps the words of an unforeseen fault to the log", async () => {
+  it("the message of an unexpected error is logged and not sent to the client", async () => {
     await using t = await setUp();
     t.broker.listQueues = () => Promise.reject(new Error("secret path /etc"));
     expect(await failure(t.queues.listQueues({}))).toEqual({
       code: Code.Internal,
-      detail: "INTERNAL: an internal fault; the node's log has it",
+      detail: "INTERNAL: internal error; see the node's log for details",
     });
     expect(t.server.faults).toHaveLength(1);
   });
 
-  it("tells a call's own deadline from a hang-up", async () => {
+  it("a call that reaches its own timeout fails with DEADLINE_EXCEEDED, not CANCELLED", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     const response = await t.post(
@@ -525,7 +555,7 @@ describe("the native API with its clients", () => {
 });
 
 describe("deliveries over Connect", () => {
-  it("count as delivered once written", async () => {
+  it("a message counts as received once the response is written", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     await t.queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
@@ -535,7 +565,7 @@ describe("deliveries over Connect", () => {
     expect((await t.queues.receive({ queue: "q" })).messages[0]?.receiveCount).toBe(2);
   });
 
-  it("are not made to a long poll that hung up", async () => {
+  it("a long poll that was cancelled receives no message", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     const hangUp = new AbortController();
@@ -548,7 +578,7 @@ describe("deliveries over Connect", () => {
     expect((await t.queues.receive({ queue: "q" })).messages[0]?.receiveCount).toBe(1);
   });
 
-  it("come back at once when a gRPC stream was reset before its answer", async () => {
+  it("a receive whose HTTP/2 stream was reset before the response leaves the message available", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     const session = connectHttp2(t.server.url);
@@ -567,7 +597,7 @@ describe("deliveries over Connect", () => {
     expect((await t.queues.receive({ queue: "q" })).messages[0]?.receiveCount).toBe(1);
   });
 
-  it("are undone and answered empty when little of the lease is left", async () => {
+  it("a receive with too little lease time left is undone and returns no messages", async () => {
     await using t = await setUp();
     await t.queues.createQueue({ queue: "q" });
     await t.queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });

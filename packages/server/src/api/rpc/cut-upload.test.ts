@@ -15,7 +15,7 @@ function sendOf(value: string): Uint8Array {
   return toBinary(SendRequestSchema, create(SendRequestSchema, { queue: "q", messages }));
 }
 
-test("an upload by HTTP/2 that is cancelled between two messages stores neither", async () => {
+test("an HTTP/2 upload that is cancelled between two messages stores neither", async () => {
   const { broker } = new MemoryCluster();
   await broker.createQueue(CALLER, "q", { attributes: {}, extra: {}, tags: {} });
   await using server = await startRpcServer(broker);
@@ -29,12 +29,14 @@ test("an upload by HTTP/2 that is cancelled between two messages stores neither"
   const sendWhole = (value: string): Promise<unknown> =>
     once(session.request(head).end(sendOf(value)).resume(), "end");
 
-  const givingUp = new AbortController();
-  const cut = session.request(head, { signal: givingUp.signal }).on("error", () => undefined);
-  cut.write(sendOf("the first of two"));
+  const cancellation = new AbortController();
+  const partial = session
+    .request(head, { signal: cancellation.signal })
+    .on("error", () => undefined);
+  partial.write(sendOf("the first of two"));
   // The frames of one connection are processed in order, so this waits until the partial upload has arrived.
   await sendWhole("before");
-  givingUp.abort();
+  cancellation.abort();
   await sendWhole("after");
   await sendWhole("last");
 

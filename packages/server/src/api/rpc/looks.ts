@@ -30,7 +30,7 @@ const STATES: readonly PeekedState[] = [
 ];
 const PEEK_DEFAULT = 10;
 const BODY_BYTES_DEFAULT = 1_024;
-const FIGURES_DEFAULT = 100;
+const STATS_LIMIT_DEFAULT = 100;
 
 /** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
 export interface Looks {
@@ -63,8 +63,9 @@ export function createLooks(broker: Broker): Looks {
     },
     async explainMessage(caller, { queue, messageId }) {
       const context = contextFor(caller, queue, "");
-      const why = await broker.explainMessage(context, queue, messageId);
-      const { text, reason, receiveCount, sequence, remainingMs, blockedBy, deadLetterQueue } = why;
+      const explanation = await broker.explainMessage(context, queue, messageId);
+      const { text, reason, receiveCount, sequence, remainingMs, blockedBy, deadLetterQueue } =
+        explanation;
       return {
         text,
         reason,
@@ -78,13 +79,13 @@ export function createLooks(broker: Broker): Looks {
     async listQueueFigures({ principal, from, signal }, request) {
       const { search, descending, offset } = request;
       const sort = request.sort === "" ? "name" : request.sort;
-      const limit = request.limit === 0 ? FIGURES_DEFAULT : request.limit;
+      const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
       checkRange("limit", limit, RELAXED_LIMITS.listLimit);
       const query = { search, queues: request.queues, sort, descending, offset, limit };
       const page = await broker.listQueueFigures({ principal, from, signal }, query);
       const { found, queueCount } = page;
-      const queues = page.queues.map(toFigures);
-      return { queues, found, queueCount, total: toFigures(page.total) };
+      const queues = page.queues.map(toQueueStats);
+      return { queues, found, queueCount, total: toQueueStats(page.total) };
     },
   };
 }
@@ -103,7 +104,7 @@ function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"
   checkRange("body_bytes", bodyBytes, RELAXED_LIMITS.peekBodyBytes);
   checkRange("after", after, { min: 0, max: 2 ** 48 - 1 });
   if (state === "next" && after > 0) {
-    const text = "after goes with a state: what comes next has no pages";
+    const text = 'after requires a state other than "next", which cannot be paginated';
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   return { state, limit, bodyBytes, after };
@@ -141,16 +142,16 @@ function toPeekedMessage(message: PeekedMessage): MessageInitShape<typeof Peeked
 
 /** Decodes a body as UTF-8. If the body was truncated in the middle of a character, that character is dropped. */
 function textOf(body: Uint8Array, length: number): string | undefined {
-  const isCut = body.length < length;
-  for (let lost = 0; lost <= (isCut ? 3 : 0) && lost <= body.length; lost++) {
-    const text = decodeUtf8(body.subarray(0, body.length - lost));
+  const isTruncated = body.length < length;
+  for (let dropped = 0; dropped <= (isTruncated ? 3 : 0) && dropped <= body.length; dropped++) {
+    const text = decodeUtf8(body.subarray(0, body.length - dropped));
     if (text !== undefined) return text;
   }
   return undefined;
 }
 
-function toFigures(figures: QueueFigures): MessageInitShape<typeof QueueFiguresSchema> {
-  const { deadLetterQueue, ...rest } = figures;
-  const oldestMs = BigInt(Math.round(figures.oldestMs));
+function toQueueStats(stats: QueueFigures): MessageInitShape<typeof QueueFiguresSchema> {
+  const { deadLetterQueue, ...rest } = stats;
+  const oldestMs = BigInt(Math.round(stats.oldestMs));
   return { ...rest, oldestMs, ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }) };
 }

@@ -65,13 +65,13 @@ export interface StreamAnswer {
 /** Executes the request in `frame`. On failure it throws or rejects with a `KQueueyError`. */
 export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamAnswer>;
 
-function answer(encode: (writer: WireWriter) => void): StreamAnswer {
+function respondWith(encode: (writer: WireWriter) => void): StreamAnswer {
   return { encode, delivery: undefined };
 }
 
 /** Creates one `StreamCall` per method. */
 export function createStreamCalls(broker: Broker): Readonly<Record<MethodName, StreamCall>> {
-  return { ...hotCalls(broker), ...administrativeCalls(broker), ...lookCalls(broker) };
+  return { ...hotCalls(broker), ...administrativeCalls(broker), ...inspectionCalls(broker) };
 }
 
 type HotMethod = "send" | "receive" | "tombstone" | "extend" | "release";
@@ -86,12 +86,14 @@ function hotCalls(broker: Broker): Readonly<Record<HotMethod, StreamCall>> {
           ? await send(broker, caller, request)
           : await sendPacked(broker, caller, { queue, packed, requestId });
       if ("count" in results) {
-        if (omitSuccesses) return answer(nothing);
+        if (omitSuccesses) return respondWith(encodeEmpty);
         const { firstSequence } = results;
         const messageIds = results.messageIds();
-        return answer((writer) => encodePackedSendResponse(writer, { firstSequence, messageIds }));
+        return respondWith((writer) =>
+          encodePackedSendResponse(writer, { firstSequence, messageIds }),
+        );
       }
-      return answer((writer) => encodeSendResponse(writer, results, omitSuccesses));
+      return respondWith((writer) => encodeSendResponse(writer, results, omitSuccesses));
     },
     async receive(caller, frame) {
       const request = decodeReceiveRequest(frame.bytes, frame.payloadStart);
@@ -106,22 +108,22 @@ function hotCalls(broker: Broker): Readonly<Record<HotMethod, StreamCall>> {
     async tombstone(caller, frame) {
       const request = decodeTombstoneRequest(frame.bytes, frame.payloadStart);
       const results = await tombstone(broker, caller, request);
-      return answer((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async extend(caller, frame) {
       const request = decodeExtendRequest(frame.bytes, frame.payloadStart);
       const results = await extend(broker, caller, request);
-      return answer((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
     async release(caller, frame) {
       const request = decodeReleaseRequest(frame.bytes, frame.payloadStart);
       const results = await release(broker, caller, request);
-      return answer((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
+      return respondWith((writer) => encodeReceiptResponse(writer, results, request.omitSuccesses));
     },
   };
 }
 
-function nothing(): void {}
+function encodeEmpty(): void {}
 
 function encodePacked(writer: WireWriter, packed: PackedMessages): void {
   const { records, bodyStarts } = packed;
@@ -138,7 +140,7 @@ const NONE: Uint8Array = new Uint8Array(0);
 
 function administrativeCalls(
   broker: Broker,
-): Readonly<Record<Exclude<MethodName, HotMethod | LookMethod>, StreamCall>> {
+): Readonly<Record<Exclude<MethodName, HotMethod | InspectionMethod>, StreamCall>> {
   const administration = createAdministration(broker);
   return {
     createQueue: schemaCall(
@@ -204,25 +206,25 @@ function administrativeCalls(
   };
 }
 
-type LookMethod = "peekMessages" | "explainMessage" | "listQueueFigures";
+type InspectionMethod = "peekMessages" | "explainMessage" | "listQueueFigures";
 
-function lookCalls(broker: Broker): Readonly<Record<LookMethod, StreamCall>> {
-  const looks = createLooks(broker);
+function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, StreamCall>> {
+  const inspection = createLooks(broker);
   return {
     peekMessages: schemaCall(
       PeekMessagesRequestSchema,
       PeekMessagesResponseSchema,
-      looks.peekMessages,
+      inspection.peekMessages,
     ),
     explainMessage: schemaCall(
       ExplainMessageRequestSchema,
       ExplainMessageResponseSchema,
-      looks.explainMessage,
+      inspection.explainMessage,
     ),
     listQueueFigures: schemaCall(
       ListQueueFiguresRequestSchema,
       ListQueueFiguresResponseSchema,
-      looks.listQueueFigures,
+      inspection.listQueueFigures,
     ),
   };
 }
@@ -235,7 +237,7 @@ function schemaCall<I extends DescMessage, O extends DescMessage>(
   return async (caller, frame) => {
     const request = decode(input, frame.bytes.subarray(frame.payloadStart));
     const bytes = toBinary(output, create(output, await call(caller, request)));
-    return answer((writer) => writer.raw(bytes));
+    return respondWith((writer) => writer.raw(bytes));
   };
 }
 
@@ -245,6 +247,9 @@ export function decode<S extends DescMessage>(schema: S, bytes: Uint8Array): Mes
     return fromBinary(schema, bytes);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    throw new KQueueyError("MALFORMED_REQUEST", `not a ${schema.typeName}: ${text}`);
+    throw new KQueueyError(
+      "MALFORMED_REQUEST",
+      `the payload is not a valid ${schema.typeName}: ${text}`,
+    );
   }
 }
