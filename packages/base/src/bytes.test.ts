@@ -1,3 +1,4 @@
+/** Tests of `ByteWriter`, `ByteReader` and `equalBytes`. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter, equalBytes } from "./bytes.ts";

@@ -1,15 +1,15 @@
 /**
- * Reading and writing binary records. Little-endian throughout. Integers of 48 bits and `u53` cover
- * indexes and times; no BigInt on a hot path. Readers of bytes from outside use `ByteReader`, which
- * remembers an overrun instead of throwing, so that a decoder checks once, at its end.
+ * Reading and writing of little-endian binary records. The 48-bit and 53-bit integers cover indexes and times, so hot
+ * paths need no BigInt. Untrusted bytes are read with `ByteReader`, which records an overrun instead of throwing, so a
+ * decoder checks for errors only once, at the end.
  */
 import { assert } from "./assert.ts";
 import { decodeUtf8, encodeUtf8 } from "./utf8.ts";
 
-/** Texts up to this long have a length of one byte, and a way of their own when they are ASCII. */
+/** Strings up to this length have a one-byte length prefix and use a fast path if they are ASCII. */
 const SHORT_TEXT = 64;
 
-/** Appends to one growing buffer, which it may share with nobody until `take()` or `view()`. */
+/** Appends values to a growing buffer. The bytes are exposed only through `take()` and `view()`. */
 export class ByteWriter {
   #bytes: Uint8Array;
   #length = 0;
@@ -28,7 +28,7 @@ export class ByteWriter {
     return this.#bytes.length;
   }
 
-  /** Makes room for `more` bytes; doubles, so that appending stays linear. */
+  /** Ensures capacity for `more` additional bytes. The buffer doubles, so appending takes amortised linear time. */
   reserve(more: number): void {
     const needed = this.#length + more;
     if (needed <= this.#bytes.length) return;
@@ -61,7 +61,7 @@ export class ByteWriter {
   u48(value: number): void {
     assert(value >= 0 && value < 0x1_0000_0000_0000, "u48 out of range");
     this.reserve(6);
-    // `putU32` takes the low 32 bits by itself; the remainder of a division costs several times more.
+    // `putU32` already truncates to the low 32 bits, which is several times faster than a modulo.
     putU32(this.#bytes, this.#length, value);
     putU16(this.#bytes, this.#length + 4, Math.floor(value / 0x1_0000_0000));
     this.#length += 6;
@@ -88,7 +88,7 @@ export class ByteWriter {
     this.#bytes[this.#length++] = rest;
   }
 
-  /** The bytes as they are, with no length before them. */
+  /** Writes the bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length);
     this.#bytes.set(bytes, this.#length);
@@ -106,7 +106,9 @@ export class ByteWriter {
     if (value.length > SHORT_TEXT || !this.#shortAscii(value)) this.blob(encodeUtf8(value));
   }
 
-  /** Writes a short ASCII text, if it is one: several times faster than the encoder. */
+  /**
+   * Fast path for short ASCII strings, several times faster than `TextEncoder`. Returns false if `value` is not ASCII.
+   */
   #shortAscii(value: string): boolean {
     const length = value.length;
     this.reserve(1 + length);
@@ -121,7 +123,7 @@ export class ByteWriter {
     return true;
   }
 
-  /** Overwrites 4 bytes at `position`, which must have been written: for lengths known later. */
+  /** Overwrites 4 bytes already written at `position`. Used for lengths that are only known later. */
   setU32(position: number, value: number): void {
     assert(position + 4 <= this.#length, "setU32 past the end");
     putU32(this.#bytes, position, value);
@@ -133,18 +135,18 @@ export class ByteWriter {
     putU16(this.#bytes, position, value);
   }
 
-  /** Forgets everything after `length`. */
+  /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     assert(length <= this.#length, "truncate past the end");
     this.#length = length;
   }
 
-  /** What was written from `start` on, sharing memory: valid until the next write. */
+  /** Returns a view of the bytes written from `start` on. It shares memory and is valid until the next write. */
   view(start = 0): Uint8Array {
     return this.#bytes.subarray(start, this.#length);
   }
 
-  /** What was written, as bytes of their own; the writer is empty afterwards and keeps its buffer. */
+  /** Returns a copy of the written bytes and resets the writer, which keeps its buffer. */
   take(): Uint8Array {
     const taken = this.#bytes.slice(0, this.#length);
     this.#length = 0;
@@ -152,7 +154,7 @@ export class ByteWriter {
   }
 }
 
-/** Walks over bytes that may be anything. After an overrun every read gives 0 and `ok` is false. */
+/** Reads untrusted bytes. After an overrun, every read returns 0 and `ok` is false. */
 export class ByteReader {
   readonly bytes: Uint8Array;
   readonly #end: number;
@@ -180,7 +182,7 @@ export class ByteReader {
     return this.#end - this.#position;
   }
 
-  /** Marks the input as malformed: for decoders that find an impossible value. */
+  /** Marks the input as malformed. Decoders call this when they find an invalid value. */
   fail(): void {
     this.#ok = false;
     this.#position = this.#end;
@@ -211,7 +213,7 @@ export class ByteReader {
     return at < 0 ? 0 : u32At(this.bytes, at);
   }
 
-  /** Reads `count` words into `words` from `start` on; leaves them as they are when so many are not there. */
+  /** Reads `count` 32-bit words into `words` at `start`. Leaves `words` unchanged if the input is too short. */
   u32s(words: Uint32Array, start: number, count: number): void {
     const at = this.#advance(4 * count);
     if (at < 0) return;
@@ -257,7 +259,7 @@ export class ByteReader {
     return at < 0 ? EMPTY : this.bytes.subarray(at, at + length);
   }
 
-  /** Passes over `length` bytes. */
+  /** Skips `length` bytes. */
   skip(length: number): void {
     this.#advance(length);
   }
@@ -281,13 +283,13 @@ export class ByteReader {
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-// Byte by byte: a `DataView` for each of the many small records costs more than it saves.
+// Reads byte by byte, because creating a `DataView` for each small record costs more than it saves.
 
 function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0;
 }
 
-/** Bytes one by one: a `DataView` would be one more object for each writer. */
+/** Writes byte by byte, because a `DataView` would add an allocation per writer. */
 function putU16(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value;
   bytes[at + 1] = value >>> 8;
@@ -306,7 +308,7 @@ function u32At(bytes: Uint8Array, at: number): number {
   return (u16At(bytes, at) | (u16At(bytes, at + 2) << 16)) >>> 0;
 }
 
-/** From here on, comparing four bytes at a time pays for the two views. */
+/** From this length on, comparing four bytes at a time outweighs the cost of creating two `DataView`s. */
 const LONG_BYTES = 64;
 
 /** True when both hold the same bytes. */
@@ -322,7 +324,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** Lower-case hex, two digits a byte. */
+/** Formats bytes as lower-case hex, two digits per byte. */
 export function toHex(bytes: Uint8Array): string {
   let text = "";
   for (const byte of bytes) text += byte.toString(16).padStart(2, "0");

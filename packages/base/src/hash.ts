@@ -1,9 +1,9 @@
 /**
- * A fast 64-bit hash in two 32-bit lanes, for comparing replicas' states and spreading keys. Not for
- * secrets and not for disks (those use CRC-32 and keyed MACs through ports).
+ * A fast 64-bit hash in two 32-bit lanes, used to compare replica states and to distribute keys. It is not
+ * cryptographic and is not used for disk checksums (those use CRC-32 and keyed MACs through ports).
  */
 
-/** Feeds numbers and bytes in order; equal feeds give equal digests on every machine. */
+/** Hashes a sequence of numbers and bytes. The same input gives the same digest on every machine. */
 export class StateHasher {
   #a = 0x811c9dc5;
   #b = 0x9e3779b9;
@@ -28,7 +28,7 @@ export class StateHasher {
     if ((bytes.length & 3) !== 0) this.#mix(word);
   }
 
-  /** Sixteen hex digits. The hasher may be fed further. */
+  /** Returns the digest as 16 hex digits. More input may be added afterwards. */
   digest(): string {
     const a = finish(this.#a ^ this.#b);
     const b = finish(this.#b + Math.imul(this.#a, 0x85ebca6b));

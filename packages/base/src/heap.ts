@@ -1,11 +1,15 @@
+/** A priority queue with deterministic ordering. */
 import { must } from "./assert.ts";
 
-/** A binary min-heap under a total order given at construction. Cancel lazily: drop stale items when they surface. */
+/**
+ * A binary min-heap. There is no removal by value: callers cancel lazily by dropping stale items when they reach the
+ * top.
+ */
 export class Heap<T> {
   readonly #before: (a: T, b: T) => boolean;
   readonly #items: T[] = [];
 
-  /** `before(a, b)` must be a strict total order, or equal runs would differ between replicas. */
+  /** `before(a, b)` must be a strict total order. Otherwise replicas could pop equal items in different orders. */
   constructor(before: (a: T, b: T) => boolean) {
     this.#before = before;
   }
@@ -14,7 +18,7 @@ export class Heap<T> {
     return this.#items.length;
   }
 
-  /** The least item, left in place; undefined when empty. */
+  /** Returns the smallest item without removing it, or undefined if the heap is empty. */
   peek(): T | undefined {
     return this.#items[0];
   }
@@ -33,7 +37,7 @@ export class Heap<T> {
     items[at] = item;
   }
 
-  /** Removes and gives the least item; undefined when empty. */
+  /** Removes and returns the smallest item, or undefined if the heap is empty. */
   pop(): T | undefined {
     const items = this.#items;
     const least = items[0];
@@ -57,7 +61,7 @@ export class Heap<T> {
     return least;
   }
 
-  /** Forgets everything. */
+  /** Removes all items. */
   clear(): void {
     this.#items.length = 0;
   }

@@ -1,4 +1,4 @@
-/** What JavaScript lacks and every layer needs. Imports nothing. */
+/** Basic building blocks for every layer: assertions, binary encoding, branded ids and collections. No dependencies. */
 export { AssertionError, assert, must, unreachable } from "./assert.ts";
 export type { Brand } from "./brand.ts";
 export { ByteReader, ByteWriter, equalBytes, toHex } from "./bytes.ts";

@@ -1,17 +1,17 @@
 /**
- * Bytes that a later version of the program wrote. They are not damage: whoever meets them says which version is
- * needed and changes nothing, so that the later program finds everything as it left it. One notion for every format,
- * from the decoder that meets it to the line that the process ends with.
+ * Describes data written in a newer format than this version can read. Such data is not corrupt: the code that finds it
+ * reports the required version and modifies nothing, so the newer version finds its data intact. All formats use this
+ * one type, from the decoder to the error message that the process exits with.
  */
 export interface NewerFormat {
-  /** What it stands in, for people: "the log", "entry 17 of group 0". */
+  /** The affected data, as shown to the operator: "the log", "entry 17 of group 0". */
   readonly what: string;
-  /** The version that it needs, and the newest that this program reads. */
+  /** The format version of the data, and the newest version that this program supports. */
   readonly found: number;
   readonly supported: number;
 }
 
-/** The one sentence about it. */
+/** Formats the error message for data in a newer format. */
 export function describeNewer({ what, found, supported }: NewerFormat): string {
   return `${what} needs format ${found}, and this program reads up to ${supported}: run the newer program, nothing was changed`;
 }

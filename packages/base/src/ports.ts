@@ -1,11 +1,11 @@
-/** Small ports to what a host does better or alone. The disk and the network have theirs in their layers. */
+/** Ports for the host's clocks and checksum function. The disk and network ports are declared in their own layers. */
 import type { MonotonicMs, WallTimeMs } from "./ids.ts";
 
-/** The host's two clocks. Ring 3 reads them and passes values inward. */
+/** The host's wall clock and monotonic clock. Only ring 3 reads them, and passes the values to the inner rings. */
 export interface Clock {
   /** Wall-clock ms since 1970 UTC; may jump. */
   nowMs(): WallTimeMs;
-  /** Monotonic ms; only differences mean something. */
+  /** Monotonic time in ms. Only differences are meaningful. */
   monotonicMs(): MonotonicMs;
 }
 

@@ -1,10 +1,10 @@
 /**
- * A seeded pseudo-random generator (sfc32, 128 bits of state) over integers only, so that one seed
- * gives one run on every machine. Not for secrets.
+ * A seeded pseudo-random number generator (sfc32, 128 bits of state). It uses only integer arithmetic, so a seed
+ * produces the same sequence on every machine. It is not cryptographically secure.
  */
 import { assert } from "./assert.ts";
 
-/** Draws integers. The port through which rings 1 and 2 get their randomness. */
+/** The port through which rings 1 and 2 obtain random numbers. */
 export interface Random {
   /** A uniformly drawn integer in 0 … 2^32 - 1. */
   nextU32(): number;
@@ -66,7 +66,7 @@ export class Prng implements Random {
     return result;
   }
 
-  /** A generator of its own, seeded from this one. */
+  /** Returns an independent generator seeded from this one. */
   fork(): Prng {
     return new Prng(this.nextU32() * 0x20_0000 + (this.nextU32() >>> 11));
   }
@@ -76,7 +76,7 @@ export class Prng implements Random {
 export function between(random: Random, from: number, to: number): number {
   const span = to - from + 1;
   assert(Number.isSafeInteger(span) && span >= 1 && span <= 0x1_0000_0000, "range of 1 to 2^32");
-  // Rejection keeps it uniform: the last, incomplete block of the 32-bit range is drawn again.
+  // Rejection sampling keeps the result uniform: a value in the last, incomplete block is drawn again.
   const limit = 0x1_0000_0000 - (0x1_0000_0000 % span);
   for (;;) {
     const draw = random.nextU32();

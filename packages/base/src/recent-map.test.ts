@@ -1,3 +1,4 @@
+/** Tests of the eviction order and memory retention of `RecentMap`. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
@@ -38,7 +39,7 @@ test.each<[string, (map: RecentMap<number, object>, i: number) => void]>([
     after(map, i);
     return new WeakRef(value);
   });
-  // A reference that was made is good until the end of its turn.
+  // A new `WeakRef` keeps its target alive until the end of the current event-loop iteration.
   await new Promise((resolve) => setImmediate(resolve));
   if (typeof collect === "function") collect();
   expect(values.filter((value) => value.deref() !== undefined).length).toBeLessThan(10);

@@ -1,10 +1,12 @@
-/** A map that keeps the newest so many entries: what was set longest ago is forgotten first. */
+/** A map with a maximum size. When it is full, the entry that was least recently set is evicted. */
 export class RecentMap<K, V> {
   readonly #entriesMax: number;
   readonly #entries = new Map<K, V>();
-  /** Stands before the oldest entry; a new iterator would step over everything that was deleted. */
+  /**
+   * An iterator positioned before the oldest entry. It is reused because a new one would rescan all deleted entries.
+   */
   #oldest = this.#entries.keys();
-  /** Entries that became the newest again since `#oldest` went on. */
+  /** Number of existing entries that were set again since `#oldest` last advanced. */
   #renewed = 0;
 
   constructor(entriesMax: number) {
@@ -19,7 +21,7 @@ export class RecentMap<K, V> {
     return this.#entries.has(key);
   }
 
-  /** The entry is the newest from now on, also if it was there. */
+  /** Sets the entry and makes it the most recent one, even if the key already existed. */
   set(key: K, value: V): void {
     if (this.#entries.delete(key)) this.#renewed += 1;
     this.#entries.set(key, value);
@@ -37,12 +39,15 @@ export class RecentMap<K, V> {
     this.#beginAnew();
   }
 
-  /** From the oldest to the newest. */
+  /** Iterates from the oldest entry to the newest. */
   values(): IterableIterator<V> {
     return this.#entries.values();
   }
 
-  /** An iterator that stands still keeps each table that the host's map had since, and what was in it. */
+  /**
+   * Replaces the iterator. An idle iterator keeps alive every backing table that the `Map` has used since, with its
+   * values.
+   */
   #beginAnew(): void {
     this.#oldest = this.#entries.keys();
     this.#renewed = 0;

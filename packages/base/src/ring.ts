@@ -1,13 +1,14 @@
+/** A bounded ring buffer. Every in-memory queue in KQueuey has a limit. */
 import { assert } from "./assert.ts";
 
-/** A first-in-first-out queue with a limit: every queue in KQueuey has one. */
+/** A FIFO queue with a fixed maximum capacity. */
 export class Ring<T> {
   readonly #capacity: number;
   #items: (T | undefined)[];
   #head = 0;
   #size = 0;
 
-  /** Holds at most `capacity` items; memory grows with what is in it. */
+  /** Holds at most `capacity` items. Memory is allocated as the queue grows. */
   constructor(capacity: number) {
     assert(Number.isSafeInteger(capacity) && capacity > 0, "ring capacity must be positive");
     this.#capacity = capacity;
@@ -22,7 +23,7 @@ export class Ring<T> {
     return this.#size === this.#capacity;
   }
 
-  /** Adds at the back; false, and nothing changed, when full. */
+  /** Appends an item. Returns false and changes nothing if the queue is full. */
   push(item: T): boolean {
     if (this.#size === this.#capacity) return false;
     if (this.#size === this.#items.length) this.#grow();
@@ -31,7 +32,7 @@ export class Ring<T> {
     return true;
   }
 
-  /** Removes and gives the front, or undefined when empty. */
+  /** Removes and returns the first item, or undefined if the queue is empty. */
   shift(): T | undefined {
     if (this.#size === 0) return undefined;
     const item = this.#items[this.#head];
@@ -41,7 +42,7 @@ export class Ring<T> {
     return item;
   }
 
-  /** The item `offset` places behind the front, or undefined. */
+  /** Returns the item at `offset` from the front, or undefined. */
   peek(offset = 0): T | undefined {
     if (offset >= this.#size) return undefined;
     return this.#items[(this.#head + offset) % this.#items.length];

@@ -1,3 +1,4 @@
+/** Property test that compares `TransientMap` with the built-in `Map`. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { TransientMap } from "./transient-map.ts";

@@ -1,11 +1,11 @@
 /**
- * A map for entries that come and go, such as calls under way. What is removed from it is garbage at once.
+ * A map for short-lived entries, such as in-flight calls. A removed value can be garbage-collected immediately.
  *
- * The host's own `Map` (V8's) copies its entries to a new table whenever additions and removals have used one up. The
- * old table keeps what was in it at that moment and leads to the new one. Once such a table is old enough to be
- * looked at by full collections alone, every table after it, and all that was ever under way when one was replaced,
- * lives until the next of those: young collections then free little, and copy much. Here the host's map holds numbers
- * alone, and the values lie in an array that forgets them.
+ * V8's `Map` copies its entries to a new table whenever insertions and deletions have used up the current one. The old
+ * table still references its entries and links to the new table. Once such a table is promoted to the old generation,
+ * all later tables, and every value that was present when one was replaced, survive until the next full collection.
+ * Young-generation collections then free little and copy much. This class stores only numbers in the `Map` and keeps
+ * the values in an array whose slots are cleared on removal.
  */
 export class TransientMap<K extends number | string, V extends object> {
   readonly #places = new Map<K, number>();
@@ -25,7 +25,7 @@ export class TransientMap<K extends number | string, V extends object> {
     return place === undefined ? undefined : this.#values[place];
   }
 
-  /** Adds `value` as the last, or puts it in the place of what `key` had. */
+  /** Appends `value`, or replaces the existing value of `key` without changing its position. */
   set(key: K, value: V): void {
     let place = this.#places.get(key);
     if (place === undefined) {
@@ -35,7 +35,7 @@ export class TransientMap<K extends number | string, V extends object> {
     this.#values[place] = value;
   }
 
-  /** False: there was none. */
+  /** Returns false if the key was not present. */
   delete(key: K): boolean {
     const place = this.#places.get(key);
     if (place === undefined) return false;
@@ -51,7 +51,7 @@ export class TransientMap<K extends number | string, V extends object> {
     this.#free.length = 0;
   }
 
-  /** The values in the order in which their keys came, as they are now: the map may be changed meanwhile. */
+  /** Returns a copy of the values in insertion order, so the caller may modify the map while iterating. */
   values(): V[] {
     const values: V[] = [];
     for (const place of this.#places.values()) {

@@ -1,4 +1,4 @@
-/** UTF-8, through the encoder and decoder that every host of ours has (Node and browsers alike). */
+/** UTF-8 conversion using `TextEncoder` and `TextDecoder`, which both Node and browsers provide. */
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (
   label: string,
@@ -13,7 +13,7 @@ export function encodeUtf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** The text of UTF-8 `bytes`, or undefined when they are not UTF-8. */
+/** Decodes UTF-8 `bytes`. Returns undefined if they are not valid UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string | undefined {
   if (bytes.length <= SHORT) {
     const text = decodeAscii(bytes);
@@ -26,7 +26,7 @@ export function decodeUtf8(bytes: Uint8Array): string | undefined {
   }
 }
 
-/** Below this the decoder's start costs more than it saves. */
+/** Up to this length, a plain loop is faster than the call overhead of `TextDecoder`. */
 const SHORT = 32;
 
 function decodeAscii(bytes: Uint8Array): string | undefined {

@@ -1,5 +1,5 @@
-/** Nominal types, as in the base package, which this published package does not depend on. */
+/** Nominal types. This duplicates the base package, because this published package must not depend on it. */
 declare const brand: unique symbol;
 
-/** `T` with a name that the type checker tells apart from every other brand. Costs nothing at run time. */
+/** `T` tagged with a name that the type checker distinguishes from every other brand. It has no run-time cost. */
 export type Brand<T, Name extends string> = T & { readonly [brand]: Name };

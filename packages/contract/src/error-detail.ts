@@ -1,11 +1,11 @@
-/** Errors of the program and ErrorDetail messages of the schema, for the Connect carrier. */
+/** Converts between `KQueueyError` and the schema's `ErrorDetail` message, for the Connect transport. */
 import { create } from "@bufbuild/protobuf";
 import { isErrorCode, KQueueyError } from "./errors.ts";
 import { type ErrorDetail, ErrorDetailSchema } from "./gen/kqueuey/v1/error_pb.ts";
 
 /**
- * The message that describes `error`. `details.retryAfterMs` (a number) and `details.leaderUrl` (a text) have
- * fields of their own in it.
+ * Converts `error` to an `ErrorDetail`. `details.retryAfterMs` (a number) and `details.leaderUrl` (a string) are stored
+ * in dedicated fields.
  */
 export function errorToDetail(error: KQueueyError): ErrorDetail {
   const detail = create(ErrorDetailSchema, {
@@ -25,7 +25,9 @@ export function errorToDetail(error: KQueueyError): ErrorDetail {
   return detail;
 }
 
-/** The error that `detail` describes; a code that this version does not know becomes UNAVAILABLE or INTERNAL. */
+/**
+ * Converts `detail` to an error. A code unknown to this version becomes UNAVAILABLE if retryable, otherwise INTERNAL.
+ */
 export function errorFromDetail(detail: ErrorDetail): KQueueyError {
   const details: Record<string, string | number> = { ...detail.details };
   if (detail.retryAfterMs !== undefined) details["retryAfterMs"] = detail.retryAfterMs;

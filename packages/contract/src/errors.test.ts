@@ -1,3 +1,4 @@
+/** Tests of the error table, `KQueueyError` and the two wire encodings of errors. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { describe, expect, test } from "vitest";
 import { errorFromDetail, errorToDetail } from "./error-detail.ts";

@@ -1,9 +1,9 @@
 /**
- * The error table: the one place where an error's code, HTTP status, SQS names, whether to retry and
- * its explanation stand. HTTP, SQS, the native API, the client and the docs derive theirs from here.
+ * The error table: the single definition of each error's code, HTTP status, RPC code, retryability and description. The
+ * HTTP, SQS and native APIs, the client and the docs all derive theirs from it.
  */
 
-/** What the table says of one error. */
+/** One row of the error table. */
 export interface ErrorSpec {
   /** HTTP status of the native API. */
   readonly http: number;
@@ -21,13 +21,13 @@ export interface ErrorSpec {
     | "unimplemented"
     | "canceled"
     | "internal";
-  /** Whether the same call may succeed later, unchanged. */
+  /** Whether the same call may succeed if it is retried unchanged. */
   readonly retryable: boolean;
-  /** For people: what it means and what to do. */
+  /** The description shown in the docs: what the error means and what to do. */
   readonly doc: string;
 }
 
-/** The name of an error: stable, compared by programs. */
+/** Identifies an error. Codes are stable, so programs may compare them. */
 export type ErrorCode =
   | "QUEUE_NOT_FOUND"
   | "QUEUE_EXISTS"
@@ -60,6 +60,7 @@ export type ErrorCode =
   | "UNSAFE"
   | "INTERNAL";
 
+/** The specification of every error code. */
 export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
   QUEUE_NOT_FOUND: {
     http: 404,
@@ -243,10 +244,13 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
   },
 };
 
-/** Facts that go with an error, by name: plain values only, no secrets. */
+/** Named context values attached to an error. They must be primitives and must not contain secrets. */
 export type ErrorDetails = Readonly<Record<string, string | number | boolean>>;
 
-/** What failed calls throw: a code of the table, and a message that says what was wrong and what would be right. */
+/**
+ * The error thrown by failed calls. It has a code from the error table and a message that says what was wrong and what
+ * is expected.
+ */
 export class KQueueyError extends Error {
   override readonly name = "KQueueyError";
   readonly code: ErrorCode;
@@ -262,12 +266,12 @@ export class KQueueyError extends Error {
     this.details = options.details ?? {};
   }
 
-  /** Whether the same call may succeed later, unchanged. */
+  /** Whether the same call may succeed if it is retried unchanged. */
   get retryable(): boolean {
     return ERRORS[this.code].retryable;
   }
 
-  /** True for a KQueueyError, also one made by another copy of this package. */
+  /** Returns true for a KQueueyError, including one created by another copy of this package. */
   static is(value: unknown): value is KQueueyError {
     return (
       value instanceof Error &&
@@ -278,7 +282,7 @@ export class KQueueyError extends Error {
     );
   }
 
-  /** `value` itself when it is one; else INTERNAL with `value` as its cause. */
+  /** Returns `value` if it is a KQueueyError. Otherwise wraps it in an INTERNAL error. */
   static from(value: unknown): KQueueyError {
     if (KQueueyError.is(value)) return value;
     const text = value instanceof Error ? value.message : String(value);
@@ -286,7 +290,7 @@ export class KQueueyError extends Error {
   }
 }
 
-/** True when `text` is a code of the table: for decoders of errors that came over a wire. */
+/** Returns whether `text` is a known error code. Used when decoding errors received over the network. */
 export function isErrorCode(text: string): text is ErrorCode {
   return Object.hasOwn(ERRORS, text);
 }

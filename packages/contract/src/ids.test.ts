@@ -1,3 +1,4 @@
+/** Tests of the parsers for queue names, message ids and receipt handles. */
 import { describe, expect, test } from "vitest";
 import {
   parseMessageId,

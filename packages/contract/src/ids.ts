@@ -1,14 +1,16 @@
-/** Names and ids that callers pass around, each with a parser that says exactly what is wrong. */
+/** Queue names, message ids and receipt handles, each with a parser that reports exactly what is invalid. */
 import type { Brand } from "./brand.ts";
 
-/** 1 to 80 letters, digits, hyphens and underscores; a FIFO queue's ends with `.fifo`, which counts. */
+/**
+ * 1 to 80 letters, digits, hyphens and underscores. A FIFO queue's name ends in `.fifo`, which counts towards the 80.
+ */
 export type QueueName = Brand<string, "QueueName">;
-/** A UUID in lower-case hex with hyphens. Stays the same over deliveries and moves. */
+/** A UUID in lower-case hex with hyphens. It does not change when the message is redelivered or moved. */
 export type MessageId = Brand<string, "MessageId">;
-/** Names one delivery of a message. Opaque: pass it back exactly as received. */
+/** Identifies one delivery of a message. It is opaque: pass it back exactly as received. */
 export type ReceiptHandle = Brand<string, "ReceiptHandle">;
 
-/** A parsed value, or the exact reason why there is none. */
+/** A parsed value, or the reason why parsing failed. */
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly reason: string };
@@ -18,17 +20,17 @@ export const QUEUE_NAME_LENGTH_MAX = 80;
 /** Longest receipt handle, in characters. */
 export const RECEIPT_HANDLE_LENGTH_MAX = 1_024;
 
-/** At the end of a FIFO queue's name, and of no other. */
+/** The suffix that only the names of FIFO queues have. */
 const FIFO_SUFFIX = ".fifo";
 const NAME_CHARACTER = /^[A-Za-z0-9_-]$/;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
-/** Whether it is the name of a FIFO queue: they alone end like this. */
+/** Returns whether `name` is the name of a FIFO queue. */
 export function isFifoQueueName(name: string): boolean {
   return name.endsWith(FIFO_SUFFIX);
 }
 
-/** A queue's name from text, or why it is none. */
+/** Parses and validates a queue name. */
 export function parseQueueName(text: string): Parsed<QueueName> {
   if (text.length === 0) return refuse("a queue name must not be empty");
   let characters = 0;
@@ -53,7 +55,7 @@ export function parseQueueName(text: string): Parsed<QueueName> {
   return { ok: true, value: text as QueueName };
 }
 
-/** A message id from text, or why it is none. */
+/** Parses and validates a message id. */
 export function parseMessageId(text: string): Parsed<MessageId> {
   if (!UUID.test(text)) {
     return refuse("a message id is a UUID in lower-case hex: 8-4-4-4-12 digits");
@@ -61,7 +63,7 @@ export function parseMessageId(text: string): Parsed<MessageId> {
   return { ok: true, value: text as MessageId };
 }
 
-/** A receipt handle from text, or why it can be none. Whether the cluster made it, only the cluster knows. */
+/** Validates the syntax of a receipt handle. Only the cluster can verify that it issued the handle. */
 export function parseReceiptHandle(text: string): Parsed<ReceiptHandle> {
   if (text.length === 0) return refuse("a receipt handle must not be empty");
   if (text.length > RECEIPT_HANDLE_LENGTH_MAX) {

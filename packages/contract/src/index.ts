@@ -1,4 +1,6 @@
-/** What client and server agree on: schema, errors, limits, ids, the stream. Browser-safe. */
+/**
+ * The contract between client and server: schema, errors, limits, ids and the stream protocol. Runs in browsers too.
+ */
 export type { AccessKey } from "./access-key.ts";
 export {
   ACCESS_KEY_RULE,

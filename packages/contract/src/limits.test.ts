@@ -1,3 +1,4 @@
+/** Consistency tests for the API limits. */
 import { expect, test } from "vitest";
 import {
   describeOutOfRange,

@@ -1,28 +1,28 @@
 /**
- * Limits as data. `RELAXED_LIMITS` are the native API's; `STRICT_LIMITS` are those of Amazon SQS, for
- * programs that must behave there as they do here. Both ends are inclusive.
+ * The API limits. `RELAXED_LIMITS` apply to the native API. `STRICT_LIMITS` match Amazon SQS, for programs that must
+ * behave the same on both. All ranges are inclusive.
  */
 
-/** A range of whole numbers, both ends included. */
+/** An inclusive range of integers. */
 export interface Range {
   readonly min: number;
   readonly max: number;
 }
 
-/** What a caller may ask for. Times in ms, sizes in bytes. */
+/** The valid range of each request parameter. Times are in ms and sizes in bytes. */
 export interface Limits {
   /** Messages in a send; receipt handles in a tombstone, extension or release. */
   readonly batchEntries: Range;
-  /** Bodies and attributes of one send together. */
+  /** Total size of the bodies and attributes in one send. */
   readonly batchBytes: Range;
   /** Messages in one receive. */
   readonly receiveMessages: Range;
-  /** Bodies in one receive; the message that reaches it is the last. */
+  /** Total size of the bodies in one receive. The message that reaches the limit is the last one returned. */
   readonly receiveBytes: Range;
   readonly visibilityTimeoutMs: Range;
-  /** Of a queue's new messages, and of what is given back. */
+  /** A queue's default delay for new messages, and the delay of a released message. */
   readonly delayMs: Range;
-  /** Of a single message. */
+  /** The delay of an individual message. */
   readonly messageDelayMs: Range;
   readonly retentionMs: Range;
   readonly receiveWaitMs: Range;
@@ -31,20 +31,20 @@ export interface Limits {
   readonly attributesPerMessage: Range;
   readonly queueNameBytes: Range;
   readonly listLimit: Range;
-  /** Messages that one look shows, and how much of each body. */
+  /** Number of messages that one peek returns. `peekBodyBytes` is how much of each body it returns. */
   readonly peekMessages: Range;
   readonly peekBodyBytes: Range;
-  /** Of a move task. */
+  /** The rate of a move task. */
   readonly moveMessagesPerSecond: Range;
-  /** Messages in flight from which a message group may be noisy. */
+  /** Fair queues: the minimum number of in-flight messages at which a message group can count as noisy. */
   readonly fairInFlightMin: Range;
-  /** Part of what is in flight beyond which it is. */
+  /** Fair queues: the share of the queue's in-flight messages above which a message group counts as noisy. */
   readonly fairPercent: Range;
   /** Messages of one queue that may be leased at a time. */
   readonly inFlightPerQueue: Range;
 }
 
-/** What a field of 32 bits holds: 49.7 days. */
+/** The largest value of a 32-bit field: 49.7 days. */
 const LONG_MS = 4_294_967_295;
 
 /** The native API's limits. */
@@ -56,7 +56,7 @@ export const RELAXED_LIMITS: Limits = {
   visibilityTimeoutMs: { min: 0, max: 43_200_000 },
   delayMs: { min: 0, max: 900_000 },
   messageDelayMs: { min: 0, max: LONG_MS },
-  // A message that waits is kept from its send on, so a long delay needs a longer retention.
+  // Retention counts from the send, even for a delayed message, so a long delay needs a longer retention.
   retentionMs: { min: 60_000, max: LONG_MS },
   receiveWaitMs: { min: 0, max: 20_000 },
   maximumMessageBytes: { min: 1_024, max: 1_048_576 },
@@ -84,7 +84,7 @@ export const STRICT_LIMITS: Limits = {
   moveMessagesPerSecond: { min: 1, max: 500 },
 };
 
-/** Attributes that a queue has unless its creator says otherwise. */
+/** The default attributes of a new queue. */
 export const QUEUE_ATTRIBUTE_DEFAULTS: {
   readonly visibilityTimeoutMs: number;
   readonly delayMs: number;
@@ -99,18 +99,20 @@ export const QUEUE_ATTRIBUTE_DEFAULTS: {
   receiveWaitMs: 0,
 };
 
-/** How long the cluster recognises a request id at least, in ms, unless its cap of ids is reached first. */
+/**
+ * Minimum time in ms for which the cluster deduplicates a request id, unless its cap on stored ids is reached first.
+ */
 export const REQUEST_ID_WINDOW_MS = 60_000;
 
 /** Length of a request id in bytes. */
 export const REQUEST_ID_BYTES: Range = { min: 1, max: 64 };
 
-/** True for a whole number in the range. */
+/** Returns whether `value` is an integer within the range. */
 export function isWithin(range: Range, value: number): boolean {
   return Number.isSafeInteger(value) && value >= range.min && value <= range.max;
 }
 
-/** Why `value` is not allowed for `name`, or undefined when it is: "delayMs is 900001; it must be 0 to 900000". */
+/** Returns an error message that names the parameter and its range, or undefined if `value` is valid. */
 export function describeOutOfRange(name: string, value: number, range: Range): string | undefined {
   if (isWithin(range, value)) return undefined;
   return `${name} is ${value}; it must be a whole number from ${range.min} to ${range.max}`;

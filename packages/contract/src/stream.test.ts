@@ -1,3 +1,4 @@
+/** Tests of the stream protocol's frame encoding. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { KQueueyError } from "./errors.ts";

@@ -1,19 +1,19 @@
 /**
- * The stream: one WebSocket that carries pipelined calls in binary frames, for clients that need speed.
+ * The stream protocol: one WebSocket that carries pipelined calls in binary frames, for high-throughput clients.
  *
- * A frame is an 8-byte header and a payload; numbers in the header are little-endian:
+ * A frame is an 8-byte header and a payload. Numbers in the header are little-endian:
  *
  *   bytes 0-3  request id: chosen by the client, unique among its calls in flight on this connection
  *   byte  4    kind (`FRAME_KIND`)
- *   byte  5    method (`METHOD`) of a request, response or error; 0 elsewhere
+ *   byte  5    method (`METHOD`) of a request, response or error; otherwise 0
  *   bytes 6-7  flags
  *   then       the payload: a protobuf message
  *
- * The client opens with a hello, the server answers with a welcome; both name protocol versions. From
- * then on the client sends requests and cancels, the server responses and errors, in any order. A cancel
- * means that nobody waits any more: the server ends the call and answers it all the same, with the response if
- * there is one already, else with the error CANCELLED. So a receive that crossed its cancel is not lost: the
- * client gives the messages back.
+ * The client sends a hello and the server replies with a welcome; both state protocol versions. After that, the client
+ * sends requests and cancels, and the server sends responses and errors, in any order. A cancel means that the caller
+ * has stopped waiting. The server aborts the call but still replies: with the response if it already has one, otherwise
+ * with the error CANCELLED. Messages from a receive that raced with its cancel are therefore not lost, because the
+ * client releases them.
  */
 import { KQueueyError } from "./errors.ts";
 import type { WireWriter } from "./wire/writer.ts";
@@ -24,18 +24,18 @@ export const STREAM_PATH = "/kqueuey.v1.Stream";
 /** Length of the header, and the payload's offset in a frame. */
 export const FRAME_HEADER_BYTES = 8;
 
-/** Largest frame that either side reads: a full batch, its attributes and what frames them. */
+/** The largest frame that either side accepts: a full batch with its attributes and encoding overhead. */
 export const FRAME_BYTES_MAX = 8_388_608;
 
-/** Calls that may be in flight on one connection, unless the welcome says less. */
+/** Maximum number of in-flight calls per connection, unless the welcome states a lower limit. */
 export const REQUESTS_IN_FLIGHT_MAX = 1_024;
 
 /** How long the server waits for a hello, and the client for a welcome, in ms. */
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
 
 /**
- * What a frame is. Payloads, in this order: StreamHello, StreamWelcome, the method's request, its response,
- * ErrorDetail, none, StreamGoAway.
+ * The frame kinds. Their payloads are, in order: StreamHello, StreamWelcome, the method's request, the method's
+ * response, ErrorDetail, none, and StreamGoAway.
  */
 export const FRAME_KIND: {
   readonly hello: 1;
@@ -47,9 +47,10 @@ export const FRAME_KIND: {
   readonly goAway: 7;
 } = { hello: 1, welcome: 2, request: 3, response: 4, error: 5, cancel: 6, goAway: 7 };
 
+/** The wire value of a frame kind. */
 export type FrameKind = (typeof FRAME_KIND)[keyof typeof FRAME_KIND];
 
-/** What a request asks for. The first five have hand-written codecs, the others the schema's. */
+/** The method numbers. The first five methods have hand-written codecs, and the others use the generated ones. */
 export const METHOD: {
   readonly send: 1;
   readonly receive: 2;
@@ -94,20 +95,22 @@ export const METHOD: {
   listQueueFigures: 42,
 };
 
+/** The name of a stream method. */
 export type MethodName = keyof typeof METHOD;
+/** The wire value of a stream method. */
 export type Method = (typeof METHOD)[MethodName];
 
 /**
- * On a response: its payload is preceded by a leader hint, a u16 length and the client URL of the node that
- * leads the queue's group. The answering node sets it when it had to forward the call.
+ * Response flag: the payload is preceded by a leader hint, which is a u16 length and the client URL of the leader of
+ * the queue's group. The responding node sets it when it had to forward the call.
  */
 export const FLAG_LEADER_HINT = 1;
 
-/** A frame's header and where its payload lies in `bytes`. */
+/** A decoded frame header and the position of the payload in `bytes`. */
 export interface Frame {
   readonly requestId: number;
   readonly kind: FrameKind;
-  /** 0 where the kind has none. Any number: an unknown one is answered with UNSUPPORTED. */
+  /** 0 for kinds that have no method. It is not validated here: an unknown method gets an UNSUPPORTED error. */
   readonly method: number;
   /** Present on a response with a leader hint. */
   readonly leaderUrl: string | undefined;
@@ -116,7 +119,7 @@ export interface Frame {
   readonly payloadStart: number;
 }
 
-/** What a header says. */
+/** The header fields of a frame to be written. */
 export interface FrameHeader {
   readonly requestId: number;
   readonly kind: FrameKind;
@@ -130,12 +133,12 @@ const METHOD_NAMES: ReadonlyMap<number, MethodName> = new Map(
   (Object.keys(METHOD) as MethodName[]).map((name) => [METHOD[name], name]),
 );
 
-/** The name of a method number, or undefined when this version has none. */
+/** Returns the name of a method number, or undefined if this version does not know it. */
 export function methodName(method: number): MethodName | undefined {
   return METHOD_NAMES.get(method);
 }
 
-/** Writes a header; the payload is written next, then `writer.take()` is the frame. */
+/** Writes a frame header. The caller then writes the payload and gets the frame from `writer.take()`. */
 export function beginFrame(writer: WireWriter, header: FrameHeader): void {
   const hint = header.leaderUrl;
   writer.u32(header.requestId);
@@ -146,8 +149,8 @@ export function beginFrame(writer: WireWriter, header: FrameHeader): void {
 }
 
 /**
- * Reads a frame's header. Throws MALFORMED_REQUEST for bytes that are no frame: the receiver closes the
- * connection. Flags that this version does not know are ignored.
+ * Decodes a frame header. Throws MALFORMED_REQUEST for an invalid frame, after which the receiver closes the
+ * connection. Unknown flags are ignored.
  */
 export function decodeFrame(bytes: Uint8Array): Frame {
   if (bytes.length < FRAME_HEADER_BYTES) {

@@ -1,23 +1,23 @@
 /**
- * The version of what travels between client and server. A test hashes the schemas: who changes one
- * raises the version and adds a line to the history.
+ * The version of the client-server protocol. A test hashes the schemas, so any schema change requires a new version and
+ * a new entry in the history.
  */
 
-/** The version that this code speaks. */
+/** The protocol version that this code implements. */
 export const PROTOCOL_VERSION = 11;
 
-/** The oldest version that this code still understands. */
+/** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
 
-/** One version: what it brought, and a hash of its schemas. */
+/** One protocol version: what it added, and a hash of its schemas. */
 export interface ProtocolVersion {
   readonly version: number;
-  /** SHA-256 of the proto files (comments and blank space aside), first 16 hex digits. */
+  /** The first 16 hex digits of the SHA-256 of the proto files, ignoring comments and whitespace. */
   readonly schemas: string;
   readonly summary: string;
 }
 
-/** Every version there was, the newest last. */
+/** All protocol versions, oldest first. */
 export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   {
     version: 1,

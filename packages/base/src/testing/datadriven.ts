@@ -25,11 +25,11 @@ export interface ScriptCommand {
   readonly line: number;
 }
 
-/** What a run made of a script. */
+/** The result of running a script. */
 export interface ScriptResult {
   /** The script with every expected output replaced by the actual one. */
   readonly rewritten: string;
-  /** One text for each command whose output differed; empty when the script passed. */
+  /** One message for each command whose output differed. Empty if the script passed. */
   readonly failures: readonly string[];
 }
 
@@ -39,7 +39,7 @@ interface Block {
   readonly command: ScriptCommand;
 }
 
-/** Splits `text` into commands. Throws with the line number on text that is no script. */
+/** Parses `text` into commands. Throws an error with the line number if the script is malformed. */
 export function parseScript(text: string): ScriptCommand[] {
   return parseBlocks(text).blocks.map((block) => block.command);
 }
