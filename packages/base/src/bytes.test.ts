@@ -3,8 +3,8 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter, equalBytes } from "./bytes.ts";
 
-describe("text", () => {
-  it("comes back as it went in, short or long, ASCII or not", () => {
+describe("string encoding", () => {
+  it("short and long strings round-trip, whether ASCII or not", () => {
     const texts = fc.oneof(
       fc.string({ maxLength: 80 }),
       fc.string({ unit: "binary", maxLength: 80 }),
@@ -23,7 +23,7 @@ describe("text", () => {
     );
   });
 
-  it("is the same bytes by the short way as by the encoder", () => {
+  it("the ASCII fast path writes a length byte followed by the UTF-8 bytes", () => {
     const writer = new ByteWriter(1);
     writer.u8(7);
     writer.text("abc");
@@ -31,27 +31,24 @@ describe("text", () => {
     expect([...writer.view(2)]).toEqual([97, 98, 99]);
   });
 
-  it("that is not UTF-8 fails the reader", () => {
+  it("invalid UTF-8 puts the reader into the failed state", () => {
     const reader = new ByteReader(new Uint8Array([1, 0xff]));
     expect(reader.text()).toBe("");
     expect(reader.ok).toBe(false);
   });
 });
 
-describe("integers of 48 and 53 bits", () => {
+describe("integer encoding", () => {
   const edges = [0, 1, 0x7fff_ffff, 0x8000_0000, 0xffff_ffff, 0x1_0000_0000, 0x1_8000_0001];
-  it.each([...edges, 0xffff_ffff_ffff])(
-    "of 48 bits: %d is 6 bytes, the low ones first",
-    (value) => {
-      const writer = new ByteWriter(1);
-      writer.u48(value);
-      const bytes = [...writer.view()];
-      expect(bytes.reduceRight((sum, byte) => sum * 256 + byte, 0)).toBe(value);
-      expect([bytes.length, new ByteReader(writer.view()).u48()]).toEqual([6, value]);
-    },
-  );
+  it.each([...edges, 0xffff_ffff_ffff])("u48 encodes %d as 6 little-endian bytes", (value) => {
+    const writer = new ByteWriter(1);
+    writer.u48(value);
+    const bytes = [...writer.view()];
+    expect(bytes.reduceRight((sum, byte) => sum * 256 + byte, 0)).toBe(value);
+    expect([bytes.length, new ByteReader(writer.view()).u48()]).toEqual([6, value]);
+  });
 
-  it("in rows of words, all of them or none", () => {
+  it("u32s reads either all requested words or none", () => {
     const writer = new ByteWriter(1);
     for (const value of [1, 0xffff_ffff, 7]) writer.u32(value);
     const words = new Uint32Array(4);
@@ -64,17 +61,20 @@ describe("integers of 48 and 53 bits", () => {
     expect([...words]).toEqual([0, 1, 0xffff_ffff, 0]);
   });
 
-  it.each([...edges, Number.MAX_SAFE_INTEGER])("of 53 bits: %d is 8 bytes", (value) => {
-    const writer = new ByteWriter(1);
-    writer.u53(value);
-    const bytes = [...writer.view()];
-    expect(bytes.reduceRight((sum, byte) => sum * 256 + byte, 0)).toBe(value);
-    expect([bytes.length, new ByteReader(writer.view()).u53()]).toEqual([8, value]);
-  });
+  it.each([...edges, Number.MAX_SAFE_INTEGER])(
+    "u53 encodes %d as 8 little-endian bytes",
+    (value) => {
+      const writer = new ByteWriter(1);
+      writer.u53(value);
+      const bytes = [...writer.view()];
+      expect(bytes.reduceRight((sum, byte) => sum * 256 + byte, 0)).toBe(value);
+      expect([bytes.length, new ByteReader(writer.view()).u53()]).toEqual([8, value]);
+    },
+  );
 });
 
 describe("equalBytes", () => {
-  it("sees one different byte at any place, in short and in long ones, wherever they begin", () => {
+  it("equalBytes detects a single differing byte at any position, length and alignment", () => {
     for (const length of [0, 1, 63, 64, 65, 66, 67, 200]) {
       const one = Uint8Array.from({ length }, (_, i) => i * 7);
       const other = new Uint8Array(length + 3);

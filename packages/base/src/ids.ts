@@ -26,49 +26,49 @@ export type MonotonicMs = Brand<number, "MonotonicMs">;
 /** A span of time in ms. */
 export type DurationMs = Brand<number, "DurationMs">;
 
-function whole(value: number, from: number, to: number): boolean {
+function isIntegerInRange(value: number, from: number, to: number): boolean {
   return Number.isSafeInteger(value) && value >= from && value <= to;
 }
 
 /** Validates `value` and brands it as a `NodeId`. */
 export function nodeId(value: number): NodeId {
-  assert(whole(value, 1, 0xffff), "node id must be 1 to 65535");
+  assert(isIntegerInRange(value, 1, 0xffff), "node id must be 1 to 65535");
   return value as NodeId;
 }
 
 /** Validates `value` and brands it as an `Incarnation`. */
 export function incarnation(value: number): Incarnation {
-  assert(whole(value, 0, 0xffff_ffff), "incarnation must be 0 to 2^32 - 1");
+  assert(isIntegerInRange(value, 0, 0xffff_ffff), "incarnation must be 0 to 2^32 - 1");
   return value as Incarnation;
 }
 
 /** Validates `value` and brands it as a `GroupId`. */
 export function groupId(value: number): GroupId {
-  assert(whole(value, 0, 0xffff), "group id must be 0 to 65535");
+  assert(isIntegerInRange(value, 0, 0xffff), "group id must be 0 to 65535");
   return value as GroupId;
 }
 
 /** Validates `value` and brands it as a `Term`. */
 export function term(value: number): Term {
-  assert(whole(value, 0, Number.MAX_SAFE_INTEGER), "term must be a safe integer");
+  assert(isIntegerInRange(value, 0, Number.MAX_SAFE_INTEGER), "term must be a safe integer");
   return value as Term;
 }
 
 /** Validates `value` and brands it as a `LogIndex`. */
 export function logIndex(value: number): LogIndex {
-  assert(whole(value, 0, Number.MAX_SAFE_INTEGER), "log index must be a safe integer");
+  assert(isIntegerInRange(value, 0, Number.MAX_SAFE_INTEGER), "log index must be a safe integer");
   return value as LogIndex;
 }
 
 /** Validates `value` and brands it as a `ClusterTimeMs`. */
 export function clusterTime(value: number): ClusterTimeMs {
-  assert(whole(value, 0, Number.MAX_SAFE_INTEGER), "cluster time must be whole ms");
+  assert(isIntegerInRange(value, 0, Number.MAX_SAFE_INTEGER), "cluster time must be whole ms");
   return value as ClusterTimeMs;
 }
 
 /** Validates `value` and brands it as a `WallTimeMs`. */
 export function wallTime(value: number): WallTimeMs {
-  assert(whole(value, 0, Number.MAX_SAFE_INTEGER), "wall time must be whole ms");
+  assert(isIntegerInRange(value, 0, Number.MAX_SAFE_INTEGER), "wall time must be whole ms");
   return value as WallTimeMs;
 }
 

@@ -13,5 +13,5 @@ export interface NewerFormat {
 
 /** Formats the error message for data in a newer format. */
 export function describeNewer({ what, found, supported }: NewerFormat): string {
-  return `${what} needs format ${found}, and this program reads up to ${supported}: run the newer program, nothing was changed`;
+  return `${what} needs format ${found}, but this version reads only up to ${supported}: run a newer version of KQueuey (nothing was changed)`;
 }

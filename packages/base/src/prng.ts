@@ -50,7 +50,7 @@ export class Prng implements Random {
   pick<T>(items: readonly T[]): T {
     assert(items.length > 0, "pick from an empty list");
     const item = items[between(this, 0, items.length - 1)];
-    assert(item !== undefined, "pick met a hole");
+    assert(item !== undefined, "picked an undefined element");
     return item;
   }
 
@@ -75,7 +75,10 @@ export class Prng implements Random {
 /** An integer in `from … to`, both included, from any source of randomness. */
 export function between(random: Random, from: number, to: number): number {
   const span = to - from + 1;
-  assert(Number.isSafeInteger(span) && span >= 1 && span <= 0x1_0000_0000, "range of 1 to 2^32");
+  assert(
+    Number.isSafeInteger(span) && span >= 1 && span <= 0x1_0000_0000,
+    "the range must contain 1 to 2^32 values",
+  );
   // Rejection sampling keeps the result uniform: a value in the last, incomplete block is drawn again.
   const limit = 0x1_0000_0000 - (0x1_0000_0000 % span);
   for (;;) {

@@ -7,7 +7,7 @@ import { RecentMap } from "./recent-map.ts";
 setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
 
-test("forgets what was set longest ago", () => {
+test("a full map evicts the least recently set entry", () => {
   const map = new RecentMap<string, number>(2);
   map.set("a", 1);
   map.set("b", 2);
@@ -19,7 +19,7 @@ test("forgets what was set longest ago", () => {
   expect([map.has("a"), [...map.values()]]).toEqual([false, []]);
 });
 
-test("forgets in the order of the last calls, however often entries were set again", () => {
+test("eviction follows the order of the latest set calls, however often entries were overwritten", () => {
   const map = new RecentMap<number, number>(3);
   for (let i = 0; i < 20; i++) map.set(i % 3, i);
   map.set(7, 20);
@@ -30,8 +30,8 @@ test("forgets in the order of the last calls, however often entries were set aga
 
 test.each<[string, (map: RecentMap<number, object>, i: number) => void]>([
   ["replaced", () => {}],
-  ["cleared away", (map, i) => i % 3 === 2 && map.clear()],
-])("lets go of what was %s, also while it has room", async (_, after) => {
+  ["cleared", (map, i) => i % 3 === 2 && map.clear()],
+])("%s values can be garbage-collected even if the map is not full", async (_, after) => {
   const map = new RecentMap<number, object>(4);
   const values = Array.from({ length: 1_000 }, (_value, i) => {
     const value = { i };

@@ -26,7 +26,7 @@ export class RecentMap<K, V> {
     if (this.#entries.delete(key)) this.#renewed += 1;
     this.#entries.set(key, value);
     if (this.#entries.size <= this.#entriesMax) {
-      if (this.#renewed > this.#entriesMax) this.#beginAnew();
+      if (this.#renewed > this.#entriesMax) this.#resetIterator();
       return;
     }
     this.#renewed = 0;
@@ -36,7 +36,7 @@ export class RecentMap<K, V> {
 
   clear(): void {
     this.#entries.clear();
-    this.#beginAnew();
+    this.#resetIterator();
   }
 
   /** Iterates from the oldest entry to the newest. */
@@ -48,7 +48,7 @@ export class RecentMap<K, V> {
    * Replaces the iterator. An idle iterator keeps alive every backing table that the `Map` has used since, with its
    * values.
    */
-  #beginAnew(): void {
+  #resetIterator(): void {
     this.#oldest = this.#entries.keys();
     this.#renewed = 0;
   }

@@ -10,7 +10,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("clear" as const), key }) },
 );
 
-test("it does what the host's map does", () => {
+test("TransientMap behaves like Map for any sequence of set, delete and clear", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const map = new TransientMap<number, { readonly at: number }>();

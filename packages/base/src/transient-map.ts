@@ -8,45 +8,45 @@
  * the values in an array whose slots are cleared on removal.
  */
 export class TransientMap<K extends number | string, V extends object> {
-  readonly #places = new Map<K, number>();
+  readonly #slots = new Map<K, number>();
   readonly #values: (V | undefined)[] = [];
   readonly #free: number[] = [];
 
   get size(): number {
-    return this.#places.size;
+    return this.#slots.size;
   }
 
   has(key: K): boolean {
-    return this.#places.has(key);
+    return this.#slots.has(key);
   }
 
   get(key: K): V | undefined {
-    const place = this.#places.get(key);
-    return place === undefined ? undefined : this.#values[place];
+    const slot = this.#slots.get(key);
+    return slot === undefined ? undefined : this.#values[slot];
   }
 
   /** Appends `value`, or replaces the existing value of `key` without changing its position. */
   set(key: K, value: V): void {
-    let place = this.#places.get(key);
-    if (place === undefined) {
-      place = this.#free.pop() ?? this.#values.length;
-      this.#places.set(key, place);
+    let slot = this.#slots.get(key);
+    if (slot === undefined) {
+      slot = this.#free.pop() ?? this.#values.length;
+      this.#slots.set(key, slot);
     }
-    this.#values[place] = value;
+    this.#values[slot] = value;
   }
 
   /** Returns false if the key was not present. */
   delete(key: K): boolean {
-    const place = this.#places.get(key);
-    if (place === undefined) return false;
-    this.#places.delete(key);
-    this.#values[place] = undefined;
-    this.#free.push(place);
+    const slot = this.#slots.get(key);
+    if (slot === undefined) return false;
+    this.#slots.delete(key);
+    this.#values[slot] = undefined;
+    this.#free.push(slot);
     return true;
   }
 
   clear(): void {
-    this.#places.clear();
+    this.#slots.clear();
     this.#values.length = 0;
     this.#free.length = 0;
   }
@@ -54,8 +54,8 @@ export class TransientMap<K extends number | string, V extends object> {
   /** Returns a copy of the values in insertion order, so the caller may modify the map while iterating. */
   values(): V[] {
     const values: V[] = [];
-    for (const place of this.#places.values()) {
-      const value = this.#values[place];
+    for (const slot of this.#slots.values()) {
+      const value = this.#values[slot];
       if (value !== undefined) values.push(value);
     }
     return values;

@@ -16,14 +16,17 @@ function encode(error: KQueueyError): Uint8Array {
 }
 
 describe("the error table", () => {
-  test.each(codes)("%s has a plausible status and a documentation that is a sentence", (code) => {
-    const spec = ERRORS[code];
-    expect(spec.http).toBeGreaterThanOrEqual(400);
-    expect(spec.http).toBeLessThan(600);
-    expect(spec.doc).toMatch(/\.$/);
-  });
+  test.each(codes)(
+    "%s has an HTTP error status and a description that ends with a full stop",
+    (code) => {
+      const spec = ERRORS[code];
+      expect(spec.http).toBeGreaterThanOrEqual(400);
+      expect(spec.http).toBeLessThan(600);
+      expect(spec.doc).toMatch(/\.$/);
+    },
+  );
 
-  test("what is not a code is not one, also names that every object has", () => {
+  test("isErrorCode rejects unknown codes and the property names of Object.prototype", () => {
     expect(isErrorCode("NO_SUCH_CODE")).toBe(false);
     expect(isErrorCode("constructor")).toBe(false);
     expect(isErrorCode("__proto__")).toBe(false);
@@ -31,7 +34,7 @@ describe("the error table", () => {
 });
 
 describe("KQueueyError", () => {
-  test("from() keeps one and wraps anything else as INTERNAL with its cause", () => {
+  test("KQueueyError.from returns a KQueueyError unchanged and wraps anything else as INTERNAL", () => {
     const error = new KQueueyError("THROTTLED", "slow down");
     expect(KQueueyError.from(error)).toBe(error);
     const cause = new TypeError("boom");
@@ -39,7 +42,7 @@ describe("KQueueyError", () => {
     expect(KQueueyError.from("text")).toMatchObject({ code: "INTERNAL", message: "text" });
   });
 
-  test("is() knows one that another copy of the package made", () => {
+  test("KQueueyError.is recognises an error created by another copy of the package", () => {
     const foreign = Object.assign(new Error("x"), { name: "KQueueyError", code: "THROTTLED" });
     expect(KQueueyError.is(foreign)).toBe(true);
     expect(KQueueyError.is(Object.assign(foreign, { code: "NO_SUCH_CODE" }))).toBe(false);
@@ -48,7 +51,7 @@ describe("KQueueyError", () => {
 });
 
 describe("errors on the wire", () => {
-  test.each(codes)("%s travels in both forms, with its facts", (code) => {
+  test.each(codes)("%s round-trips with its details through both encodings", (code) => {
     const details = { queue: "orders", count: 3, retryAfterMs: 120, leaderUrl: "http://b:9324" };
     const error = new KQueueyError(code, "what was wrong", { details });
     const arrived = { code, message: "what was wrong", details: { ...details, count: "3" } };
@@ -56,7 +59,7 @@ describe("errors on the wire", () => {
     expect(errorFromDetail(errorToDetail(error))).toMatchObject(arrived);
   });
 
-  test("the hand-written bytes are the schema's", () => {
+  test("the hand-written error codec is compatible with the generated one", () => {
     const error = new KQueueyError("THROTTLED", "später", {
       details: { a: "x", b: true, retryAfterMs: 0.2 },
     });
@@ -70,7 +73,7 @@ describe("errors on the wire", () => {
     });
   });
 
-  test("a code of a newer version is kept as a detail", () => {
+  test("an error code from a newer version is preserved in the details", () => {
     const detail = errorToDetail(new KQueueyError("UNAVAILABLE", "m"));
     detail.code = "FROM_THE_FUTURE";
     expect(errorFromDetail(detail)).toMatchObject({
@@ -84,7 +87,7 @@ describe("errors on the wire", () => {
     });
   });
 
-  test("a detail named __proto__ is a plain fact", () => {
+  test("a detail named __proto__ does not change the prototype of the details", () => {
     const writer = new WireWriter();
     const mark = writer.begin(3, 20);
     writer.textField(1, "__proto__");

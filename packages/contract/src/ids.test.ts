@@ -9,9 +9,12 @@ import {
 import { RELAXED_LIMITS } from "./limits.ts";
 
 describe("queue names", () => {
-  test.each(["a", "orders", "Orders_2026-11", "x".repeat(80), "-", "_"])("%s is one", (text) => {
-    expect(parseQueueName(text)).toEqual({ ok: true, value: text });
-  });
+  test.each(["a", "orders", "Orders_2026-11", "x".repeat(80), "-", "_"])(
+    "%s is a valid queue name",
+    (text) => {
+      expect(parseQueueName(text)).toEqual({ ok: true, value: text });
+    },
+  );
 
   test.each([
     ["", "a queue name must not be empty"],
@@ -32,23 +35,23 @@ describe("queue names", () => {
       'character 2 of the queue name is "\\n"; letters, digits, hyphens and underscores are allowed',
     ],
     ["x".repeat(81), "the queue name has 81 characters; at most 80 are allowed"],
-  ])("%j is none, and the reason is exact", (text, reason) => {
+  ])("queue name %j is rejected with the exact reason", (text, reason) => {
     expect(parseQueueName(text)).toEqual({ ok: false, reason });
   });
 
-  test("the parser and the limits agree on the length", () => {
+  test("the parser and the limits agree on the maximum queue name length", () => {
     expect(RELAXED_LIMITS.queueNameBytes.max).toBe(QUEUE_NAME_LENGTH_MAX);
   });
 });
 
 describe("message ids", () => {
-  test("a UUID in lower case is one", () => {
+  test("a lower-case UUID is a valid message id", () => {
     const text = "0a1b2c3d-0000-4000-8000-00112233aabb";
     expect(parseMessageId(text)).toEqual({ ok: true, value: text });
   });
 
   test.each(["", "0A1B2C3D-0000-4000-8000-00112233AABB", "0a1b2c3d00004000800000112233aabb"])(
-    "%j is none",
+    "%j is not a valid message id",
     (text) => {
       const reason = "a message id is a UUID in lower-case hex: 8-4-4-4-12 digits";
       expect(parseMessageId(text)).toEqual({ ok: false, reason });
@@ -57,7 +60,7 @@ describe("message ids", () => {
 });
 
 describe("receipt handles", () => {
-  test("printable ASCII may be one", () => {
+  test("printable ASCII is accepted as a receipt handle", () => {
     expect(parseReceiptHandle("AQEB+/=_-.~")).toEqual({ ok: true, value: "AQEB+/=_-.~" });
   });
 
@@ -65,7 +68,7 @@ describe("receipt handles", () => {
     ["", "a receipt handle must not be empty"],
     ["ab c", "character 3 of the receipt handle is not printable ASCII"],
     ["x".repeat(1_025), "the receipt handle has 1025 characters; at most 1024 are possible"],
-  ])("%j can be none", (text, reason) => {
+  ])("%j is not a valid receipt handle", (text, reason) => {
     expect(parseReceiptHandle(text)).toEqual({ ok: false, reason });
   });
 });

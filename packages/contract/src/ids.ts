@@ -32,23 +32,23 @@ export function isFifoQueueName(name: string): boolean {
 
 /** Parses and validates a queue name. */
 export function parseQueueName(text: string): Parsed<QueueName> {
-  if (text.length === 0) return refuse("a queue name must not be empty");
+  if (text.length === 0) return invalid("a queue name must not be empty");
   let characters = 0;
   const suffixAt = isFifoQueueName(text) ? text.length - FIFO_SUFFIX.length : text.length;
-  if (suffixAt === 0) return refuse("a queue name has something before .fifo");
+  if (suffixAt === 0) return invalid("a queue name must have at least one character before .fifo");
   for (const character of text) {
     characters += 1;
     if (characters > suffixAt) continue;
     if (!NAME_CHARACTER.test(character)) {
       const shown = JSON.stringify(character);
-      return refuse(
+      return invalid(
         `character ${characters} of the queue name is ${shown}; ` +
           "letters, digits, hyphens and underscores are allowed",
       );
     }
   }
   if (characters > QUEUE_NAME_LENGTH_MAX) {
-    return refuse(
+    return invalid(
       `the queue name has ${characters} characters; at most ${QUEUE_NAME_LENGTH_MAX} are allowed`,
     );
   }
@@ -58,28 +58,28 @@ export function parseQueueName(text: string): Parsed<QueueName> {
 /** Parses and validates a message id. */
 export function parseMessageId(text: string): Parsed<MessageId> {
   if (!UUID.test(text)) {
-    return refuse("a message id is a UUID in lower-case hex: 8-4-4-4-12 digits");
+    return invalid("a message id is a UUID in lower-case hex: 8-4-4-4-12 digits");
   }
   return { ok: true, value: text as MessageId };
 }
 
 /** Validates the syntax of a receipt handle. Only the cluster can verify that it issued the handle. */
 export function parseReceiptHandle(text: string): Parsed<ReceiptHandle> {
-  if (text.length === 0) return refuse("a receipt handle must not be empty");
+  if (text.length === 0) return invalid("a receipt handle must not be empty");
   if (text.length > RECEIPT_HANDLE_LENGTH_MAX) {
-    return refuse(
+    return invalid(
       `the receipt handle has ${text.length} characters; at most ${RECEIPT_HANDLE_LENGTH_MAX} are possible`,
     );
   }
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
     if (code < 0x21 || code > 0x7e) {
-      return refuse(`character ${i + 1} of the receipt handle is not printable ASCII`);
+      return invalid(`character ${i + 1} of the receipt handle is not printable ASCII`);
     }
   }
   return { ok: true, value: text as ReceiptHandle };
 }
 
-function refuse(reason: string): { readonly ok: false; readonly reason: string } {
+function invalid(reason: string): { readonly ok: false; readonly reason: string } {
   return { ok: false, reason };
 }

@@ -16,7 +16,7 @@ import { WireWriter } from "./wire/writer.ts";
 const kinds = Object.values(FRAME_KIND);
 
 describe("frames", () => {
-  test("the header has the documented bytes", () => {
+  test("a frame header has the documented byte layout", () => {
     const writer = new WireWriter();
     beginFrame(writer, {
       requestId: 0x0403_0201,
@@ -37,7 +37,7 @@ describe("frames", () => {
     expect([...frame.bytes.subarray(frame.payloadStart)]).toEqual([5]);
   });
 
-  test("every header reads back as written, one after the other from one writer", () => {
+  test("frames written in sequence by one writer all decode to what was written", () => {
     const writer = new WireWriter();
     const header = fc.record({
       requestId: fc.integer({ min: 0, max: 0xffff_ffff }),
@@ -55,7 +55,7 @@ describe("frames", () => {
     );
   });
 
-  test("random bytes are a frame or MALFORMED_REQUEST", () => {
+  test("random bytes either decode as a frame or throw MALFORMED_REQUEST", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
@@ -70,13 +70,13 @@ describe("frames", () => {
     );
   });
 
-  test.each([0, 8, 255])("kind %d does not exist", (kind) => {
+  test.each([0, 8, 255])("a frame of unknown kind %d is rejected", (kind) => {
     const bytes = new Uint8Array(FRAME_HEADER_BYTES);
     bytes[4] = kind;
     expect(() => decodeFrame(bytes)).toThrow(`malformed frame: its kind is ${kind}`);
   });
 
-  test("a method has one name, and an unknown number none", () => {
+  test("methodName returns the name of each known method and undefined for others", () => {
     for (const [name, method] of Object.entries(METHOD)) expect(methodName(method)).toBe(name);
     expect(methodName(0)).toBeUndefined();
     expect(methodName(200)).toBeUndefined();

@@ -169,7 +169,8 @@ export function decodeFrame(bytes: Uint8Array): Frame {
   const length = at(bytes, FRAME_HEADER_BYTES) | (at(bytes, FRAME_HEADER_BYTES + 1) << 8);
   const urlStart = FRAME_HEADER_BYTES + 2;
   const payloadStart = urlStart + length;
-  if (payloadStart > bytes.length) throw malformedFrame("its leader hint is longer than it is");
+  if (payloadStart > bytes.length)
+    throw malformedFrame("its leader hint extends past the end of the frame");
   let leaderUrl = "";
   for (let i = urlStart; i < payloadStart; i++) leaderUrl += String.fromCharCode(at(bytes, i));
   return { requestId, kind, method, leaderUrl, bytes, payloadStart };

@@ -52,17 +52,17 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   {
     version: 7,
     schemas: "3ca9784634f2b636",
-    summary: "Deliveries that nobody has begun are given back without being counted.",
+    summary: "Unprocessed deliveries can be released without counting as a receive.",
   },
   {
     version: 8,
     schemas: "0ace7c9dbd36717e",
-    summary: "Looks that take nothing, paused queues.",
+    summary: "Read-only inspection calls, paused queues.",
   },
   {
     version: 9,
     schemas: "4b0dd2d5b4a27cba",
-    summary: "Why work on a message failed, and failures that are final.",
+    summary: "Failure reasons for messages, and permanent failures.",
   },
   {
     version: 10,
@@ -72,6 +72,6 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   {
     version: 11,
     schemas: "1e57d1eb3c460ee2",
-    summary: "Figures and the cluster's state, said again when they have changed.",
+    summary: "Streaming of queue statistics and cluster status when they change.",
   },
 ];

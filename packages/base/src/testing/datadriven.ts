@@ -6,7 +6,7 @@
  *     ----
  *     m1 delayed until 5s
  *
- * The caller reads and writes the file; here is only text in, text out, so pure packages may use it.
+ * The caller reads and writes the file; this module only transforms text, so pure packages may use it.
  */
 
 /** One command of a script. Arguments are `word` or `key=value`; a value may be `(a,b,c)`. */
