@@ -17,7 +17,7 @@ import { createLostHandler } from "../api/admin/lost.ts";
 import {
   createJoinHandler,
   createMembersHandler,
-  type MembersHandlerParts,
+  type MembersHandlerDeps,
 } from "../api/admin/members-handler.ts";
 import { createMetricsHandler } from "../api/admin/metrics.ts";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
@@ -238,7 +238,7 @@ export class ClientPort {
     };
   }
 
-  #memberParts(): MembersHandlerParts {
+  #memberParts(): MembersHandlerDeps {
     const { engine, leaderUrl, settings } = this.#parts;
     const { clusterId } = this.#config;
     const members = new Members({

@@ -18,7 +18,7 @@ export const ACCESS_PATH_PREFIX = "/access/";
 const KEEP_OLD_MS = 86_400_000;
 
 /** What the handler needs from the node's authentication. */
-export interface Gate {
+export interface AccessHandlerAuth {
   /** The authentication mode, which determines which callers must present an access key. */
   readonly auth: AuthMode;
   /** Returns the principal that the credentials belong to, or "anonymous". */
@@ -26,7 +26,10 @@ export interface Gate {
 }
 
 /** Creates the handler for all paths under `ACCESS_PATH_PREFIX`. */
-export function createAccessHandler(admin: KeyAdmin, authentication: Gate): PlainHandler {
+export function createAccessHandler(
+  admin: KeyAdmin,
+  authentication: AccessHandlerAuth,
+): PlainHandler {
   return {
     async handle(request) {
       try {

@@ -2,7 +2,7 @@
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { PlainRequest } from "../../http/exchange.ts";
-import { createLostHandler, type LostPort } from "./lost.ts";
+import { createLostHandler, type LostMessageSource } from "./lost.ts";
 
 const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a-uuid" };
 
@@ -11,7 +11,7 @@ const FULL = 99;
 
 function setUp() {
   const givenUp: unknown[] = [];
-  const replica: ReturnType<LostPort> = {
+  const replica: ReturnType<LostMessageSource> = {
     isLeader: true,
     lost: { count: 1, list: () => [MESSAGE] },
     giveUpLost: (refs, done) => {

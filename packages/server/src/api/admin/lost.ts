@@ -18,10 +18,10 @@ const OFFSET_MAX = 0xffff_ffff;
 type LostRefs = Parameters<Replica["giveUpLost"]>[0];
 
 /** Returns this node's replica, or undefined while the replica is still opening. */
-export type LostPort = () => Pick<Replica, "isLeader" | "lost" | "giveUpLost"> | undefined;
+export type LostMessageSource = () => Pick<Replica, "isLeader" | "lost" | "giveUpLost"> | undefined;
 
 /** Creates the handler for `/lostz`. */
-export function createLostHandler(getReplica: LostPort): PlainHandler {
+export function createLostHandler(getReplica: LostMessageSource): PlainHandler {
   return {
     async handle(request) {
       const replica = getReplica();

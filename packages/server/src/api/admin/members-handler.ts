@@ -32,14 +32,14 @@ const joinRequestSchema = z.object({
 });
 
 /** Dependencies of the membership handlers. */
-export interface MembersHandlerParts {
+export interface MembersHandlerDeps {
   readonly members: Members;
   /** The leader's client URL, or undefined while there is no leader. */
   leaderUrl(): string | undefined;
 }
 
 /** Creates the handler for `/members`. */
-export function createMembersHandler(deps: MembersHandlerParts): PlainHandler {
+export function createMembersHandler(deps: MembersHandlerDeps): PlainHandler {
   return handlerOf(deps, async (request) => {
     const { members } = deps;
     if (request.method === "GET") {
@@ -64,14 +64,14 @@ export function createMembersHandler(deps: MembersHandlerParts): PlainHandler {
 }
 
 /** Creates the handler for `/join`. */
-export function createJoinHandler(deps: MembersHandlerParts): PlainHandler {
+export function createJoinHandler(deps: MembersHandlerDeps): PlainHandler {
   return handlerOf(deps, (request) =>
     deps.members.join(read(joinRequestSchema, request, "the join request")),
   );
 }
 
 function handlerOf(
-  { members, leaderUrl }: MembersHandlerParts,
+  { members, leaderUrl }: MembersHandlerDeps,
   respond: (request: PlainRequest) => Promise<unknown>,
 ): PlainHandler {
   return {

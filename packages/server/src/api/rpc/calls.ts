@@ -38,7 +38,7 @@ import type {
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
-import { describeWrongId, describeWrongMessage } from "./check-message.ts";
+import { validateId, validateMessage } from "./check-message.ts";
 import { checkTags } from "./check-tags.ts";
 
 /** The caller of one call. The transport creates one per call. */
@@ -138,7 +138,7 @@ export async function send(
   }
   return executeValidEntries(
     messages,
-    (message) => describeWrongMessage(message, LIMITS),
+    (message) => validateMessage(message, LIMITS),
     (valid) => broker.send(context, queue, valid),
   );
 }
@@ -171,7 +171,7 @@ export function receive(
 ): Promise<Delivery> {
   const { queue, visibilityTimeoutMs, waitMs, attemptId } = request;
   const context = contextFor(caller, queue, request.requestId);
-  const problem = describeWrongId("attempt_id", attemptId);
+  const problem = validateId("attempt_id", attemptId);
   if (problem !== undefined) throw problem;
   const maxMessages = request.maxMessages === 0 ? 1 : request.maxMessages;
   const maxBytes = request.maxBytes ?? LIMITS.receiveBytes.max;

@@ -10,10 +10,7 @@ const NUMBER_BYTES_MAX = 64;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
 /** Returns the error for an invalid message, or undefined if the message is valid. */
-export function describeWrongMessage(
-  message: NewMessage,
-  limits: Limits,
-): KQueueyError | undefined {
+export function validateMessage(message: NewMessage, limits: Limits): KQueueyError | undefined {
   const { body, delayMs, attributes, traceHeader } = message;
   if (body.length === 0) return invalid("the body is empty; it must have at least one byte");
   if (delayMs !== undefined) {
@@ -26,14 +23,14 @@ export function describeWrongMessage(
     );
   }
   const idError =
-    describeWrongId("group_id", message.groupId) ??
-    describeWrongId("deduplication_id", message.deduplicationId);
+    validateId("group_id", message.groupId) ??
+    validateId("deduplication_id", message.deduplicationId);
   if (idError !== undefined) return idError;
   return attributes.length === 0 ? undefined : validateAttributes(attributes, limits);
 }
 
 /** Validates a group id, deduplication id or receive attempt id. Returns undefined if the id is valid or absent. */
-export function describeWrongId(name: string, id: string | undefined): KQueueyError | undefined {
+export function validateId(name: string, id: string | undefined): KQueueyError | undefined {
   if (id === undefined || /^[!-~]{1,128}$/.test(id)) return undefined;
   return new KQueueyError(
     "INVALID_ARGUMENT",

@@ -74,7 +74,7 @@ export function connectErrorJson(error: KQueueyError): Uint8Array {
  * Adds an `ErrorDetail` to an error response that the Connect library produced itself (invalid JSON, invalid protobuf,
  * body too large). Returns undefined if `body` already has details or is not a Connect error.
  */
-export function completeError(
+export function addErrorDetail(
   status: number,
   body: Uint8Array,
 ): { readonly status: number; readonly body: Uint8Array } | undefined {

@@ -24,8 +24,14 @@ import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
 import { limitWaiting } from "../../http/respond.ts";
 import type { Caller } from "./calls.ts";
-import { completeError, connectErrorJson, toConnectError } from "./connect-errors.ts";
-import { CALL_ID, CALLER, HANDOVER, type OnFault, registerServices } from "./connect-services.ts";
+import { addErrorDetail, connectErrorJson, toConnectError } from "./connect-errors.ts";
+import {
+  CALL_ID,
+  CALLER,
+  DELIVERY_TRACKER,
+  type OnFault,
+  registerServices,
+} from "./connect-services.ts";
 
 /** The handler serves every path with this prefix. */
 export const RPC_PATH_PREFIX = "/kqueuey.v1.";
@@ -103,7 +109,7 @@ async function serve(exchange: Exchange): Promise<void> {
   const callId = callIdOf(typeof given === "string" ? given : undefined, () => crypto.randomUUID());
   response.setHeader(CALL_ID_HEADER, callId);
   const values = createContextValues()
-    .set(HANDOVER, (delivery) => trackDelivery(response, delivery))
+    .set(DELIVERY_TRACKER, (delivery) => trackDelivery(response, delivery))
     .set(CALL_ID, callId);
   let reply: UniversalServerResponse;
   try {
@@ -219,7 +225,7 @@ async function withErrorDetail(
   // The library has already compressed a long body.
   const body = header.get("content-encoding") === "gzip" ? gunzipSync(sent) : sent;
   header.delete("content-encoding");
-  const detailed = completeError(response.status, body) ?? { status: response.status, body };
+  const detailed = addErrorDetail(response.status, body) ?? { status: response.status, body };
   header.set("content-length", String(detailed.body.length));
   return { ...response, status: detailed.status, header, body: iterate(detailed.body) };
 }

@@ -15,7 +15,7 @@ import { type Administration, createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
-import { createLooks } from "./looks.ts";
+import { createInspection } from "./looks.ts";
 import {
   fromExtendEntries,
   fromReceiveRequest,
@@ -29,11 +29,11 @@ import {
 import { watched } from "./watching.ts";
 
 /** Takes over a delivery whose response is about to be written, and reports the outcome of the write to it. */
-export type Handover = (delivery: Delivery) => void;
+export type DeliveryTracker = (delivery: Delivery) => void;
 
 /** Context key for the call's `DeliveryTracker`. By default a delivery counts as written. */
-export const HANDOVER: ContextKey<Handover> = createContextKey<Handover>((delivery) =>
-  delivery.written(),
+export const DELIVERY_TRACKER: ContextKey<DeliveryTracker> = createContextKey<DeliveryTracker>(
+  (delivery) => delivery.written(),
 );
 
 /** Context key for the authenticated caller. The default is the anonymous caller. */
@@ -85,7 +85,7 @@ export function registerServices(
     ...administrativeMethods(administration, run),
     ...messageMethods(broker, run),
   });
-  const inspection = createLooks(broker);
+  const inspection = createInspection(broker);
   router.service(LookService, {
     peekMessages: (request, context) =>
       run(context, (caller) => inspection.peekMessages(caller, request)),
@@ -166,7 +166,7 @@ function messageMethods(broker: Broker, run: Run): Omit<QueueMethods, Administra
           delivery.undelivered();
           return { messages: [] };
         }
-        context.values.get(HANDOVER)(delivery);
+        context.values.get(DELIVERY_TRACKER)(delivery);
         const { bodiesAsData } = request;
         return { messages: delivery.messages.map((m) => toReceivedMessage(m, bodiesAsData)) };
       }),

@@ -33,7 +33,7 @@ const BODY_BYTES_DEFAULT = 1_024;
 const STATS_LIMIT_DEFAULT = 100;
 
 /** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
-export interface Looks {
+export interface Inspection {
   peekMessages(
     caller: Caller,
     request: PeekMessagesRequest,
@@ -49,7 +49,7 @@ export interface Looks {
 }
 
 /** Implements the inspection methods on `broker`. */
-export function createLooks(broker: Broker): Looks {
+export function createInspection(broker: Broker): Inspection {
   return {
     async peekMessages(caller, request) {
       const context = contextFor(caller, request.queue, "");

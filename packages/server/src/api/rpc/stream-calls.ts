@@ -52,10 +52,10 @@ import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
 import { createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
-import { createLooks } from "./looks.ts";
+import { createInspection } from "./looks.ts";
 
 /** The result of a stream call. */
-export interface StreamAnswer {
+export interface StreamResponse {
   /** Writes the response's payload. */
   readonly encode: (writer: WireWriter) => void;
   /** Set for a receive. The connection must report to it whether the response was written. */
@@ -63,9 +63,9 @@ export interface StreamAnswer {
 }
 
 /** Executes the request in `frame`. On failure it throws or rejects with a `KQueueyError`. */
-export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamAnswer>;
+export type StreamCall = (caller: Caller, frame: Frame) => Promise<StreamResponse>;
 
-function respondWith(encode: (writer: WireWriter) => void): StreamAnswer {
+function respondWith(encode: (writer: WireWriter) => void): StreamResponse {
   return { encode, delivery: undefined };
 }
 
@@ -209,7 +209,7 @@ function administrativeCalls(
 type InspectionMethod = "peekMessages" | "explainMessage" | "listQueueFigures";
 
 function inspectionCalls(broker: Broker): Readonly<Record<InspectionMethod, StreamCall>> {
-  const inspection = createLooks(broker);
+  const inspection = createInspection(broker);
   return {
     peekMessages: schemaCall(
       PeekMessagesRequestSchema,

@@ -34,7 +34,7 @@ import { withCallId } from "../../broker/call-id.ts";
 import { HangUp, KnownCall } from "../../broker/call-signal.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
-import type { StreamAnswer, StreamCall } from "./stream-calls.ts";
+import type { StreamCall, StreamResponse } from "./stream-calls.ts";
 import { decode } from "./stream-calls.ts";
 import type { StreamSocket } from "./stream-socket.ts";
 
@@ -335,7 +335,7 @@ export class StreamConnection {
       });
   }
 
-  #onAnswer(requestId: number, method: Method, answer: StreamAnswer): void {
+  #onAnswer(requestId: number, method: Method, answer: StreamResponse): void {
     const call = this.#calls.get(requestId);
     const unwanted = call?.hangUp?.aborted ?? false;
     this.#endCall(requestId);
@@ -349,7 +349,7 @@ export class StreamConnection {
 
   #deliver(
     about: { readonly requestId: number; readonly method: Method; readonly unwanted: boolean },
-    answer: StreamAnswer,
+    answer: StreamResponse,
     delivery: Delivery,
   ): void {
     const { requestId, method } = about;
@@ -389,7 +389,7 @@ export class StreamConnection {
     }
   }
 
-  #respond(header: FrameHeader, answer: StreamAnswer, done?: SendDone): void {
+  #respond(header: FrameHeader, answer: StreamResponse, done?: SendDone): void {
     const { node } = this.#context;
     const leaderUrl = node.leaderUrl();
     // The hint spares the next call a hop; a client that is at the leader needs none.
@@ -470,7 +470,7 @@ function reusing(writer: WireWriter, bytes: Uint8Array, done: SendDone | undefin
 
 const INTERNAL = new KQueueyError("INTERNAL", "an internal fault; the node's log has it");
 const CANCELLED = new KQueueyError("CANCELLED", "the caller ended the call");
-const NOTHING: StreamAnswer = { encode: () => undefined, delivery: undefined };
+const NOTHING: StreamResponse = { encode: () => undefined, delivery: undefined };
 
 function malformed(reason: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", `malformed stream: ${reason}`);
