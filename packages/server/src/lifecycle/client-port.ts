@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { STREAM_PATH } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access.ts";
+import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import { createBackupHandler } from "../api/admin/backup-handler.ts";
 import {
   CONSOLE_FOLDERS,
@@ -13,7 +13,7 @@ import {
   isConsoleRequest,
 } from "../api/admin/console-handler.ts";
 import { createHealthHandlers } from "../api/admin/health.ts";
-import { createLostHandler } from "../api/admin/lost.ts";
+import { createLostHandler } from "../api/admin/lost-messages-handler.ts";
 import {
   createJoinHandler,
   createMembersHandler,

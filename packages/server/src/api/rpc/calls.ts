@@ -38,8 +38,8 @@ import type {
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
 import type { CallSignal } from "../../broker/call-signal.ts";
-import { validateId, validateMessage } from "./check-message.ts";
-import { checkTags } from "./check-tags.ts";
+import { validateId, validateMessage } from "./message-validation.ts";
+import { checkTags } from "./tag-validation.ts";
 
 /** The caller of one call. The transport creates one per call. */
 export interface Caller {

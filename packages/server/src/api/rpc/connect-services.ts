@@ -15,7 +15,7 @@ import { type Administration, createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";
 import { toConnectError } from "./connect-errors.ts";
-import { createInspection } from "./looks.ts";
+import { createInspection } from "./inspection.ts";
 import {
   fromExtendEntries,
   fromReceiveRequest,

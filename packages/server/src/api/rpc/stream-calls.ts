@@ -52,7 +52,7 @@ import type { Broker, Delivery, PackedMessages } from "../../broker/broker.ts";
 import { createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, sendPacked, tombstone } from "./calls.ts";
-import { createInspection } from "./looks.ts";
+import { createInspection } from "./inspection.ts";
 
 /** The result of a stream call. */
 export interface StreamResponse {

@@ -2,7 +2,7 @@
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { PlainRequest } from "../../http/exchange.ts";
-import { createLostHandler, type LostMessageSource } from "./lost.ts";
+import { createLostHandler, type LostMessageSource } from "./lost-messages-handler.ts";
 
 const MESSAGE = { entry: logIndex(7), offset: 30, queue: "orders", messageId: "a-uuid" };
 

@@ -4,7 +4,7 @@ import { ClusterKeys } from "../../auth/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/key-admin.ts";
 import { HangUp } from "../../broker/call-signal.ts";
 import { memorySettings } from "../../broker/cluster-settings.ts";
-import { createAccessHandler } from "./access.ts";
+import { createAccessHandler } from "./access-handler.ts";
 
 function setUp() {
   const settings = memorySettings();
