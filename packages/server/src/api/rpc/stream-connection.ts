@@ -1,12 +1,12 @@
 /**
- * One client's stream: its handshake, its calls in flight, its answers.
+ * The server side of one client's WebSocket stream: the handshake, the calls in flight and their responses.
  *
- *     greeting --hello--> open --close, garbage, slow reader, hang-up--> closed
+ *     handshake --hello--> open --close, malformed frame, slow reader, disconnect--> closed
  *
- * Bounded: calls in flight (one more is throttled), bytes of requests in hand (the socket is not read
- * meanwhile), bytes of answers that the client does not take (not read either; a delivery is undone; a
- * client that takes nothing for long is cut off). A hang-up or a cancel aborts the call's signal, so a
- * waiting receive is granted nothing. Whatever bytes a client sends, it gets a typed error at worst.
+ * Three things are bounded. Calls beyond the in-flight limit are throttled. While too many request bytes are in flight,
+ * the socket is paused. While too many response bytes are unread, the socket is paused and deliveries are undone, and a
+ * client that reads nothing for too long is disconnected. A disconnect or a cancel frame aborts the call's signal, so a
+ * waiting receive is granted no messages. Malformed input causes at most a typed error.
  */
 import { create, toBinary } from "@bufbuild/protobuf";
 import { TransientMap } from "@kqueuey/base";
@@ -38,23 +38,23 @@ import type { StreamCall, StreamResponse } from "./stream-calls.ts";
 import { decode } from "./stream-calls.ts";
 import type { StreamSocket } from "./stream-socket.ts";
 
-/** What a stream bears. Sizes in bytes, times in ms. */
+/** Per-connection limits of the stream. */
 export interface StreamLimits {
-  /** Calls in flight on one connection. */
+  /** The maximum number of calls in flight. */
   readonly requestsInFlightMax: number;
-  /** Frames of calls in flight on one connection; past it the socket is not read. */
+  /** The maximum total size of the request frames in flight. Beyond it the socket is paused. */
   readonly requestBytesInFlightMax: number;
-  /** Answers not yet taken by the client, past which the socket is not read and deliveries are undone. */
+  /** The maximum size of unread responses. Beyond it the socket is paused and deliveries are undone. */
   readonly sendBufferBytesMax: number;
-  /** How long a client may leave a full send buffer untouched before it is cut off. */
+  /** How long the send buffer may stay full before the client is disconnected. */
   readonly slowReaderTimeoutMs: number;
-  /** How long a client has to say hello. */
+  /** How long a client may take to send its hello frame. */
   readonly handshakeTimeoutMs: number;
-  /** A client that was silent for so long is pinged; silent for twice as long, it is cut off. */
+  /** A client that is idle for this long is pinged. After twice as long it is disconnected. */
   readonly pingIntervalMs: number;
 }
 
-/** Limits that suit a small machine. */
+/** The default limits, sized for a small machine. */
 export const STREAM_LIMITS: StreamLimits = {
   requestsInFlightMax: REQUESTS_IN_FLIGHT_MAX,
   requestBytesInFlightMax: 16 * 1_048_576,
@@ -64,24 +64,24 @@ export const STREAM_LIMITS: StreamLimits = {
   pingIntervalMs: 20_000,
 };
 
-/** What the stream tells clients of this node. */
+/** The information about this node that the stream reports to clients. */
 export interface StreamNode {
   readonly clusterId: string;
   readonly nodeId: number;
   /** This node's own client URL. */
   readonly clientUrl: () => string;
-  /** Client URL of the leader of group 0, this node's own included; undefined while unknown. */
+  /** The client URL of the leader of group 0, which may be this node. Undefined while the leader is unknown. */
   readonly leaderUrl: () => string | undefined;
-  /** What all nodes of the cluster know, as this one has learnt. */
+  /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
 }
 
-/** What all connections of a node share. */
+/** State shared by all stream connections of a node. */
 export interface StreamContext {
   readonly node: StreamNode;
   readonly limits: StreamLimits;
   readonly calls: Readonly<Record<keyof typeof METHOD, StreamCall>>;
-  /** Frames are encoded in one go, so one writer serves all. */
+  /** Frames are encoded synchronously, so all connections can share one writer. */
   readonly writer: WireWriter;
   readonly monotonicMs: () => number;
   readonly onFault: OnFault;
@@ -97,37 +97,38 @@ const CLOSE = {
 
 const STOPPING = "the node is stopping";
 
-/** Clients take more than one welcome from this protocol version on. */
+/** The first protocol version in which clients accept repeated welcome frames. */
 const WELCOMES_VERSION = 9;
 
 const ANYBODY = { principal: "anonymous" };
 
 type SendDone = (error?: Error | null) => void;
 
-/** A WebSocket, or what does the same without a network. */
+/** A WebSocket, or an in-memory equivalent. */
 export type FrameSocket = Pick<StreamSocket, keyof StreamSocket>;
 
 interface Call {
   readonly bytes: number;
-  /** Ends this call alone; undefined for calls that never wait long. */
+  /** Cancels only this call. Undefined for calls that never wait long. */
   readonly hangUp: HangUp | undefined;
 }
 
+/** Runs the stream protocol on one socket. */
 export class StreamConnection {
   readonly #context: StreamContext;
   readonly #socket: FrameSocket;
   readonly #caller: Omit<Caller, "signal">;
   readonly #calls = new TransientMap<number, Call>();
-  /** What request ids of its calls begin with. */
+  /** The prefix of the request ids of this connection's calls. */
   readonly #name = crypto.randomUUID().slice(0, 8);
-  /** Aborted when the client is gone. */
+  /** Aborted when the client disconnects. */
   readonly #hangUp = new HangUp();
   #state: "greeting" | "open" | "closed" = "greeting";
   #hello: StreamHello | undefined;
-  /** The feature level that the client was told. */
+  /** The feature level most recently sent to the client. */
   #toldLevel = 0;
   #requestBytes = 0;
-  /** Since when the socket is not read because the client does not read; undefined while it is. */
+  /** When the send buffer became full, or undefined while it is not full. */
   #fullSinceMs: number | undefined;
   #paused = false;
   #heardAtMs: number;
@@ -146,12 +147,12 @@ export class StreamConnection {
     socket.onDrain(() => this.#regulate());
   }
 
-  /** Calls that are under way. */
+  /** The number of calls in flight. */
   get inFlight(): number {
     return this.#calls.size;
   }
 
-  /** A WebSocket message arrived. */
+  /** Handles an incoming WebSocket message. */
   onMessage(bytes: Uint8Array, isBinary: boolean): void {
     this.onHeard();
     if (this.#state === "closed") return;
@@ -166,12 +167,12 @@ export class StreamConnection {
     }
   }
 
-  /** Anything at all came from the client. */
+  /** Records activity from the client, which resets the idle timer. */
   onHeard(): void {
     this.#heardAtMs = this.#context.monotonicMs();
   }
 
-  /** The WebSocket is gone, for whatever reason. */
+  /** Handles the closing of the WebSocket, for any reason, by aborting all calls. */
   onClose(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
@@ -179,7 +180,7 @@ export class StreamConnection {
     for (const call of this.#calls.values()) call.hangUp?.abort();
   }
 
-  /** Enforces what depends on time; called every second or so. */
+  /** Enforces timeouts, sends pings and announces a new feature level. Called about once a second. */
   sweep(): void {
     const { limits } = this.#context;
     const nowMs = this.#context.monotonicMs();
@@ -193,7 +194,7 @@ export class StreamConnection {
     } else if (this.#fullSinceMs !== undefined) {
       if (nowMs - this.#fullSinceMs >= limits.slowReaderTimeoutMs) this.#socket.terminate();
     } else if (this.#paused) {
-      // Not read, so its pongs are not heard: silence means nothing.
+      // The socket is paused, so pongs are not read and idle time must not count.
       this.#heardAtMs = nowMs;
     } else if (silentMs >= 2 * limits.pingIntervalMs) {
       this.#socket.terminate();
@@ -202,7 +203,7 @@ export class StreamConnection {
     }
   }
 
-  /** Asks the client to go elsewhere; calls go on meanwhile. */
+  /** Asks the client to reconnect to another node. Calls continue in the meantime. */
   goAway(reason: string): void {
     if (this.#state !== "open") return;
     this.#isToldToGo = true;
@@ -215,10 +216,11 @@ export class StreamConnection {
     this.#send({ requestId: 0, kind: FRAME_KIND.goAway }, (writer) => writer.raw(payload));
   }
 
-  /** Closes as soon as no call is in flight. */
+  /** Closes the connection as soon as no call is in flight. */
   drain(): void {
     this.#draining = true;
-    // It came after the others were told. Without a word it would go on making calls, and never be done.
+    // This client connected after the others were sent a go-away. Without one it would keep making calls, and the drain
+    // would never finish.
     if (!this.#isToldToGo) this.goAway(STOPPING);
     this.#maybeClose();
   }
@@ -273,7 +275,10 @@ export class StreamConnection {
     this.#sendWelcome(hello);
   }
 
-  /** A new cluster agrees on its level a moment after it takes calls, an old one when an operator says so. */
+  /**
+   * Sends another welcome frame if the feature level has risen. That happens shortly after a new cluster starts to
+   * accept calls, and when an operator upgrades an existing cluster.
+   */
   #tellLevel(): void {
     const hello = this.#hello;
     if (hello === undefined || hello.protocolVersion < WELCOMES_VERSION) return;
@@ -315,7 +320,7 @@ export class StreamConnection {
       this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
       return;
     }
-    // Only a receive waits for long, so only it is worth a signal of its own.
+    // Only a receive can wait for long, so only a receive gets an abort signal of its own.
     const hangUp = method === METHOD.receive ? new HangUp() : undefined;
     const signal = new KnownCall(hangUp ?? this.#hangUp, this.#name, requestId);
     const call: Call = { bytes: frame.bytes.length, hangUp };
@@ -359,7 +364,8 @@ export class StreamConnection {
     }
     if (about.unwanted) {
       delivery.undelivered();
-      // The same word as for a cancel that came before the grant: the client need not wait to know that nothing comes.
+      // Respond as for a cancel that arrived before the grant, so that the client knows at once that no messages are
+      // coming.
       this.#fail(requestId, CANCELLED, method);
       return;
     }
@@ -392,7 +398,7 @@ export class StreamConnection {
   #respond(header: FrameHeader, answer: StreamResponse, done?: SendDone): void {
     const { node } = this.#context;
     const leaderUrl = node.leaderUrl();
-    // The hint spares the next call a hop; a client that is at the leader needs none.
+    // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
     const needless = leaderUrl === undefined || leaderUrl === node.clientUrl();
     this.#send(needless ? header : { leaderUrl, ...header }, answer.encode, done);
   }
@@ -403,11 +409,11 @@ export class StreamConnection {
     this.#calls.delete(requestId);
     this.#requestBytes -= call.bytes;
     this.#regulate();
-    // The answer to this very call is written first.
+    // Deferred so that this call's response is written before the connection closes.
     if (this.#draining) queueMicrotask(() => this.#maybeClose());
   }
 
-  /** Answers one call with an error. */
+  /** Sends an error response for one call. */
   #fail(requestId: number, error: KQueueyError, method?: Method): void {
     if (this.#state === "closed") return;
     const header = {
@@ -418,7 +424,7 @@ export class StreamConnection {
     this.#send(header, (writer) => encodeErrorDetail(writer, error));
   }
 
-  /** Says what was wrong with the connection as a whole, and ends it. */
+  /** Sends a connection-level error and closes the connection. */
   #refuse(error: KQueueyError, code: number): void {
     this.#fail(0, error);
     // A close reason has at most 123 bytes (RFC 6455, section 5.5).
@@ -443,7 +449,9 @@ export class StreamConnection {
     this.#regulate();
   }
 
-  /** Reads the socket exactly while there is room for more requests and for their answers. */
+  /**
+   * Applies backpressure: pauses the socket while the request or response limit is exceeded, and resumes it otherwise.
+   */
   #regulate(): void {
     const { limits } = this.#context;
     const full = this.#socket.bufferedBytes > limits.sendBufferBytesMax;
@@ -457,10 +465,10 @@ export class StreamConnection {
   }
 }
 
-/** Frames from this size on have memory of their own, which is worth using again. */
+/** Frames of at least this size have their own buffer, which is worth reusing. */
 const LARGE_FRAME_BYTES = 16 * 1024;
 
-/** Only what was written is surely read by nobody any more. */
+/** Returns the buffer to the writer after a successful write. After a failed write the socket may still refer to it. */
 function reusing(writer: WireWriter, bytes: Uint8Array, done: SendDone | undefined): SendDone {
   return (error) => {
     if (error === undefined || error === null) writer.giveBack(bytes);

@@ -1,4 +1,7 @@
-/** The stream's WebSocket endpoint: takes upgrades over from the listener and looks after the connections. */
+/**
+ * The WebSocket endpoint of the native API's stream. It takes over upgrade requests from the listener and manages the
+ * resulting connections.
+ */
 import { FRAME_BYTES_MAX, WireWriter } from "@kqueuey/contract";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { Broker } from "../../broker/broker.ts";
@@ -12,16 +15,18 @@ import { StreamSocket } from "./stream-socket.ts";
 
 type UpgradeArguments = Parameters<WebSocketServer["handleUpgrade"]>;
 
+/** Options for `StreamEndpoint`. */
 export interface StreamEndpointOptions {
   readonly node: StreamNode;
   readonly limits?: Partial<StreamLimits>;
-  /** A clock whose differences count; the host's unless given. */
+  /** A monotonic clock. Defaults to `performance.now`. */
   readonly monotonicMs?: () => number;
   readonly onFault: OnFault;
 }
 
 const SWEEP_INTERVAL_MS = 1_000;
 
+/** Accepts stream connections, enforces their timeouts and drains them on shutdown. */
 export class StreamEndpoint {
   readonly #context: StreamContext;
   readonly #connections = new Map<StreamConnection, StreamSocket>();
@@ -30,11 +35,11 @@ export class StreamEndpoint {
     clientTracking: false,
     maxPayload: FRAME_BYTES_MAX,
     perMessageDeflate: false,
-    // Many small frames in one packet are handled at once; a promise between each would cost more than they do.
+    // Handle all frames of a packet synchronously: deferring each one would cost more than processing it.
     allowSynchronousEvents: true,
   });
   readonly #timer: ReturnType<typeof setInterval>;
-  /** Called when the last connection is gone; set while stopping. */
+  /** Set during shutdown, and called when the last connection has closed. */
   #onEmpty: (() => void) | undefined;
 
   constructor(broker: Broker, options: StreamEndpointOptions) {
@@ -50,14 +55,14 @@ export class StreamEndpoint {
     this.#timer.unref();
   }
 
-  /** Connections that are open. */
+  /** The number of open connections. */
   get connections(): number {
     return this.#connections.size;
   }
 
   /**
-   * Takes over the socket of an upgrade request for `STREAM_PATH`, whose calls are `caller`'s; answers 400 to what is
-   * no WebSocket.
+   * Takes over the socket of an upgrade request for `STREAM_PATH`. Calls on it are made as `caller`. A request that is
+   * not a valid WebSocket handshake gets a 400.
    */
   upgrade(
     request: UpgradeArguments[0],
@@ -70,17 +75,17 @@ export class StreamEndpoint {
     );
   }
 
-  /** Enforces what depends on time, on every connection. */
+  /** Enforces the timeouts of every connection. */
   sweep(): void {
     for (const connection of this.#connections.keys()) connection.sweep();
   }
 
-  /** Asks every client to go elsewhere. Calls go on. */
+  /** Asks every client to reconnect to another node. Calls continue in the meantime. */
   goAway(reason: string): void {
     for (const connection of this.#connections.keys()) connection.goAway(reason);
   }
 
-  /** Closes each connection when its calls are done, and cuts what is left after `graceMs`. */
+  /** Closes each connection once its calls have finished, and terminates those that remain after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     clearInterval(this.#timer);
     const emptied = new Promise<void>((resolve) => {
@@ -110,7 +115,7 @@ export class StreamEndpoint {
     });
     webSocket.on("ping", () => connection.onHeard());
     webSocket.on("pong", () => connection.onHeard());
-    // A broken frame or a reset: the library closes the socket itself, "close" follows.
+    // After an invalid frame or a reset, the library closes the socket itself and then emits "close".
     webSocket.on("error", () => undefined);
     webSocket.on("close", () => {
       this.#connections.delete(connection);

@@ -1,13 +1,14 @@
 /**
- * What a stream's connection needs of its WebSocket. Frames that are sent in one turn of the event loop
- * leave in few writes: the socket below is corked at the first and uncorked when the turn's promises have
- * run, which makes answers of one group commit one packet.
+ * Wraps a WebSocket for a stream connection and coalesces its writes. The underlying socket is corked at the first
+ * frame of an event-loop iteration and uncorked after that iteration's promises have run, so the responses of one group
+ * commit share a packet.
  */
 import type { WebSocket, WebSocketServer } from "ws";
 
-/** The socket below a WebSocket, as the listener's upgrade gives it. */
+/** The socket underneath a WebSocket, as provided by the listener's upgrade event. */
 export type UpgradedSocket = Parameters<WebSocketServer["handleUpgrade"]>[1];
 
+/** The WebSocket operations that `StreamConnection` uses. */
 export class StreamSocket {
   readonly #webSocket: WebSocket;
   readonly #socket: UpgradedSocket;
@@ -18,22 +19,24 @@ export class StreamSocket {
     this.#socket = socket;
   }
 
-  /** False once either side began to close. */
+  /** False once either side has started to close the connection. */
   get open(): boolean {
     return this.#webSocket.readyState === this.#webSocket.OPEN;
   }
 
-  /** Bytes that were sent and that the operating system has not taken yet. */
+  /** The number of bytes queued but not yet handed to the operating system. */
   get bufferedBytes(): number {
     return this.#webSocket.bufferedAmount;
   }
 
-  /** Sends a binary frame; `done` hears whether the operating system took it. */
+  /**
+   * Sends a binary frame. `done` is called once the frame has been handed to the operating system, or with an error.
+   */
   send(bytes: Uint8Array, done?: (error?: Error | null) => void): void {
     if (!this.#corked) {
       this.#corked = true;
       this.#socket.cork();
-      // Runs after the promises that are settled now, and before any I/O.
+      // Runs after the pending promise callbacks and before any I/O.
       process.nextTick(() => {
         this.#corked = false;
         this.#socket.uncork();
@@ -42,7 +45,7 @@ export class StreamSocket {
     this.#webSocket.send(bytes, SEND_OPTIONS, done);
   }
 
-  /** Reads no further until `resume`. */
+  /** Stops reading until `resume` is called. */
   pause(): void {
     this.#webSocket.pause();
   }
@@ -51,7 +54,7 @@ export class StreamSocket {
     this.#webSocket.resume();
   }
 
-  /** Calls back whenever what was buffered is gone. */
+  /** Calls `callback` whenever the send buffer has drained. */
   onDrain(callback: () => void): void {
     this.#socket.on("drain", callback);
   }
@@ -60,12 +63,12 @@ export class StreamSocket {
     if (this.open) this.#webSocket.ping();
   }
 
-  /** Says goodbye and closes when what was sent is out. */
+  /** Starts the closing handshake after the queued frames. */
   close(code: number, reason: string): void {
     this.#webSocket.close(code, reason);
   }
 
-  /** Cuts the connection. */
+  /** Destroys the connection immediately. */
   terminate(): void {
     this.#webSocket.terminate();
   }

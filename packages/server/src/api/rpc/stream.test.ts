@@ -1,3 +1,4 @@
+/** Tests the native API's WebSocket stream: handshake, calls, deliveries, malformed input, shutdown and keep-alive. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   CreateQueueRequestSchema,
@@ -59,7 +60,7 @@ async function setUp(limits: Partial<StreamLimits> = {}) {
   return { broker, node, clock, server, client, connect, context, elapse };
 }
 
-/** Turns the event loop until `condition` holds. */
+/** Yields to the event loop until `condition` holds. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise<void>((resolve) => setImmediate(resolve));
 }
@@ -94,7 +95,7 @@ describe("the handshake", () => {
     expect(fromBinary(StreamWelcomeSchema, again.bytes.subarray(again.payloadStart))).toMatchObject(
       { protocolVersion: 9, featureLevel: 2 },
     );
-    // No other welcome came before the answer.
+    // The next frame is the response, so no further welcome was sent.
     for (const each of [client, newer]) {
       each.send(1, ["x"]);
       expect((await each.next()).kind).toBe(FRAME_KIND.response);
@@ -171,7 +172,7 @@ describe("calls", () => {
     expect(outcomes).toMatchObject([
       [{ effective: true }, { effective: true }],
       [{ effective: true }],
-      // Nobody else has it since it was released: its last holder may delete it.
+      // The message has not been redelivered since its release, so its last receipt can still delete it.
       [{ effective: true }, { effective: true }],
     ]);
   });
@@ -353,7 +354,7 @@ describe("deliveries", () => {
     for (let i = 0; i < 40; i++) await broker.send(context, "q", [{ body, attributes: [] }]);
     client.socket.pause();
     for (let id = 1; id <= 40; id++) client.receive(id, { maxMessages: 1 });
-    // Asks on and on, until what it does not read fills every buffer.
+    // Keep sending requests until the unread responses fill every buffer.
     let id = 41;
     await until(() => {
       client.receive(id++, { maxMessages: 1 });
@@ -500,7 +501,7 @@ describe("liveness", () => {
       const pinged = new Promise((resolve) => client.socket.once("ping", resolve));
       elapse(150);
       await pinged;
-      // Its pong came before the answer to this.
+      // The pong is sent before this request, so the server has seen it once the response arrives.
       client.receive(1);
       await client.next();
     }

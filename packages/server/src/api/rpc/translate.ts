@@ -1,7 +1,7 @@
 /**
- * The broker's values and the schema's messages, both ways: the one place where they are turned into
- * each other. Calls of the hot path come in the contract's plain shapes instead and pass by here only
- * on the Connect carrier.
+ * Converts between the broker's values and the generated protobuf messages, in both directions. On the stream, hot-path
+ * calls are decoded directly into the contract's plain types; they pass through this file only on the Connect
+ * transport.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
@@ -49,7 +49,7 @@ import { unpackBodies } from "../../broker/broker.ts";
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
 
-/** A SendRequest in the plain shape. */
+/** Converts a SendRequest to the plain type. Throws MALFORMED_REQUEST. */
 export function fromSendRequest(request: SendRequest): HotSendRequest {
   const { queue, omitSuccesses, requestId } = request;
   const packed = packedOf(request.bodies, Uint32Array.from(request.bodyLengths));
@@ -94,7 +94,7 @@ function fromAttribute(attribute: AttributeMessage): HotAttribute {
   return { name, type: type === "" ? fallback : type, value: bytesOf(attribute.value) };
 }
 
-/** A ReceiveRequest in the plain shape. */
+/** Converts a ReceiveRequest to the plain type. */
 export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
   const { queue, maxMessages, visibilityTimeoutMs, waitMs, maxBytes } = request;
   const { bodiesAsData, packed, attemptId, requestId } = request;
@@ -102,7 +102,7 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
   return { queue, maxMessages, ...times, maxBytes, bodiesAsData, packed, attemptId, requestId };
 }
 
-/** A TombstoneRequest in the plain shape. Throws MALFORMED_REQUEST. */
+/** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */
 export function fromTombstoneRequest(request: TombstoneRequest): HotTombstoneRequest {
   const { queue, receiptHandles, runs, omitSuccesses, requestId } = request;
   for (const { parts } of runs) checkReceiptParts(parts);
@@ -113,7 +113,7 @@ export function fromTombstoneRequest(request: TombstoneRequest): HotTombstoneReq
   return { queue, receiptHandles, runs, omitSuccesses, requestId };
 }
 
-/** The entries of an ExtendRequest in the plain shape. */
+/** Converts the entries of an ExtendRequest to the plain type. */
 export function fromExtendEntries(
   request: ExtendRequest,
 ): readonly { readonly receiptHandle: string; readonly visibilityTimeoutMs: number | undefined }[] {
@@ -123,7 +123,7 @@ export function fromExtendEntries(
   }));
 }
 
-/** The entries of a ReleaseRequest in the plain shape. */
+/** Converts the entries of a ReleaseRequest to the plain type. */
 export function fromReleaseEntries(request: ReleaseRequest): readonly HotReleaseEntry[] {
   return request.entries.map(({ receiptHandle, delayMs, failure, final }) => ({
     receiptHandle,
@@ -133,7 +133,7 @@ export function fromReleaseEntries(request: ReleaseRequest): readonly HotRelease
   }));
 }
 
-/** The results of a send; `index` tells which message each is about. */
+/** Converts send results. `index` is the position of the message in the request. */
 export function toSendResults(
   results: readonly SendResult[],
   omitSuccesses: boolean,
@@ -149,7 +149,7 @@ export function toSendResults(
   return messages;
 }
 
-/** The results of a tombstone, extension or release. */
+/** Converts the results of a tombstone, extend or release call. */
 export function toReceiptResults(
   results: readonly ReceiptResult[],
   omitSuccesses: boolean,
@@ -164,7 +164,7 @@ export function toReceiptResults(
   return messages;
 }
 
-/** A delivered message. A body that is UTF-8 goes as text unless the caller wants bytes. */
+/** Converts a received message. A valid UTF-8 body is returned as text unless `bodiesAsData` is set. */
 export function toReceivedMessage(
   message: ReceivedMessage,
   bodiesAsData: boolean,
@@ -193,7 +193,7 @@ export function toReceivedMessage(
   };
 }
 
-/** A message attribute: text, or bytes where it is binary or no UTF-8. */
+/** Converts a message attribute. The value is returned as bytes if its type is Binary or it is not valid UTF-8. */
 export function toAttribute(
   attribute: HotAttribute,
 ): MessageInitShape<typeof MessageAttributeSchema> {
@@ -207,7 +207,7 @@ export function toAttribute(
   };
 }
 
-/** The attributes that a create or set names. */
+/** Converts the attributes that are present in a CreateQueue or SetQueueAttributes request. */
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
   const { visibilityTimeoutMs, delayMs, retentionMs, maximumMessageBytes } = attributes;
@@ -249,7 +249,7 @@ function fromFifo(fifo: FifoMessage): NonNullable<QueueAttributes["fifo"]> {
   }
 }
 
-/** What a CreateQueueRequest asks for. */
+/** Converts a CreateQueueRequest. */
 export function fromCreateQueueRequest(request: CreateQueueRequest): {
   readonly queue: string;
   readonly attributes: QueueAttributeChanges;
@@ -260,7 +260,7 @@ export function fromCreateQueueRequest(request: CreateQueueRequest): {
   return { queue, attributes: fromAttributes(request.attributes), tags, requestId };
 }
 
-/** What a SetQueueAttributesRequest asks for. Throws INVALID_ARGUMENT when it contradicts itself. */
+/** Converts a SetQueueAttributesRequest. Throws INVALID_ARGUMENT if it both sets and removes the dead-letter policy. */
 export function fromSetQueueAttributesRequest(request: SetQueueAttributesRequest): {
   readonly queue: string;
   readonly attributes: QueueAttributeChanges;
@@ -282,7 +282,7 @@ function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof Queu
   const { deadLetter, fifo, fairness, ...others } = attributes;
   return {
     ...others,
-    // The SQS API can set longer ones than the fields hold.
+    // The SQS API can set durations that do not fit into these 32-bit fields.
     delayMs: Math.min(others.delayMs, UINT32_MAX),
     retentionMs: Math.min(others.retentionMs, UINT32_MAX),
     ...(deadLetter === undefined ? {} : { deadLetter }),
@@ -291,7 +291,7 @@ function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof Queu
   };
 }
 
-/** A queue's description. */
+/** Converts a queue description. */
 export function toDescribeQueueResponse(
   description: QueueDescription,
 ): MessageInitShape<typeof DescribeQueueResponseSchema> {
@@ -312,7 +312,7 @@ export function toDescribeQueueResponse(
   };
 }
 
-/** A move task. */
+/** Converts a move task. */
 export function toMoveTask(task: MoveTask): MessageInitShape<typeof MoveTaskSchema> {
   const { taskId, status, failure = "", destination, messagesPerSecond } = task;
   return {
@@ -327,7 +327,7 @@ export function toMoveTask(task: MoveTask): MessageInitShape<typeof MoveTaskSche
   };
 }
 
-/** The cluster as this node knows it. */
+/** Converts this node's view of the cluster. */
 export function toStatusResponse(
   status: ClusterStatus,
 ): MessageInitShape<typeof StatusResponseSchema> {

@@ -1,4 +1,4 @@
-/** Calls over Connect whose clients do not read the answer. */
+/** Tests Connect calls whose clients do not read the response. */
 import { connect } from "node:net";
 import { expect, test } from "vitest";
 import { createListener } from "../../http/listener.ts";
@@ -12,7 +12,7 @@ const MESSAGES = 4;
 test("who takes nothing of an answer is cut off, and the messages come back", async () => {
   const { broker } = new MemoryCluster();
   await broker.createQueue(CONTEXT, "q", { attributes: {}, extra: {}, tags: {} });
-  // Each byte has six in JSON: more than the system holds for a connection.
+  // Each byte takes six bytes in JSON, so the response exceeds the operating system's socket buffers.
   const message = { body: new Uint8Array(1_000_000).fill(1), attributes: [] };
   for (let sent = 0; sent < MESSAGES; sent++) await broker.send(CONTEXT, "q", [message]);
   const handler = createConnectHandler(broker, {

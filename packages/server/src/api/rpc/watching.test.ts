@@ -1,3 +1,4 @@
+/** Tests the polling loop behind the watch methods. */
 import { StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { watched } from "./watching.ts";

@@ -1,4 +1,4 @@
-/** Answers that go on: what a call gives, said again whenever it has changed. */
+/** Implements server-streaming watch methods by polling a call and sending its result whenever it changes. */
 import { setTimeout as pause } from "node:timers/promises";
 import {
   create,
@@ -10,19 +10,21 @@ import {
 import { equalBytes } from "@kqueuey/base";
 
 const LOOK_EVERY_MS = 2_000;
-/** Who hears nothing for longer may take the node for dead. */
+/** An unchanged result is repeated at this interval, so that the client can tell an idle node from a dead one. */
 const SAY_EVERY_MS = 10_000;
 
+/** Options for `watchResults`. */
 export interface WatchOptions<Schema extends DescMessage> {
   readonly schema: Schema;
   readonly look: () => Promise<MessageInitShape<Schema>>;
-  /** The caller hung up. */
+  /** Aborted when the client disconnects. */
   readonly gone: AbortSignal;
-  /** The node stops: the answer ends. */
+  /** Aborted when the node stops, which ends the stream. */
   readonly stopping: AbortSignal;
   readonly everyMs?: number;
 }
 
+/** Yields the result of `poll` immediately, then on every change and at least every `HEARTBEAT_INTERVAL_MS`. */
 export async function* watched<Schema extends DescMessage>({
   schema,
   look,
@@ -42,7 +44,7 @@ export async function* watched<Schema extends DescMessage>({
       said = bytes;
       saidMs = nowMs;
     }
-    // Rejects when it is over.
+    // The timer rejects when the signal is aborted.
     await pause(everyMs, undefined, { signal }).catch(() => undefined);
   } while (!signal.aborted);
 }

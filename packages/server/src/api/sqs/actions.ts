@@ -1,4 +1,4 @@
-/** The actions of SQS by name. */
+/** The registry of SQS actions, by name. */
 import { addPermission } from "./add-permission.ts";
 import type { SqsAction } from "./call.ts";
 import { cancelMessageMoveTask } from "./cancel-message-move-task.ts";
@@ -51,7 +51,7 @@ const ACTIONS: ReadonlyMap<string, SqsAction> = new Map([
   ["UntagQueue", untagQueue],
 ]);
 
-/** The action of that name; throws UnknownOperation. */
+/** Returns the action with the given name. Throws UnknownOperation. */
 export function findAction(name: string): SqsAction {
   const action = ACTIONS.get(name);
   if (action !== undefined) return action;
@@ -61,5 +61,5 @@ export function findAction(name: string): SqsAction {
   );
 }
 
-/** Names of all actions, in order. */
+/** The names of all actions, sorted. */
 export const ACTION_NAMES: readonly string[] = [...ACTIONS.keys()];

@@ -1,3 +1,4 @@
+/** The SQS AddPermission action. */
 import {
   ACTIONS_MAX,
   checkCount,
@@ -15,7 +16,7 @@ import { invalidParameter, missingParameter } from "./errors.ts";
 import { type Members, requiredText, textList } from "./input.ts";
 import { queueArn, queueNameOf } from "./queue-url.ts";
 
-/** What a queue's owner may let others do; the rest is the owner's. */
+/** The actions that a queue's owner may grant to other accounts. */
 const GRANTABLE: ReadonlySet<string> = new Set([
   "*",
   "CancelMessageMoveTask",
@@ -35,7 +36,7 @@ const GRANTABLE: ReadonlySet<string> = new Set([
   "StartMessageMoveTask",
 ]);
 
-/** What stays with a queue's owner. */
+/** The actions that only the queue's owner may call. */
 const OWNED: ReadonlySet<string> = new Set([
   "AddPermission",
   "CreateQueue",
@@ -47,7 +48,7 @@ const OWNED: ReadonlySet<string> = new Set([
   "UntagQueue",
 ]);
 
-/** AddPermission: one more statement in the queue's policy. */
+/** Appends a statement to the queue's policy. */
 export const addPermission: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const arn = queueArn(call.identity, name);
@@ -68,7 +69,7 @@ export const addPermission: SqsAction = async (call, input) => {
   return NO_OUTPUT;
 };
 
-/** Up to 80 letters, digits, hyphens and underscores. */
+/** Reads `Label`: up to 80 letters, digits, hyphens and underscores. */
 export function readLabel(input: Members): string {
   const label = requiredText(input, "Label");
   if (/^[A-Za-z0-9_-]{1,80}$/.test(label)) return label;
@@ -108,7 +109,7 @@ function readStatement(
   };
 }
 
-/** The service writes a list of one as the one. */
+/** Amazon SQS writes a single-element list as the element itself. */
 function oneOrAll(values: readonly string[]): string | readonly string[] {
   const [first] = values;
   return values.length === 1 && first !== undefined ? first : values;

@@ -1,11 +1,11 @@
-/** Which attributes a receive asks for: by name, by prefix, or all. */
+/** Parses which attributes a ReceiveMessage request selects: by name, by prefix, or all. */
 import type { MessageAttribute } from "../../broker/broker.ts";
 import { type Members, textList } from "./input.ts";
 
-/** Whether the system attribute `name` is asked for. */
+/** Returns whether the system attribute `name` is selected. */
 export type SystemSelection = (name: string) => boolean;
 
-/** `MessageSystemAttributeNames`, or `AttributeNames` where only the older list is given. Unknown names match nothing. */
+/** Reads `MessageSystemAttributeNames`, falling back to the older `AttributeNames`. Unknown names match nothing. */
 export function readSystemSelection(input: Members): SystemSelection {
   const newer = textList(input, "MessageSystemAttributeNames");
   const names = newer.length > 0 ? newer : textList(input, "AttributeNames");
@@ -14,12 +14,15 @@ export function readSystemSelection(input: Members): SystemSelection {
   return (name) => names.includes(name);
 }
 
-/** Those of `attributes` that `MessageAttributeNames` asks for. */
+/** Filters message attributes down to those that `MessageAttributeNames` selects. */
 export type AttributeSelection = (
   attributes: readonly MessageAttribute[],
 ) => readonly MessageAttribute[];
 
-/** "All", ".*" and "*" are everything; "prefix.*" is what begins with the prefix (the dot is part of the wildcard). */
+/**
+ * Reads `MessageAttributeNames`. "All", ".*" and "*" select everything. "prefix.*" selects the names that begin with
+ * "prefix"; the dot is part of the wildcard.
+ */
 export function readAttributeSelection(input: Members): AttributeSelection {
   const names = textList(input, "MessageAttributeNames");
   if (names.length === 0) return () => [];

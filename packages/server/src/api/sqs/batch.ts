@@ -1,6 +1,6 @@
 /**
- * Batches: some entries (ten, as the service has it) with ids of their own. A fault of the batch refuses it
- * whole; a fault of one entry fails that entry alone.
+ * Shared logic of the SQS batch actions. A batch has a limited number of entries (ten in Amazon SQS), each with a
+ * unique id. An error in the batch itself rejects the whole request; an error in one entry fails only that entry.
  */
 import { must } from "@kqueuey/base";
 import type { ReceiptResult } from "../../broker/broker.ts";
@@ -9,15 +9,16 @@ import { echo, missingParameter, SqsError } from "./errors.ts";
 import { type Members, optionalStructures, optionalText } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
 
+/** One entry of a batch request. */
 export interface BatchEntry {
   readonly id: string;
   readonly input: Members;
 }
 
-/** What became of an entry: members of its answer besides the id, or why it failed. */
+/** The result of one entry: its response members other than the id, or its error. */
 export type EntryOutcome = Members | SqsError;
 
-/** The entries of `Entries`, by the rules of a batch; `shape` is the entry's name in SQS's model. */
+/** Reads and validates `Entries`. `shape` is the name of the entry type in the SQS model, for error messages. */
 export function readEntries(
   input: Members,
   shape: string,
@@ -52,7 +53,7 @@ export function readEntries(
   });
 }
 
-/** Reads every entry; one whose reader throws an `SqsError` has that error in its place. */
+/** Parses every entry. If `read` throws an `SqsError`, that error takes the entry's position in the result. */
 export function readEach<T>(
   entries: readonly BatchEntry[],
   read: (input: Members, at: number) => T,
@@ -68,8 +69,8 @@ export function readEach<T>(
 }
 
 /**
- * Lets `perform` work on what was read well, in order, and joins its outcomes with the faults. When
- * nothing was read well, the queue must be there all the same.
+ * Calls `perform` with the valid items, in order, and merges its outcomes with the errors of the invalid ones. If no
+ * item is valid, it still checks that the queue exists.
  */
 export async function performEach<T, Outcome>(
   target: { readonly call: SqsCall; readonly queue: string },
@@ -90,7 +91,10 @@ export async function performEach<T, Outcome>(
   });
 }
 
-/** The outcomes of entries that name a receipt each; `refusal` says what a result means for SQS. */
+/**
+ * Converts receipt results into entry outcomes. `toError` returns the SQS error for a result, or undefined for a
+ * success.
+ */
 export function receiptOutcomes<T>(
   items: readonly T[],
   results: readonly ReceiptResult[],
@@ -101,7 +105,7 @@ export function receiptOutcomes<T>(
   );
 }
 
-/** `Successful` and `Failed`, each only when it has entries. */
+/** Builds a batch response. `Successful` and `Failed` are omitted when they are empty. */
 export function batchAnswer(
   entries: readonly BatchEntry[],
   outcomes: readonly EntryOutcome[],

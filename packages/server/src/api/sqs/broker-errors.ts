@@ -1,8 +1,8 @@
-/** What the cluster refuses, in the words of SQS. */
+/** Maps broker errors to SQS errors. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { SqsError, type SqsErrorName } from "./errors.ts";
 
-/** SQS's error for every error of ours. */
+/** The SQS error for each KQueuey error code. */
 const KINDS: Readonly<Record<ErrorCode, SqsErrorName>> = {
   QUEUE_NOT_FOUND: "QueueDoesNotExist",
   QUEUE_EXISTS: "QueueNameExists",
@@ -36,7 +36,7 @@ const KINDS: Readonly<Record<ErrorCode, SqsErrorName>> = {
   INTERNAL: "InternalFailure",
 };
 
-/** Texts that clients compare; elsewhere our own text is passed on. */
+/** The Amazon SQS messages that clients compare against. All other errors keep KQueuey's own message. */
 const TEXTS: Readonly<Partial<Record<ErrorCode, string>>> = {
   QUEUE_NOT_FOUND: "The specified queue does not exist.",
   TASK_RUNNING:
@@ -46,12 +46,12 @@ const TEXTS: Readonly<Partial<Record<ErrorCode, string>>> = {
     "You must wait 60 seconds after deleting a queue before you can create another with the same name.",
 };
 
-/** The error that a client of SQS gets for `error`; anything that is none of ours is a fault. */
+/** Converts any thrown value into the error that an SQS client receives. Unexpected errors become InternalFailure. */
 export function sqsErrorOf(error: unknown): SqsError {
   if (error instanceof SqsError) return error;
   const { code, message } = KQueueyError.from(error);
   const kind = KINDS[code];
-  // What went wrong inside is for the log, not for clients.
+  // The details of an internal error go to the log output, not to clients.
   if (kind === "InternalFailure") {
     return new SqsError(kind, "An internal fault. Report it with the request id.");
   }

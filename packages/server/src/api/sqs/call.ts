@@ -1,4 +1,4 @@
-/** What every action of SQS is given and gives back. */
+/** The types that all SQS actions share: their context, settings and result. */
 import type { Broker, CallContext, Delivery } from "../../broker/broker.ts";
 import type { Digests } from "../../host/digest-port.ts";
 import type { Members } from "./input.ts";
@@ -13,40 +13,40 @@ export interface SqsIdentity {
   readonly publicUrl: string | undefined;
 }
 
-/** What a node's configuration says of this API. */
+/** The SQS API's part of the node configuration. */
 export interface SqsSettings extends SqsIdentity {
   readonly limits: SqsLimits;
-  /** A queue that is sent to, received from or asked for by name is created when it is not there. */
+  /** Whether a missing queue is created automatically by a send, a receive or GetQueueUrl. */
   readonly createsQueuesOnUse: boolean;
 }
 
-/** One request, read as far as its members. */
+/** The context of one SQS request. */
 export interface SqsCall {
   readonly broker: Broker;
   readonly context: CallContext;
   readonly digests: Digests;
   readonly identity: SqsIdentity;
   readonly limits: SqsLimits;
-  /** Scheme and host of queue URLs in the answer. */
+  /** The scheme and host of the queue URLs in the response. */
   readonly origin: string;
-  /** The HTTP header X-Amzn-Trace-Id, for sends that bring no AWSTraceHeader. */
+  /** The X-Amzn-Trace-Id HTTP header, used for messages without an AWSTraceHeader attribute. */
   readonly traceHeader: string | undefined;
-  /** XML carries fewer characters than JSON. */
+  /** The wire protocol. It matters because XML can represent fewer characters than JSON. */
   readonly protocol: "json" | "query";
 }
 
-/** An answer before its protocol writes it down. */
+/** The result of an action, before the protocol serializes it. */
 export interface SqsAnswer {
   /** Undefined for an action without output. */
   readonly output: Members | undefined;
-  /** In the place of `output`: the answer's whole text, to a call in JSON that is worth the trouble. */
+  /** The complete, already serialized JSON response. Hot-path actions set it instead of `output`. */
   readonly json?: string;
-  /** There when the answer carries leases. */
+  /** Set when the response contains leased messages. */
   readonly delivery?: Delivery;
 }
 
-/** One action: reads its members, checks them, asks the broker. Throws `SqsError` or `KQueueyError`. */
+/** An SQS action: it reads and validates its input, then calls the broker. Throws `SqsError` or `KQueueyError`. */
 export type SqsAction = (call: SqsCall, input: Members) => Promise<SqsAnswer>;
 
-/** The answer of actions without output. */
+/** The result of an action that has no output. */
 export const NO_OUTPUT: SqsAnswer = { output: undefined };

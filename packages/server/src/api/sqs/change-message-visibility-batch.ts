@@ -1,9 +1,10 @@
+/** The SQS ChangeMessageVisibilityBatch action. */
 import { batchAnswer, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 import type { SqsAction } from "./call.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { REVIVES, readVisibilityChange, visibilityRefusal } from "./visibility-timeout.ts";
 
-/** ChangeMessageVisibilityBatch. */
+/** Changes the visibility timeouts of several messages, with one result per entry. */
 export const changeMessageVisibilityBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "ChangeMessageVisibilityBatchRequestEntry", call.limits);

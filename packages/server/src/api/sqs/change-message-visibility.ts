@@ -1,9 +1,10 @@
+/** The SQS ChangeMessageVisibility action. */
 import { must } from "@kqueuey/base";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { REVIVES, readVisibilityChange, visibilityRefusal } from "./visibility-timeout.ts";
 
-/** ChangeMessageVisibility: counts from now; 0 makes the message available at once. */
+/** Sets a message's visibility timeout, counted from now. A timeout of 0 makes the message available immediately. */
 export const changeMessageVisibility: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const change = readVisibilityChange(call.limits, input);

@@ -1,4 +1,7 @@
-/** Every row of docs/api/sqs.md is so, at one node and where each call goes to another; and every action has rows. */
+/**
+ * Runs every row of the conformance table (docs/api/sqs.md) on one node, and on three nodes with each call going to a
+ * different node. Also checks that every action has a row.
+ */
 import { describe, expect, test } from "vitest";
 import { SqsCaller } from "../../testing/sqs-caller.ts";
 import { BEHAVIOURS } from "../../testing/sqs-conformance/index.ts";
@@ -6,7 +9,7 @@ import { ACTION_NAMES } from "./actions.ts";
 
 const ROWS = BEHAVIOURS.map((row) => [row.action, row.behaviour, row] as const);
 
-/** Time stands still between calls, so that of three nodes two have old copies. */
+/** Time does not advance between calls, so two of the three nodes have stale replicas. */
 describe.each([1, 3])("conformance of %i nodes", (nodes) => {
   test.each(ROWS)("%s: %s", async (_action, _behaviour, row) => {
     const sqs = new SqsCaller({ nodes });

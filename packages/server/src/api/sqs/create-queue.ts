@@ -1,3 +1,4 @@
+/** The SQS CreateQueue action. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { SqsAction, SqsAnswer, SqsCall } from "./call.ts";
 import { SqsError } from "./errors.ts";
@@ -14,7 +15,7 @@ import {
 import { isFifoQueueName, isQueueName, queueUrl } from "./queue-url.ts";
 import { checkAllTags, checkTags } from "./tags.ts";
 
-/** CreateQueue: also gives the URL of a queue that is there already with the attributes asked for. */
+/** Creates a queue and returns its URL. It also succeeds if the queue already exists with the requested attributes. */
 export const createQueue: SqsAction = async (call, input) => {
   const name = requiredText(input, "QueueName");
   const texts = textMap(input, "Attributes");
@@ -64,7 +65,10 @@ function checkName(name: string, attributes: ReadonlyMap<string, string>): void 
   }
 }
 
-/** The broker found a difference; by SQS's rules it counts only where the meaning differs. */
+/**
+ * Called when the broker reports an existing queue with different attributes. By the SQS rules, only a difference in
+ * meaning is an error.
+ */
 async function checkExisting(
   call: SqsCall,
   name: string,

@@ -1,4 +1,4 @@
-/** ListDeadLetterSourceQueues. */
+/** Tests the SQS ListDeadLetterSourceQueues action. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 

@@ -1,10 +1,11 @@
+/** The SQS DeleteMessageBatch action. */
 import { batchAnswer, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 import type { SqsAction } from "./call.ts";
 import { deletionRefusal } from "./delete-message.ts";
 import { requiredText } from "./input.ts";
 import { queueNameOf } from "./queue-url.ts";
 
-/** DeleteMessageBatch. */
+/** Deletes several messages, with one result per entry. */
 export const deleteMessageBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "DeleteMessageBatchRequestEntry", call.limits);

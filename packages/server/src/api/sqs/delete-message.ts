@@ -1,3 +1,4 @@
+/** The SQS DeleteMessage action. */
 import { must } from "@kqueuey/base";
 import type { ReceiptResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
@@ -7,8 +8,8 @@ import { requiredText } from "./input.ts";
 import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
 
 /**
- * DeleteMessage. A message that is gone, or held by another now, is a success too: nothing is left to do, or
- * nothing is done.
+ * Deletes a message. As in Amazon SQS, the call also succeeds, without effect, if the message is already deleted or has
+ * been redelivered to another consumer.
  */
 export const deleteMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
@@ -20,8 +21,8 @@ export const deleteMessage: SqsAction = async (call, input) => {
 };
 
 /**
- * Why a deletion from `queue` was refused; undefined when SQS calls it a success. A FIFO queue says when the time of
- * the handle is over: the group may have gone on without it.
+ * Returns a function that maps a delete result to its SQS error, or to undefined if SQS treats it as a success. Only
+ * FIFO queues report an expired receipt handle, because the message group may have advanced without that consumer.
  */
 export function deletionRefusal(
   queue: string,

@@ -1,15 +1,18 @@
 /**
- * The attributes of server-side encryption: under the service's own key or under one of KMS, one kind at a time.
- * They are kept and shown by the service's rules; what encrypts here is the disk.
+ * The server-side encryption attributes of a queue: SSE-SQS or SSE-KMS, but never both. They are stored and returned by
+ * the Amazon SQS rules but have no effect; encryption at rest is left to the disk.
  */
 import { SqsError } from "./errors.ts";
 
-/** What a key of KMS is used for at a time, seconds, when nobody said so. */
+/** The default of KmsDataKeyReusePeriodSeconds. */
 const REUSE_SECONDS_DEFAULT = "300";
 
 type Texts = Readonly<Record<string, string>>;
 
-/** The changes, and what they entail: "" removes a text. Throws InvalidAttributeName when both kinds are asked for. */
+/**
+ * Returns the changes plus those that turn off the other encryption type; "" removes an attribute. Throws
+ * InvalidAttributeName if both types are requested.
+ */
 export function withOneEncryption(changes: Texts): Texts {
   const { KmsMasterKeyId: key, SqsManagedSseEnabled: managed } = changes;
   if (key !== undefined && key !== "") {
@@ -23,7 +26,7 @@ export function withOneEncryption(changes: Texts): Texts {
   return { ...changes, KmsMasterKeyId: "", KmsDataKeyReusePeriodSeconds: "" };
 }
 
-/** The period goes with a key: without one there is none, and with one there always is. */
+/** The value of KmsDataKeyReusePeriodSeconds, which is set if and only if the queue has a KMS key. */
 export function reusePeriodText(texts: Texts): string {
   if ((texts["KmsMasterKeyId"] ?? "") === "") return "";
   const { KmsDataKeyReusePeriodSeconds: period = "" } = texts;

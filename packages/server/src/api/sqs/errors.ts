@@ -1,14 +1,14 @@
 /**
- * The errors of SQS, as its published model has them: the shape that the JSON protocol names, the HTTP
- * status, and the code of the older Query protocol that clients still compare.
+ * The SQS errors as the published service model defines them: the shape name of the JSON protocol, the HTTP status, and
+ * the code of the older Query protocol, which clients still compare against.
  */
 
 interface SqsErrorSpec {
-  /** Before "#" in `__type`. */
+  /** The part of `__type` before "#". */
   readonly namespace: "com.amazonaws.sqs" | "com.amazon.coral.service";
   readonly shape: string;
   readonly status: number;
-  /** The Query protocol's code: in the `x-amzn-query-error` header and in batch results. */
+  /** The Query protocol's error code, also used in the `x-amzn-query-error` header and in batch results. */
   readonly code: string;
 }
 
@@ -19,7 +19,7 @@ function modelled(shape: string, code: string, status = 400): SqsErrorSpec {
   return { namespace: MODELLED, shape, status, code };
 }
 
-/** The modelled shapes of queues and batches have this before their name in the Query protocol. */
+/** A modelled error whose Query protocol code has the prefix "AWS.SimpleQueueService.". */
 function simple(shape: string, status = 400): SqsErrorSpec {
   return modelled(shape, `AWS.SimpleQueueService.${shape}`, status);
 }
@@ -28,7 +28,7 @@ function generic(shape: string, code: string, status = 400): SqsErrorSpec {
   return { namespace: GENERIC, shape, status, code };
 }
 
-/** The name of an error in the code. */
+/** The internal name of an SQS error. */
 export type SqsErrorName =
   | "QueueDoesNotExist"
   | "QueueNameExists"
@@ -61,7 +61,7 @@ export type SqsErrorName =
   | "InternalFailure"
   | "ServiceUnavailable";
 
-/** Every error that this server gives, by the name used in the code. */
+/** Every SQS error that this server returns, by internal name. */
 export const SQS_ERRORS: Readonly<Record<SqsErrorName, SqsErrorSpec>> = {
   QueueDoesNotExist: modelled("QueueDoesNotExist", "AWS.SimpleQueueService.NonExistentQueue"),
   QueueNameExists: modelled("QueueNameExists", "QueueAlreadyExists"),
@@ -95,7 +95,7 @@ export const SQS_ERRORS: Readonly<Record<SqsErrorName, SqsErrorSpec>> = {
   ServiceUnavailable: generic("ServiceUnavailableException", "ServiceUnavailable", 503),
 };
 
-/** A request, or an entry of a batch, that is answered with an error. Thrown inside this API alone. */
+/** The error of an SQS request or batch entry. It is thrown and caught only within the SQS API. */
 export class SqsError extends Error {
   override readonly name: string = "SqsError";
   readonly kind: SqsErrorName;
@@ -113,55 +113,60 @@ export class SqsError extends Error {
     return SQS_ERRORS[this.kind].code;
   }
 
-  /** `__type` of the JSON protocol. */
+  /** The `__type` field of the JSON protocol. */
   get type(): string {
     const { namespace, shape } = SQS_ERRORS[this.kind];
     return `${namespace}#${shape}`;
   }
 
-  /** The message as the Query protocol has it: one text differs. */
+  /** The message for the Query protocol, which differs only for QueueDoesNotExist. */
   get queryMessage(): string {
     return this.kind === "QueueDoesNotExist"
       ? "The specified queue does not exist for this wsdl version."
       : this.message;
   }
 
-  /** Whether it is the client's request that is wrong; else a retry may help. */
+  /** Whether the request itself is at fault. If not, a retry may succeed. */
   get senderFault(): boolean {
     return this.status < 500 && this.kind !== "RequestThrottled";
   }
 }
 
-/** What a client sent is repeated to it, but not by the mebibyte. */
+/** The maximum length of client input that an error message repeats. */
 const ECHO_CHARACTERS_MAX = 1_024;
 
-/** `text` for use in an error message. */
+/** Truncates client input for use in an error message. */
 export function echo(text: string): string {
   return text.length <= ECHO_CHARACTERS_MAX ? text : `${text.slice(0, ECHO_CHARACTERS_MAX)}…`;
 }
 
-/** "Value 11 for parameter MaxNumberOfMessages is invalid. Reason: …" */
+/** Creates an error of the form "Value 11 for parameter MaxNumberOfMessages is invalid. Reason: …". */
 export function invalidParameter(name: string, value: string | number, reason: string): SqsError {
   const text = `Value ${echo(String(value))} for parameter ${name} is invalid. Reason: ${reason}`;
   return new SqsError("InvalidParameterValue", text);
 }
 
+/** Creates the error for a missing required parameter. */
 export function missingParameter(name: string): SqsError {
   return new SqsError("MissingParameter", `The request must contain the parameter ${name}.`);
 }
 
+/** Creates the error for an unknown queue attribute. */
 export function unknownAttribute(name: string): SqsError {
   return new SqsError("InvalidAttributeName", `Unknown Attribute ${echo(name)}.`);
 }
 
+/** Creates the error for an invalid value of a queue attribute. */
 export function invalidAttributeValue(name: string): SqsError {
   return new SqsError("InvalidAttributeValue", `Invalid value for the parameter ${name}.`);
 }
 
+/** Creates the error for a missing queue. */
 export function queueDoesNotExist(): SqsError {
   return new SqsError("QueueDoesNotExist", "The specified queue does not exist.");
 }
 
+/** Creates the error for a malformed receipt handle. */
 export function receiptHandleIsInvalid(handle: string): SqsError {
   const text = `The input receipt handle "${echo(handle)}" is not a valid receipt handle.`;
   return new SqsError("ReceiptHandleIsInvalid", text);

@@ -1,4 +1,4 @@
-/** The attributes of FIFO queues: what they may be, what is shown, and what may be changed. */
+/** Tests the attributes of FIFO queues: their valid values, how they are returned and which of them can change. */
 import { beforeEach, describe, expect, test } from "vitest";
 import type { CallContext } from "../../broker/broker.ts";
 import { errorOutput, SqsCaller } from "../../testing/sqs-caller.ts";

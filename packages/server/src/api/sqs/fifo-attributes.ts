@@ -1,4 +1,4 @@
-/** The attributes that only FIFO queues have, and their rules when such a queue is made. */
+/** Validates and formats the attributes and parameters that only FIFO queues have. */
 import type { QueueDescription } from "../../broker/broker.ts";
 import { invalidAttributeValue, invalidParameter, SqsError, unknownAttribute } from "./errors.ts";
 
@@ -9,9 +9,13 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   FifoThroughputLimit: ["perQueue", "perMessageGroupId"],
 };
 
+/** The names of the FIFO-only queue attributes. */
 export const FIFO_ATTRIBUTES: readonly string[] = Object.keys(CHOICES);
 
-/** The error for an attribute that only FIFO queues have, on a standard queue; undefined for any other name. */
+/**
+ * Returns the error for using a FIFO-only attribute on a standard queue, or undefined if `name` is not such an
+ * attribute.
+ */
 export function fifoOnly(name: string): SqsError | undefined {
   if (!Object.hasOwn(CHOICES, name)) return undefined;
   if (name === "FifoQueue" || name === "ContentBasedDeduplication") return unknownAttribute(name);
@@ -26,22 +30,22 @@ export function isFifo(texts: ReadonlyMap<string, string>): boolean {
   return texts.get("FifoQueue")?.toLowerCase() === "true";
 }
 
-/** What a FIFO queue shows of its FIFO attributes. */
+/** The FIFO attributes of a queue as GetQueueAttributes returns them. Empty for a standard queue. */
 export function fifoTexts(queue: QueueDescription): Readonly<Record<string, string>> {
   const { fifo } = queue.attributes;
   if (fifo === undefined) return {};
   return {
     FifoQueue: "true",
     ContentBasedDeduplication: String(fifo.contentBasedDeduplication),
-    // What was set later is shown, and changes nothing: the scope is fixed with the queue.
+    // A scope that was set after creation is returned but has no effect: the real scope is fixed when the queue is
+    // created.
     DeduplicationScope: queue.extra["DeduplicationScope"] ?? fifo.deduplicationScope,
     FifoThroughputLimit: queue.extra["FifoThroughputLimit"] ?? "perQueue",
   };
 }
 
 /**
- * Reads one FIFO attribute of a FIFO queue, as it is shown. `FifoQueue` is there to be set to what it is, and to
- * nothing else.
+ * Validates one FIFO attribute of a FIFO queue and returns its normalized value. `FifoQueue` can only be set to "true".
  */
 export function readFifoAttribute(name: string, text: string): string {
   const choices = CHOICES[name] ?? [];
@@ -56,7 +60,7 @@ export function readFifoAttribute(name: string, text: string): string {
   throw invalidAttributeValue(name);
 }
 
-/** Throws InvalidAttributeValue for a limit per group without the scope that it needs. */
+/** Throws InvalidAttributeValue if the throughput limit is per message group but the deduplication scope is not. */
 export function checkThroughputLimit(texts: Readonly<Record<string, string | undefined>>): void {
   const scope = texts["DeduplicationScope"] ?? "queue";
   if (texts["FifoThroughputLimit"] === "perMessageGroupId" && scope !== "messageGroup") {
@@ -67,11 +71,11 @@ export function checkThroughputLimit(texts: Readonly<Record<string, string | und
   }
 }
 
-/** Why a standard queue refuses a parameter of FIFO queues. */
+/** The reason given when a standard queue rejects a FIFO parameter. */
 export const NOT_FOR_THIS_TYPE =
   "The request includes a parameter that is not valid for this queue type.";
 
-/** Throws InvalidParameterValue unless `text` can be the id of a group, of a deduplication or of an attempt. */
+/** Throws InvalidParameterValue unless `text` is a valid group id, deduplication id or receive attempt id. */
 export function checkFifoId(name: string, text: string): void {
   if (/^[!-~]{1,128}$/.test(text)) return;
   const reason = `${name} can only include alphanumeric and punctuation characters. 1 to 128 in length.`;

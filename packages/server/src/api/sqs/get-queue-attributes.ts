@@ -1,9 +1,10 @@
+/** The SQS GetQueueAttributes action. */
 import type { SqsAction } from "./call.ts";
 import { textList } from "./input.ts";
 import { writeAttributes } from "./queue-attributes.ts";
 import { queueNameOf } from "./queue-url.ts";
 
-/** GetQueueAttributes: the named ones that are set. */
+/** Returns those of the requested attributes that are set. */
 export const getQueueAttributes: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const names = textList(input, "AttributeNames");

@@ -1,9 +1,12 @@
+/** The SQS GetQueueUrl action. */
 import type { SqsAction } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
 import { requiredText } from "./input.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "./queue-url.ts";
 
-/** GetQueueUrl. `QueueOwnerAWSAccountId` is ignored: a cluster has one account. */
+/**
+ * Returns the URL of an existing queue. `QueueOwnerAWSAccountId` is ignored, because a cluster has a single account.
+ */
 export const getQueueUrl: SqsAction = async (call, input) => {
   const name = requiredText(input, "QueueName");
   if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();

@@ -1,17 +1,21 @@
 /**
- * Reading the members of a request. Both of SQS's protocols make the same tree of them: objects, lists,
- * texts and numbers. `null` counts as absent, numbers may come as texts, unknown members are ignored.
+ * Typed accessors for the members (fields) of an SQS request. Both protocols parse into the same tree of objects,
+ * lists, strings and numbers. `null` counts as absent, numbers may be given as strings, and unknown members are
+ * ignored.
  */
 import { missingParameter, SqsError } from "./errors.ts";
 
-/** The members of a request or of a structure in it. */
+/** The members of a request, or of a structure within it. */
 export type Members = Readonly<Record<string, unknown>>;
 
+/** Whether `value` is an object other than an array. */
 export function isMembers(value: unknown): value is Members {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** `name` is one of ours, and none that every object has. */
+/**
+ * `name` always comes from our code and is never a property of `Object.prototype`, so no own-property check is needed.
+ */
 function member(input: Members, name: string): unknown {
   return input[name] ?? undefined;
 }
@@ -20,20 +24,21 @@ function wrongKind(name: string, expected: string): SqsError {
   return new SqsError("MalformedInput", `The member ${name} must be ${expected}.`);
 }
 
+/** Reads an optional string. */
 export function optionalText(input: Members, name: string): string | undefined {
   const value = member(input, name);
   if (value === undefined || typeof value === "string") return value;
   throw wrongKind(name, "a string");
 }
 
-/** A text of at least one character. */
+/** Reads a required, non-empty string. */
 export function requiredText(input: Members, name: string): string {
   const value = optionalText(input, name);
   if (value === undefined || value === "") throw missingParameter(name);
   return value;
 }
 
-/** A whole number, of any size that a double holds exactly. */
+/** Reads an optional safe integer, given as a number or a string. */
 export function optionalInteger(input: Members, name: string): number | undefined {
   const value = member(input, name);
   if (value === undefined) return undefined;
@@ -42,7 +47,7 @@ export function optionalInteger(input: Members, name: string): number | undefine
   throw wrongKind(name, "an integer");
 }
 
-/** A list of structures; undefined when absent. */
+/** Reads an optional list of structures. */
 export function optionalStructures(input: Members, name: string): readonly Members[] | undefined {
   const value = member(input, name);
   if (value === undefined) return undefined;
@@ -50,7 +55,7 @@ export function optionalStructures(input: Members, name: string): readonly Membe
   throw wrongKind(name, "a list of structures");
 }
 
-/** A list of texts; empty when absent. */
+/** Reads a list of strings. An absent member yields an empty list. */
 export function textList(input: Members, name: string): readonly string[] {
   const value = member(input, name);
   if (value === undefined) return [];
@@ -59,8 +64,8 @@ export function textList(input: Members, name: string): readonly string[] {
 }
 
 /**
- * A map of texts, in the order of the request; numbers and booleans become texts, as hand-written clients
- * send them.
+ * Reads a map of strings in request order. Numbers and booleans, which hand-written clients send, are converted to
+ * strings.
  */
 export function textMap(input: Members, name: string): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
@@ -75,7 +80,7 @@ export function textMap(input: Members, name: string): ReadonlyMap<string, strin
   return texts;
 }
 
-/** A map of structures, in the order of the request; empty when absent. */
+/** Reads a map of structures in request order. An absent member yields no entries. */
 export function structureMap(
   input: Members,
   name: string,
@@ -91,12 +96,12 @@ export function structureMap(
   return entries;
 }
 
-/** Whether a member is there, empty or not. */
+/** Whether a member is present, even if it is empty. */
 export function hasMember(input: Members, name: string): boolean {
   return member(input, name) !== undefined;
 }
 
-/** Whether a list member is there and not empty, whatever is in it. */
+/** Whether a member is a non-empty list, regardless of its element type. */
 export function hasItems(input: Members, name: string): boolean {
   const value = member(input, name);
   return Array.isArray(value) && value.length > 0;

@@ -1,4 +1,4 @@
-/** Bodies that would be far larger in memory than on the wire are refused before they are parsed. */
+/** Tests that JSON bodies which would be far larger in memory than on the wire are detected before parsing. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { hasTooManyValues } from "./json-size.ts";

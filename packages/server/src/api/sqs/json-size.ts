@@ -1,11 +1,12 @@
 /**
- * A bound on what a JSON body becomes in memory. A mebibyte of "[[[[" or "{},{}," is some hundred mebibytes
- * of objects; a mebibyte of text is a mebibyte. So values are counted before the text is parsed.
+ * Bounds the memory that parsing a JSON body can take. A mebibyte of "[[[[" or "{},{}," parses into hundreds of
+ * mebibytes of objects, whereas a mebibyte of string stays a mebibyte. The values are therefore counted before the body
+ * is parsed.
  */
 
-/** Below this many bytes nothing bad fits in. */
+/** A body up to this size is too small to do harm and is not scanned. */
 const UNCHECKED_BYTES_MAX = 65_536;
-/** A batch of 1,000 messages with ten attributes each has some 40,000. */
+/** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 40,000 values. */
 const VALUES_MAX = 100_000;
 
 const QUOTE = 0x22;
@@ -14,7 +15,7 @@ const COMMA = 0x2c;
 const OPENING_BRACKET = 0x5b;
 const OPENING_BRACE = 0x7b;
 
-/** Whether `json` has more values than any request of SQS needs. It need not be JSON. */
+/** Whether `json` has more values than any SQS request needs. The input does not have to be valid JSON. */
 export function hasTooManyValues(json: Uint8Array): boolean {
   if (json.length <= UNCHECKED_BYTES_MAX) return false;
   let values = 0;
@@ -30,7 +31,7 @@ export function hasTooManyValues(json: Uint8Array): boolean {
   return false;
 }
 
-/** Where the quote is that ends the text which begins at `from`. */
+/** The index of the quote that closes the string starting at `from`. */
 function endOfText(json: Uint8Array, from: number): number {
   let at = json.indexOf(QUOTE, from);
   while (at >= 0 && isEscaped(json, from, at)) at = json.indexOf(QUOTE, at + 1);

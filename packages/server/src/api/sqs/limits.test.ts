@@ -1,4 +1,6 @@
-/** Every limit of both profiles, at its edge and past it, and queues that are created when they are first used. */
+/**
+ * Tests every SQS limit of both profiles at and beyond its boundary, and the automatic creation of queues on first use.
+ */
 import { describe, expect, test } from "vitest";
 import { SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
 import { SQS_LIMITS, type SqsLimits } from "./limits.ts";
@@ -132,7 +134,7 @@ describe("messages in flight", () => {
     const handle = await sqs.receiveHandle("q");
     await receive(sqs);
     const inVain = receive(sqs, { WaitTimeSeconds: 2 });
-    // The poll waits once everything that it is made of has run.
+    // Let the pending promises run, so that the poll is waiting.
     await new Promise(setImmediate);
     sqs.clock.advance(2_000);
     expect((await inVain).output).toEqual({});

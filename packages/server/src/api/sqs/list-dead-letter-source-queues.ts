@@ -1,14 +1,15 @@
+/** The SQS ListDeadLetterSourceQueues action. */
 import type { SqsAction, SqsCall } from "./call.ts";
 import { cutPage, readPage } from "./paging.ts";
 import { findQueue } from "./queue-attributes.ts";
 import { queueNameOf, queueUrl } from "./queue-url.ts";
 
-/** Queues listed at once, and described at once. */
+/** How many queues are listed, and described concurrently, per step. */
 const NAMES_AT_ONCE = 100;
 
 /**
- * ListDeadLetterSourceQueues: the queues whose RedrivePolicy names this one. Each queue is asked, because
- * nothing but its own attributes says where its dead letters go.
+ * Lists the queues whose RedrivePolicy targets this queue. There is no reverse index, so it has to describe every
+ * queue.
  */
 export const listDeadLetterSourceQueues: SqsAction = async (call, input) => {
   const target = queueNameOf(input);
@@ -25,7 +26,7 @@ export const listDeadLetterSourceQueues: SqsAction = async (call, input) => {
   };
 };
 
-/** Names of the sources of `target` in byte order, at most `limit`. */
+/** Returns up to `limit` names of queues that dead-letter to `target`, in byte order. */
 export async function sourcesOf(
   call: SqsCall,
   target: string,

@@ -1,10 +1,11 @@
+/** The SQS ListMessageMoveTasks action. */
 import type { SqsAction } from "./call.ts";
 import { optionalInteger } from "./input.ts";
 import { numberOutOfRange, readQueueArn, showTask } from "./message-move-tasks.ts";
 
 const RESULTS_MAX = 10;
 
-/** ListMessageMoveTasks: the newest tasks of a queue, newest first. */
+/** Lists a queue's most recent move tasks, newest first. */
 export const listMessageMoveTasks: SqsAction = async (call, input) => {
   const asked = optionalInteger(input, "MaxResults");
   if (asked !== undefined && (asked < 1 || asked > RESULTS_MAX)) {

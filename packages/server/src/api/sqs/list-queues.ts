@@ -1,9 +1,10 @@
+/** The SQS ListQueues action. */
 import type { SqsAction } from "./call.ts";
 import { optionalText } from "./input.ts";
 import { cutPage, readPage } from "./paging.ts";
 import { queueUrl } from "./queue-url.ts";
 
-/** ListQueues: URLs in the order of their names, in pages when `MaxResults` is given. */
+/** Lists queue URLs ordered by name. The result is paginated if `MaxResults` is given. */
 export const listQueues: SqsAction = async (call, input) => {
   const prefix = optionalText(input, "QueueNamePrefix") ?? "";
   const page = readPage(input);

@@ -1,4 +1,4 @@
-/** Message attributes: from a request's members, with every rule of SQS, and back into an answer's. */
+/** Reads message attributes from a request, validating them by the SQS rules, and formats them for a response. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { MessageAttribute } from "../../broker/broker.ts";
 import { decodeBase64, encodeBase64 } from "./base64.ts";
@@ -10,14 +10,17 @@ import { isBinary } from "./message-digest.ts";
 const ATTRIBUTES_MAX = 10;
 const NAME_CHARACTERS_MAX = 256;
 const TYPE_CHARACTERS_MAX = 256;
-/** A trace header is some hundred bytes; it does not count towards the message's size, so it needs a bound. */
+/**
+ * A trace header does not count towards the message size, so it needs its own limit. A typical one has a few hundred
+ * bytes at most.
+ */
 const TRACE_HEADER_BYTES_MAX = 1_024;
 
 function invalid(message: string): SqsError {
   return new SqsError("InvalidParameterValue", message);
 }
 
-/** The attributes in `MessageAttributes`, checked, in the order of the request. */
+/** Reads and validates `MessageAttributes`, keeping the order of the request. */
 export function readMessageAttributes(input: Members): readonly MessageAttribute[] {
   const entries = structureMap(input, "MessageAttributes");
   if (entries.length === 0) return NO_ATTRIBUTES;
@@ -34,7 +37,7 @@ export function readMessageAttributes(input: Members): readonly MessageAttribute
 
 const NO_ATTRIBUTES: readonly MessageAttribute[] = [];
 
-/** `AWSTraceHeader` of `MessageSystemAttributes`, the only one that a sender may set. */
+/** Reads `AWSTraceHeader` from `MessageSystemAttributes`. It is the only system attribute that a sender may set. */
 export function readTraceAttribute(input: Members): MessageAttribute | undefined {
   let trace: MessageAttribute | undefined;
   for (const [name, value] of structureMap(input, "MessageSystemAttributes")) {
@@ -51,7 +54,7 @@ export function readTraceAttribute(input: Members): MessageAttribute | undefined
   return trace;
 }
 
-/** Whether `value` is short enough for a trace header. */
+/** Whether `value` has a valid length for a trace header. */
 export function isTraceHeader(value: Uint8Array): boolean {
   return value.length > 0 && value.length <= TRACE_HEADER_BYTES_MAX;
 }
@@ -62,7 +65,7 @@ function checkName(name: string): void {
       `The message attribute name '${echo(name)}' must have 1 to ${NAME_CHARACTERS_MAX} characters.`,
     );
   }
-  // The service takes Latin letters beyond ASCII too, though its guide does not say so.
+  // Amazon SQS also accepts non-ASCII Latin letters, although its guide does not say so.
   if (!/^[A-Za-z0-9_.\-À-ÖØ-öø-ɏ]+$/.test(name)) {
     throw invalid(
       `The message attribute name '${name}' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.`,
@@ -97,7 +100,7 @@ function readAttribute(name: string, input: Members): MessageAttribute {
   return { name, type, value };
 }
 
-/** The type without its label. */
+/** The data type without its custom label: "Number" for "Number.float". */
 function kindOf(type: string): string {
   const dot = type.indexOf(".");
   return dot < 0 ? type : type.slice(0, dot);
@@ -134,8 +137,8 @@ function readText(name: string, type: string, input: Members): Uint8Array {
 }
 
 /**
- * Up to 38 significant digits, 0 or between 1e-128 and 1e126 either way. There may be a mebibyte of digits: each
- * expression can match in one way alone, so that none looks at them again and again.
+ * Whether `text` is an SQS Number: at most 38 significant digits, and either 0 or of a magnitude from 1e-128 to 1e126.
+ * The input can be a mebibyte long, so every pattern is unambiguous and cannot backtrack excessively.
  */
 function isNumber(text: string): boolean {
   const match = /^[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,6}))?$/.exec(text);
@@ -152,7 +155,7 @@ function isNumber(text: string): boolean {
   return magnitude >= -128 && (magnitude < 126 || (magnitude === 126 && isOneAtTop));
 }
 
-/** Bytes that attributes count towards a message's size: name, type and value of each. */
+/** The bytes that attributes add to a message's size: the name, type and value of each. */
 export function attributesBytes(attributes: readonly MessageAttribute[]): number {
   let bytes = 0;
   for (const { name, type, value } of attributes) {
@@ -161,7 +164,7 @@ export function attributesBytes(attributes: readonly MessageAttribute[]): number
   return bytes;
 }
 
-/** `MessageAttributes` of a received message. */
+/** Formats the `MessageAttributes` of a received message. */
 export function writeMessageAttributes(attributes: readonly MessageAttribute[]): Members {
   return Object.fromEntries(
     attributes.map(({ name, type, value }) => [

@@ -1,4 +1,4 @@
-/** Digests against those recorded from the service. */
+/** Compares the MD5 digests with values recorded from Amazon SQS. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { MessageAttribute } from "../../broker/broker.ts";

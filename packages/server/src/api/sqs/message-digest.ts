@@ -1,19 +1,19 @@
 /**
- * The MD5 digests that clients check. Over attributes: sorted by name, each as length and name, length
- * and type (label included), one byte for how the value travels (1 text, 2 binary), length and value;
- * lengths are 4 bytes, big-endian. Source: Amazon SQS Developer Guide, "Calculating the MD5 message
- * digest for message attributes".
+ * Computes the MD5 digests that SQS clients verify. For the attribute digest, the attributes are sorted by name, and
+ * each contributes its name, its type (with label), one transport byte (1 for string, 2 for binary) and its value.
+ * Name, type and value are each preceded by a 4-byte big-endian length. Source: Amazon SQS Developer Guide,
+ * "Calculating the MD5 message digest for message attributes".
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import type { MessageAttribute } from "../../broker/broker.ts";
 import type { Digests } from "../../host/digest-port.ts";
 
-/** Lower-case hex of a digest. */
+/** Encodes a digest as lower-case hex. */
 export function hexOf(digest: Uint8Array): string {
   return Buffer.from(digest.buffer, digest.byteOffset, digest.byteLength).toString("hex");
 }
 
-/** The bytes of a digest in lower-case hex. */
+/** Decodes a digest from lower-case hex. */
 export function digestOf(hex: string): Uint8Array {
   const digest = new Uint8Array(hex.length / 2);
   for (let at = 0; at < digest.length; at++) {
@@ -22,12 +22,12 @@ export function digestOf(hex: string): Uint8Array {
   return digest;
 }
 
-/** Of a hex digit: 0 to 9, a to f. */
+/** The value of a lower-case hex digit, given its character code. */
 function digitValue(code: number): number {
   return code <= 0x39 ? code - 0x30 : code - 0x57;
 }
 
-/** Hex MD5 over `attributes` (at least one), in whatever order they come. */
+/** The hex MD5 digest of one or more attributes. Their order does not matter. */
 export function attributesDigest(
   digests: Digests,
   attributes: readonly MessageAttribute[],
@@ -57,7 +57,7 @@ export function attributesDigest(
   return digests.md5(joined);
 }
 
-/** Whether values of `type` are bytes rather than text: "Binary", with a label or without. */
+/** Whether `type` is "Binary", with or without a custom label. */
 export function isBinary(type: string): boolean {
   return type === "Binary" || type.startsWith("Binary.");
 }
@@ -65,7 +65,7 @@ export function isBinary(type: string): boolean {
 const TEXT = new Uint8Array([1]);
 const BINARY = new Uint8Array([2]);
 
-/** Names hold no surrogates, so code units are in the order of the UTF-8 bytes. */
+/** Names contain no surrogates, so UTF-16 order is the same as UTF-8 byte order. */
 function byName(a: MessageAttribute, b: MessageAttribute): number {
   return a.name < b.name ? -1 : 1;
 }

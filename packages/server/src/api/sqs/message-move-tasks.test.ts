@@ -1,4 +1,4 @@
-/** Message move tasks. */
+/** Tests the SQS actions that start, list and cancel message move tasks. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, SqsCaller } from "../../testing/sqs-caller.ts";
 
@@ -25,7 +25,7 @@ async function ask(action: string, input: Record<string, unknown>): Promise<unkn
   return (await sqs.call(action, input)).output;
 }
 
-/** Makes dead letters of `count` messages of q. */
+/** Sends `count` messages to q and receives them until they are dead-lettered. */
 async function bury(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await sqs.sendMessage("q", `body ${i}`);
   for (let i = 0; i < 2; i++) {
@@ -43,7 +43,7 @@ function handleOf(output: unknown): unknown {
   return JSON.parse(Buffer.from(String(Object(output).TaskHandle), "base64").toString());
 }
 
-/** Starts a task to q of one message a second. */
+/** Starts a task that moves one message per second to q. */
 async function startSlowly(): Promise<{ startedAt: number; handle: unknown }> {
   const output = await ask("StartMessageMoveTask", {
     SourceArn: `${ARN}:dead`,

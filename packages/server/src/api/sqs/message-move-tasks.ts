@@ -1,4 +1,7 @@
-/** The rules of message move tasks: which queue an ARN names, what a task's handle is, how a task is shown. */
+/**
+ * Shared logic of the message move task actions: resolving ARNs, validating parameters, encoding task handles and
+ * formatting tasks.
+ */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { MoveTask, QueueDescription } from "../../broker/broker.ts";
 import { decodeBase64 } from "./base64.ts";
@@ -11,7 +14,7 @@ import { isFifoQueueName, queueArn, queueNameOfArn } from "./queue-url.ts";
 
 const MESSAGES_PER_SECOND_MAX = 500;
 
-/** The queue that the ARN in `member` names; throws InvalidParameterValue or ResourceNotFoundException. */
+/** Resolves the ARN in `member` to a queue. Throws InvalidParameterValue or ResourceNotFoundException. */
 export async function readQueueArn(
   call: SqsCall,
   input: Members,
@@ -29,7 +32,7 @@ export async function readQueueArn(
   throw noResource(member);
 }
 
-/** The queue that `member` names is not there. */
+/** Creates the error for an ARN whose queue does not exist. */
 export function noResource(member: "SourceArn" | "DestinationArn"): SqsError {
   return new SqsError(
     "ResourceNotFound",
@@ -37,14 +40,14 @@ export function noResource(member: "SourceArn" | "DestinationArn"): SqsError {
   );
 }
 
-/** `MaxNumberOfMessagesPerSecond`, 1 to 500; undefined when the task is to find its own speed. */
+/** Reads `MaxNumberOfMessagesPerSecond` (1 to 500). Undefined means that the task chooses its own rate. */
 export function readMessagesPerSecond(input: Members): number | undefined {
   const asked = optionalInteger(input, "MaxNumberOfMessagesPerSecond");
   if (asked === undefined || (asked >= 1 && asked <= MESSAGES_PER_SECOND_MAX)) return asked;
   throw numberOutOfRange("MaxNumberOfMessagesPerSecond", MESSAGES_PER_SECOND_MAX);
 }
 
-/** The service's refusal of a number that is not from 1 to `most`, as it has it for tasks. */
+/** Creates the error that the move task actions of Amazon SQS return for a number outside 1 to `max`. */
 export function numberOutOfRange(name: string, most: number): SqsError {
   return new SqsError(
     "InvalidParameterValue",
@@ -52,7 +55,7 @@ export function numberOutOfRange(name: string, most: number): SqsError {
   );
 }
 
-/** Throws InvalidParameterValue unless some queue's dead letters go to `queue`. */
+/** Throws InvalidParameterValue unless `queue` is the dead-letter queue of at least one queue. */
 export async function checkIsDeadLetterQueue(call: SqsCall, queue: string): Promise<void> {
   const [source] = await sourcesOf(call, queue, { after: "", limit: 1 });
   if (source !== undefined) return;
@@ -73,13 +76,14 @@ export function checkDestination(source: QueueDescription, destination: QueueDes
   throw new SqsError("InvalidParameterValue", text);
 }
 
+/** The decoded content of a task handle. */
 export interface TaskHandle {
   readonly taskId: string;
-  /** Name of the queue that the task empties. */
+  /** The name of the queue that the task moves messages from. */
   readonly source: string;
 }
 
-/** A handle as the service makes it. */
+/** Encodes a task handle in the same format as Amazon SQS. */
 export function writeTaskHandle(taskId: string, sourceArn: string): string {
   return Buffer.from(JSON.stringify({ taskId, sourceArn })).toString("base64");
 }
@@ -97,7 +101,7 @@ const FAILURES = {
   "too-long": "TimedOut",
 } as const;
 
-/** An entry of ListMessageMoveTasks. */
+/** Formats a task as an entry of the ListMessageMoveTasks response. */
 export function showTask(identity: SqsIdentity, source: string, task: MoveTask): Members {
   const sourceArn = queueArn(identity, source);
   const { status, failure, destination, messagesPerSecond, taskId } = task;
@@ -114,7 +118,7 @@ export function showTask(identity: SqsIdentity, source: string, task: MoveTask):
   };
 }
 
-/** What a task handle names; throws InvalidParameterValue when it is none. */
+/** Reads and decodes `TaskHandle`. Throws InvalidParameterValue if it is malformed. */
 export function readTaskHandle(input: Members): TaskHandle {
   const bytes = decodeBase64(requiredText(input, "TaskHandle"));
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);

@@ -1,4 +1,4 @@
-/** A message to send: its members checked, its digests made, its size counted. Used by single sends and batches. */
+/** Reads a message for SendMessage or SendMessageBatch: validates its members and computes its digests and size. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { MessageAttribute, NewMessage, SendResult } from "../../broker/broker.ts";
@@ -18,22 +18,22 @@ import {
 import { attributesDigest, digestOf } from "./message-digest.ts";
 import { isFifoQueueName } from "./queue-url.ts";
 
-/** A checked message and what its answer will say of it. */
+/** A validated message, with the digests for its response. */
 export interface OutgoingMessage {
   readonly message: NewMessage;
-  /** Body and attributes: what counts against the queue's maximum. */
+  /** The size of the body and attributes, which counts against the queue's maximum message size. */
   readonly bytes: number;
   readonly digests: MessageDigests;
 }
 
-/** The digests as members of an answer; of attributes only where there are some. */
+/** The digest members of a send response. Attribute digests are present only if the message has such attributes. */
 export type MessageDigests = {
   readonly MD5OfMessageBody: string;
   readonly MD5OfMessageAttributes?: string;
   readonly MD5OfMessageSystemAttributes?: string;
 };
 
-/** Reads MessageBody, DelaySeconds, MessageAttributes and MessageSystemAttributes; throws `SqsError`. */
+/** Reads MessageBody, DelaySeconds, the FIFO ids, MessageAttributes and MessageSystemAttributes. Throws `SqsError`. */
 export function readOutgoingMessage(call: SqsCall, input: Members, queue: string): OutgoingMessage {
   const text = requiredText(input, "MessageBody");
   const grouping = readGrouping(input, queue);
@@ -54,11 +54,11 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
   }
   const attributes = readMessageAttributes(input);
   const trace = readTraceAttribute(input);
-  // Into memory that the host sets aside for short texts.
+  // `Buffer.from` allocates short strings from Node's shared pool.
   const body = Buffer.from(text);
   const bodyDigest = call.digests.md5(body);
   const traceHeader = trace === undefined ? call.traceHeader : decodeUtf8(trace.value);
-  // Most messages have neither delay nor trace header, and copying optional members costs as much as the digest.
+  // Most messages have no delay and no trace header, and spreading optional members costs as much as the digest.
   const plain = { body, bodyMd5: digestOf(bodyDigest), attributes };
   const isDelayed = delaySeconds !== undefined && !isFifoQueueName(queue);
   const delayed = isDelayed ? { delayMs: delaySeconds * 1_000, ...plain } : plain;
@@ -91,7 +91,7 @@ function writeDigests(
   };
 }
 
-/** MessageGroupId and MessageDeduplicationId; a FIFO queue also has no delays but its own. */
+/** Reads MessageGroupId and MessageDeduplicationId. Also rejects a per-message delay on a FIFO queue. */
 function readGrouping(
   input: Members,
   queue: string,
@@ -118,13 +118,16 @@ function readGrouping(
   return { groupId, deduplicationId };
 }
 
-/** The HTTP header that stands in for an AWSTraceHeader attribute; one that is too long is ignored. */
+/**
+ * Returns the HTTP trace header if it can stand in for an AWSTraceHeader attribute. An invalid or oversized one is
+ * ignored.
+ */
 export function usableTraceHeader(header: string | undefined): string | undefined {
   if (header === undefined || !hasAllowedCharacters(header)) return undefined;
   return isTraceHeader(encodeUtf8(header)) ? header : undefined;
 }
 
-/** What an answer says of a message that was stored; `SequenceNumber` where the queue has such numbers. */
+/** The response members for a stored message. `SequenceNumber` is included if the queue assigns one. */
 export function sentMessage(
   { messageId, sequenceNumber }: Extract<SendResult, { ok: true }>,
   digests: MessageDigests,
@@ -134,7 +137,7 @@ export function sentMessage(
     : { MessageId: messageId, SequenceNumber: sequenceNumber, ...digests };
 }
 
-/** A refused message in the words of SQS; the limit named is the queue's own. */
+/** Creates the SQS error for a rejected message. A size error states the queue's own limit. */
 export async function refusedMessage(
   call: SqsCall,
   queue: string,
@@ -142,7 +145,8 @@ export async function refusedMessage(
 ): Promise<SqsError> {
   const { error, inBatch } = refusal;
   if (error !== "too-large" && error.code !== "MESSAGE_TOO_LARGE") return sqsErrorOf(error);
-  // Others of its batch are stored by now: that must be told, whether the queue can be asked or not.
+  // Prefer the limit from the error. Other messages of the batch are already stored, and their results must be returned
+  // even if the queue cannot be described.
   const known = error === "too-large" ? undefined : error.details["maximum"];
   const maximum =
     known ?? (await call.broker.describeQueue(call.context, queue)).attributes.maximumMessageBytes;

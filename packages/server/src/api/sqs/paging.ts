@@ -1,4 +1,4 @@
-/** Lists of queues in pages: what a request asks of a page, and the token of the next one. */
+/** Pagination of queue lists: reads the page parameters of a request and creates the token for the next page. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { decodeBase64, encodeBase64 } from "./base64.ts";
 import { SqsError } from "./errors.ts";
@@ -7,16 +7,17 @@ import { isFifoQueueName, isQueueName } from "./queue-url.ts";
 
 const PAGE_MAX = 1_000;
 
+/** The page that a request selects. */
 export interface PageRequest {
-  /** Names on the page at most. */
+  /** The maximum number of names on the page. */
   readonly limit: number;
-  /** The name after which the page begins; "" for the first. */
+  /** The page starts after this name. It is "" for the first page. */
   readonly after: string;
-  /** Only who asks for pages is told that there is another. */
+  /** Whether to return a `NextToken`, which SQS does only if the request has `MaxResults`. */
   readonly wantsToken: boolean;
 }
 
-/** `MaxResults` and `NextToken`; throws InvalidParameterValue. */
+/** Reads `MaxResults` and `NextToken`. Throws InvalidParameterValue. */
 export function readPage(input: Members): PageRequest {
   const asked = optionalInteger(input, "MaxResults");
   if (asked !== undefined && (asked < 1 || asked > PAGE_MAX)) {
@@ -28,7 +29,9 @@ export function readPage(input: Members): PageRequest {
   return { limit: asked ?? PAGE_MAX, after: readToken(input), wantsToken: asked !== undefined };
 }
 
-/** The page's names, and the token when there are more. `names` has one more than the limit when there are. */
+/**
+ * Truncates `names` to the page and adds a token if there are more. The caller must fetch one name beyond the limit.
+ */
 export function cutPage(
   names: readonly string[],
   page: PageRequest,
