@@ -98,9 +98,9 @@ const CLOSE = {
 const STOPPING = "the node is stopping";
 
 /** The first protocol version in which clients accept repeated welcome frames. */
-const WELCOMES_VERSION = 9;
+const REPEATED_WELCOME_VERSION = 9;
 
-const ANYBODY = { principal: "anonymous" };
+const ANONYMOUS_CALLER = { principal: "anonymous" };
 
 type SendDone = (error?: Error | null) => void;
 
@@ -120,31 +120,31 @@ export class StreamConnection {
   readonly #caller: Omit<Caller, "signal">;
   readonly #calls = new TransientMap<number, Call>();
   /** The prefix of the request ids of this connection's calls. */
-  readonly #name = crypto.randomUUID().slice(0, 8);
+  readonly #idPrefix = crypto.randomUUID().slice(0, 8);
   /** Aborted when the client disconnects. */
   readonly #hangUp = new HangUp();
-  #state: "greeting" | "open" | "closed" = "greeting";
+  #state: "handshake" | "open" | "closed" = "handshake";
   #hello: StreamHello | undefined;
   /** The feature level most recently sent to the client. */
-  #toldLevel = 0;
+  #announcedLevel = 0;
   #requestBytes = 0;
   /** When the send buffer became full, or undefined while it is not full. */
   #fullSinceMs: number | undefined;
   #paused = false;
-  #heardAtMs: number;
+  #lastActivityMs: number;
   #draining = false;
-  #isToldToGo = false;
+  #isGoAwaySent = false;
 
   constructor(
     context: StreamContext,
     socket: FrameSocket,
-    caller: Omit<Caller, "signal"> = ANYBODY,
+    caller: Omit<Caller, "signal"> = ANONYMOUS_CALLER,
   ) {
     this.#context = context;
     this.#socket = socket;
     this.#caller = caller;
-    this.#heardAtMs = context.monotonicMs();
-    socket.onDrain(() => this.#regulate());
+    this.#lastActivityMs = context.monotonicMs();
+    socket.onDrain(() => this.#applyBackpressure());
   }
 
   /** The number of calls in flight. */
@@ -157,19 +157,22 @@ export class StreamConnection {
     this.onHeard();
     if (this.#state === "closed") return;
     if (!isBinary) {
-      this.#refuse(malformed("a text message; frames are binary"), CLOSE.unsupportedData);
+      this.#closeWithError(
+        malformed("received a text message, but frames must be binary"),
+        CLOSE.unsupportedData,
+      );
       return;
     }
     try {
       this.#onFrame(decodeFrame(bytes));
     } catch (error) {
-      this.#refuse(KQueueyError.from(error), CLOSE.protocolError);
+      this.#closeWithError(KQueueyError.from(error), CLOSE.protocolError);
     }
   }
 
   /** Records activity from the client, which resets the idle timer. */
   onHeard(): void {
-    this.#heardAtMs = this.#context.monotonicMs();
+    this.#lastActivityMs = this.#context.monotonicMs();
   }
 
   /** Handles the closing of the WebSocket, for any reason, by aborting all calls. */
@@ -184,21 +187,21 @@ export class StreamConnection {
   sweep(): void {
     const { limits } = this.#context;
     const nowMs = this.#context.monotonicMs();
-    const silentMs = nowMs - this.#heardAtMs;
+    const idleMs = nowMs - this.#lastActivityMs;
     if (this.#state === "closed") return;
-    this.#tellLevel();
-    if (this.#state === "greeting") {
-      if (silentMs < limits.handshakeTimeoutMs) return;
-      const text = `no hello within ${limits.handshakeTimeoutMs} ms`;
-      this.#refuse(new KQueueyError("DEADLINE_EXCEEDED", text), CLOSE.policy);
+    this.#announceLevel();
+    if (this.#state === "handshake") {
+      if (idleMs < limits.handshakeTimeoutMs) return;
+      const text = `the client sent no hello frame within ${limits.handshakeTimeoutMs} ms`;
+      this.#closeWithError(new KQueueyError("DEADLINE_EXCEEDED", text), CLOSE.policy);
     } else if (this.#fullSinceMs !== undefined) {
       if (nowMs - this.#fullSinceMs >= limits.slowReaderTimeoutMs) this.#socket.terminate();
     } else if (this.#paused) {
       // The socket is paused, so pongs are not read and idle time must not count.
-      this.#heardAtMs = nowMs;
-    } else if (silentMs >= 2 * limits.pingIntervalMs) {
+      this.#lastActivityMs = nowMs;
+    } else if (idleMs >= 2 * limits.pingIntervalMs) {
       this.#socket.terminate();
-    } else if (silentMs >= limits.pingIntervalMs) {
+    } else if (idleMs >= limits.pingIntervalMs) {
       this.#socket.ping();
     }
   }
@@ -206,7 +209,7 @@ export class StreamConnection {
   /** Asks the client to reconnect to another node. Calls continue in the meantime. */
   goAway(reason: string): void {
     if (this.#state !== "open") return;
-    this.#isToldToGo = true;
+    this.#isGoAwaySent = true;
     const leaderUrl = this.#context.node.leaderUrl();
     const message = create(StreamGoAwaySchema, {
       reason,
@@ -221,7 +224,7 @@ export class StreamConnection {
     this.#draining = true;
     // This client connected after the others were sent a go-away. Without one it would keep making calls, and the drain
     // would never finish.
-    if (!this.#isToldToGo) this.goAway(STOPPING);
+    if (!this.#isGoAwaySent) this.goAway(STOPPING);
     this.#maybeClose();
   }
 
@@ -231,9 +234,9 @@ export class StreamConnection {
   }
 
   #onFrame(frame: Frame): void {
-    if (this.#state === "greeting") {
+    if (this.#state === "handshake") {
       if (frame.kind !== FRAME_KIND.hello) throw malformed("the first frame must be a hello");
-      this.#welcome(decode(StreamHelloSchema, frame.bytes.subarray(frame.payloadStart)));
+      this.#onHello(decode(StreamHelloSchema, frame.bytes.subarray(frame.payloadStart)));
       return;
     }
     switch (frame.kind) {
@@ -248,11 +251,11 @@ export class StreamConnection {
       case FRAME_KIND.response:
       case FRAME_KIND.error:
       case FRAME_KIND.goAway:
-        throw malformed(`a client sends no frame of kind ${frame.kind} here`);
+        throw malformed(`unexpected frame of kind ${frame.kind} from a client`);
     }
   }
 
-  #welcome(hello: StreamHello): void {
+  #onHello(hello: StreamHello): void {
     const { node } = this.#context;
     if (
       hello.protocolVersion < PROTOCOL_VERSION_MIN ||
@@ -260,8 +263,8 @@ export class StreamConnection {
     ) {
       throw new KQueueyError(
         "UNSUPPORTED",
-        `the client speaks protocol versions ${hello.protocolVersionMin} to ${hello.protocolVersion}, ` +
-          `this node ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}; upgrade the older one`,
+        `the client supports protocol versions ${hello.protocolVersionMin} to ` +
+          `${hello.protocolVersion}, `,
       );
     }
     if (hello.clusterId !== undefined && hello.clusterId !== node.clusterId) {
@@ -279,23 +282,23 @@ export class StreamConnection {
    * Sends another welcome frame if the feature level has risen. That happens shortly after a new cluster starts to
    * accept calls, and when an operator upgrades an existing cluster.
    */
-  #tellLevel(): void {
+  #announceLevel(): void {
     const hello = this.#hello;
-    if (hello === undefined || hello.protocolVersion < WELCOMES_VERSION) return;
-    if (this.#context.node.featureLevel() > this.#toldLevel) this.#sendWelcome(hello);
+    if (hello === undefined || hello.protocolVersion < REPEATED_WELCOME_VERSION) return;
+    if (this.#context.node.featureLevel() > this.#announcedLevel) this.#sendWelcome(hello);
   }
 
   #sendWelcome(hello: StreamHello): void {
     const { node, limits } = this.#context;
     const leaderUrl = node.leaderUrl();
-    this.#toldLevel = node.featureLevel();
+    this.#announcedLevel = node.featureLevel();
     const message = create(StreamWelcomeSchema, {
       protocolVersion: Math.min(hello.protocolVersion, PROTOCOL_VERSION),
       clusterId: node.clusterId,
       nodeId: node.nodeId,
       maxRequestsInFlight: limits.requestsInFlightMax,
       maxFrameBytes: FRAME_BYTES_MAX,
-      featureLevel: this.#toldLevel,
+      featureLevel: this.#announcedLevel,
       ...(leaderUrl === undefined ? {} : { leaderUrl }),
     });
     const payload = toBinary(StreamWelcomeSchema, message);
@@ -306,63 +309,63 @@ export class StreamConnection {
     const { requestId, method } = frame;
     const name = methodName(method);
     if (name === undefined) {
-      const text = `there is no method ${method} in protocol version ${PROTOCOL_VERSION}`;
+      const text = `unknown method ${method} in protocol version ${PROTOCOL_VERSION}`;
       this.#fail(requestId, new KQueueyError("UNSUPPORTED", text));
       return;
     }
     if (this.#calls.has(requestId)) {
-      throw malformed(`request id ${requestId} is in flight already`);
+      throw malformed(`request id ${requestId} is already in flight`);
     }
     const { limits, calls } = this.#context;
     if (this.#calls.size >= limits.requestsInFlightMax) {
-      const text = `${limits.requestsInFlightMax} calls are in flight on this connection`;
+      const text = `this connection has reached its limit of ${limits.requestsInFlightMax} calls in flight`;
       const details = { retryAfterMs: 10 };
       this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), METHOD[name]);
       return;
     }
     // Only a receive can wait for long, so only a receive gets an abort signal of its own.
     const hangUp = method === METHOD.receive ? new HangUp() : undefined;
-    const signal = new KnownCall(hangUp ?? this.#hangUp, this.#name, requestId);
+    const signal = new KnownCall(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
     const call: Call = { bytes: frame.bytes.length, hangUp };
     this.#calls.set(requestId, call);
     this.#requestBytes += call.bytes;
-    this.#regulate();
+    this.#applyBackpressure();
     const { principal, from, isEncrypted } = this.#caller;
     calls[name]({ principal, from, isEncrypted, signal }, frame)
-      .then((answer) => this.#onAnswer(requestId, METHOD[name], answer))
+      .then((response) => this.#onResponse(requestId, METHOD[name], response))
       .catch((error: unknown) => {
         this.#endCall(requestId);
         const known = KQueueyError.from(error);
         const { callId } = signal;
         if (known.code === "INTERNAL") this.#context.onFault(error, name, callId);
-        const told = known.code === "INTERNAL" ? INTERNAL : known;
-        this.#fail(requestId, withCallId(told, callId), METHOD[name]);
+        const reported = known.code === "INTERNAL" ? INTERNAL : known;
+        this.#fail(requestId, withCallId(reported, callId), METHOD[name]);
       });
   }
 
-  #onAnswer(requestId: number, method: Method, answer: StreamResponse): void {
+  #onResponse(requestId: number, method: Method, response: StreamResponse): void {
     const call = this.#calls.get(requestId);
     const unwanted = call?.hangUp?.aborted ?? false;
     this.#endCall(requestId);
-    const { delivery } = answer;
+    const { delivery } = response;
     if (delivery !== undefined) {
-      this.#deliver({ requestId, method, unwanted }, answer, delivery);
+      this.#deliver({ requestId, method, unwanted }, response, delivery);
     } else if (this.#state === "open") {
-      this.#respond({ requestId, kind: FRAME_KIND.response, method }, answer);
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response);
     }
   }
 
   #deliver(
-    about: { readonly requestId: number; readonly method: Method; readonly unwanted: boolean },
-    answer: StreamResponse,
+    request: { readonly requestId: number; readonly method: Method; readonly unwanted: boolean },
+    response: StreamResponse,
     delivery: Delivery,
   ): void {
-    const { requestId, method } = about;
+    const { requestId, method } = request;
     if (this.#state !== "open" || !this.#socket.open) {
       delivery.undelivered();
       return;
     }
-    if (about.unwanted) {
+    if (request.unwanted) {
       delivery.undelivered();
       // Respond as for a cancel that arrived before the grant, so that the client knows at once that no messages are
       // coming.
@@ -372,14 +375,14 @@ export class StreamConnection {
     if (delivery.count > 0) {
       if (this.#socket.bufferedBytes > this.#context.limits.sendBufferBytesMax) {
         delivery.undelivered();
-        const text = "answers wait that this connection has not taken; read faster";
+        const text = "too many responses are unread on this connection; read them faster";
         const details = { retryAfterMs: 100 };
         this.#fail(requestId, new KQueueyError("THROTTLED", text, { details }), method);
         return;
       }
       if (!delivery.stillFresh()) {
         delivery.undelivered();
-        this.#respond({ requestId, kind: FRAME_KIND.response, method }, NOTHING);
+        this.#respond({ requestId, kind: FRAME_KIND.response, method }, EMPTY_RESPONSE);
         return;
       }
     }
@@ -388,19 +391,19 @@ export class StreamConnection {
       else delivery.undelivered();
     };
     try {
-      this.#respond({ requestId, kind: FRAME_KIND.response, method }, answer, done);
+      this.#respond({ requestId, kind: FRAME_KIND.response, method }, response, done);
     } catch (error) {
       delivery.undelivered();
       throw error;
     }
   }
 
-  #respond(header: FrameHeader, answer: StreamResponse, done?: SendDone): void {
+  #respond(header: FrameHeader, response: StreamResponse, done?: SendDone): void {
     const { node } = this.#context;
     const leaderUrl = node.leaderUrl();
     // The leader hint saves the next call a forwarding hop. A client that is connected to the leader does not need it.
-    const needless = leaderUrl === undefined || leaderUrl === node.clientUrl();
-    this.#send(needless ? header : { leaderUrl, ...header }, answer.encode, done);
+    const isHintUnneeded = leaderUrl === undefined || leaderUrl === node.clientUrl();
+    this.#send(isHintUnneeded ? header : { leaderUrl, ...header }, response.encode, done);
   }
 
   #endCall(requestId: number): void {
@@ -408,7 +411,7 @@ export class StreamConnection {
     if (call === undefined) return;
     this.#calls.delete(requestId);
     this.#requestBytes -= call.bytes;
-    this.#regulate();
+    this.#applyBackpressure();
     // Deferred so that this call's response is written before the connection closes.
     if (this.#draining) queueMicrotask(() => this.#maybeClose());
   }
@@ -425,7 +428,7 @@ export class StreamConnection {
   }
 
   /** Sends a connection-level error and closes the connection. */
-  #refuse(error: KQueueyError, code: number): void {
+  #closeWithError(error: KQueueyError, code: number): void {
     this.#fail(0, error);
     // A close reason has at most 123 bytes (RFC 6455, section 5.5).
     this.#socket.close(code, error.code);
@@ -444,15 +447,15 @@ export class StreamConnection {
     const bytes = writer.take();
     this.#socket.send(
       bytes,
-      bytes.length < LARGE_FRAME_BYTES ? done : reusing(writer, bytes, done),
+      bytes.length < LARGE_FRAME_BYTES ? done : recycleAfterWrite(writer, bytes, done),
     );
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
   /**
    * Applies backpressure: pauses the socket while the request or response limit is exceeded, and resumes it otherwise.
    */
-  #regulate(): void {
+  #applyBackpressure(): void {
     const { limits } = this.#context;
     const full = this.#socket.bufferedBytes > limits.sendBufferBytesMax;
     if (!full) this.#fullSinceMs = undefined;
@@ -469,16 +472,20 @@ export class StreamConnection {
 const LARGE_FRAME_BYTES = 16 * 1024;
 
 /** Returns the buffer to the writer after a successful write. After a failed write the socket may still refer to it. */
-function reusing(writer: WireWriter, bytes: Uint8Array, done: SendDone | undefined): SendDone {
+function recycleAfterWrite(
+  writer: WireWriter,
+  bytes: Uint8Array,
+  done: SendDone | undefined,
+): SendDone {
   return (error) => {
     if (error === undefined || error === null) writer.giveBack(bytes);
     done?.(error);
   };
 }
 
-const INTERNAL = new KQueueyError("INTERNAL", "an internal fault; the node's log has it");
-const CANCELLED = new KQueueyError("CANCELLED", "the caller ended the call");
-const NOTHING: StreamResponse = { encode: () => undefined, delivery: undefined };
+const INTERNAL = new KQueueyError("INTERNAL", "internal error; see the node's log for details");
+const CANCELLED = new KQueueyError("CANCELLED", "the caller cancelled the call");
+const EMPTY_RESPONSE: StreamResponse = { encode: () => undefined, delivery: undefined };
 
 function malformed(reason: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", `malformed stream: ${reason}`);

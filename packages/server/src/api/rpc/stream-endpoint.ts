@@ -93,11 +93,11 @@ export class StreamEndpoint {
     });
     for (const connection of this.#connections.keys()) connection.drain();
     if (this.#connections.size > 0) {
-      const cut = setTimeout(() => {
+      const graceTimer = setTimeout(() => {
         for (const socket of this.#connections.values()) socket.terminate();
       }, graceMs);
       await emptied;
-      clearTimeout(cut);
+      clearTimeout(graceTimer);
     }
     this.#server.close();
   }

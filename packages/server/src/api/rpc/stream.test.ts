@@ -29,7 +29,7 @@ import type { StreamLimits } from "./stream-connection.ts";
 
 const utf8 = new TextEncoder();
 
-function sendOfNothing(w: WireWriter): void {
+function encodeEmptySend(w: WireWriter): void {
   encodeSendRequest(w, { queue: "q", messages: [], omitSuccesses: false, requestId: "" });
 }
 
@@ -65,8 +65,8 @@ async function until(condition: () => boolean | Promise<boolean>): Promise<void>
   while (!(await condition())) await new Promise<void>((resolve) => setImmediate(resolve));
 }
 
-describe("the handshake", () => {
-  it("tells who answers, who leads and what may be in flight", async () => {
+describe("stream handshake", () => {
+  it("the welcome frame reports the node, the leader and the connection's limits", async () => {
     const { client, server } = await setUp({ requestsInFlightMax: 7 });
     const frame = await client.hello();
     expect(frame.kind).toBe(FRAME_KIND.welcome);
@@ -82,7 +82,7 @@ describe("the handshake", () => {
     );
   });
 
-  it("tells once more when the cluster has agreed on more, to clients that expect it", async () => {
+  it("a higher feature level is announced once, and only to clients that accept repeated welcomes", async () => {
     const { client, server, connect, elapse } = await setUp();
     await client.hello();
     const newer = await connect();
@@ -102,25 +102,25 @@ describe("the handshake", () => {
     }
   });
 
-  it("refuses versions that are not shared", async () => {
+  it("a client without a common protocol version is rejected", async () => {
     const { client } = await setUp();
     const next = PROTOCOL_VERSION + 1;
     const frame = await client.hello({ protocolVersion: next + 1, protocolVersionMin: next });
     expect(errorOf(frame)).toMatchObject({
       code: "UNSUPPORTED",
-      message: `the client speaks protocol versions ${next} to ${next + 1}, this node 1 to ${PROTOCOL_VERSION}; upgrade the older one`,
+      message: `the client supports protocol versions ${next} to ${next + 1}, this node 1 to ${PROTOCOL_VERSION}; upgrade the older one`,
     });
     expect(await client.closed).toBe(1002);
   });
 
-  it("refuses a client that looks for another cluster", async () => {
+  it("a client that expects another cluster id is rejected", async () => {
     const { client } = await setUp();
     const frame = await client.hello(undefined, "other");
     expect(errorOf(frame).message).toBe("this node belongs to the cluster memory, not to other");
     expect(await client.closed).toBe(1002);
   });
 
-  it("ends a client that says nothing", async () => {
+  it("a client that sends no hello is disconnected after the handshake timeout", async () => {
     const { client, elapse } = await setUp();
     elapse(4_999);
     elapse(1);
@@ -129,8 +129,8 @@ describe("the handshake", () => {
   });
 });
 
-describe("calls", () => {
-  it("run a message's life", async () => {
+describe("stream calls", () => {
+  it("a stream client can send, receive, extend, release and delete messages", async () => {
     const { client } = await setUp();
     await client.hello();
     client.send(1, ["a", new Uint8Array([0xff]), ""]);
@@ -147,22 +147,22 @@ describe("calls", () => {
     expect(second).toMatchObject({ body: Buffer.from([0xff]), leaseRemainingMs: 5_000 });
     const handles = [first?.receiptHandle ?? "", second?.receiptHandle ?? ""];
     const [handle = ""] = handles;
-    const about = { queue: "q", omitSuccesses: false, requestId: "" };
+    const common = { queue: "q", omitSuccesses: false, requestId: "" };
     client.request(3, METHOD.extend, (w) =>
       encodeExtendRequest(w, {
-        ...about,
+        ...common,
         entries: handles.map((receiptHandle) => ({ receiptHandle, visibilityTimeoutMs: 9_000 })),
       }),
     );
     client.request(4, METHOD.release, (w) =>
       encodeReleaseRequest(w, {
-        ...about,
+        ...common,
         entries: [{ receiptHandle: handle, delayMs: 0 }],
         notBegun: false,
       }),
     );
     client.request(5, METHOD.tombstone, (w) =>
-      encodeTombstoneRequest(w, { ...about, receiptHandles: handles, runs: [] }),
+      encodeTombstoneRequest(w, { ...common, receiptHandles: handles, runs: [] }),
     );
     const outcomes: unknown[] = [];
     for (let i = 0; i < 3; i++) {
@@ -177,7 +177,7 @@ describe("calls", () => {
     ]);
   });
 
-  it("administer queues by the schema's messages", async () => {
+  it("a stream client can create and describe queues with protobuf messages", async () => {
     const { client } = await setUp();
     await client.hello();
     const createQueue = create(CreateQueueRequestSchema, { queue: "new" });
@@ -198,11 +198,11 @@ describe("calls", () => {
     ).toMatchObject({ queue: "new", attributes: { visibilityTimeoutMs: 30_000 } });
   });
 
-  it("are answered as they end, the waiting ones last", async () => {
+  it("responses are sent in completion order, so a long poll does not block later calls", async () => {
     const { client } = await setUp();
     await client.hello();
     client.receive(1, { waitMs: 20_000 });
-    for (let id = 2; id <= 101; id++) client.request(id, METHOD.send, sendOfNothing);
+    for (let id = 2; id <= 101; id++) client.request(id, METHOD.send, encodeEmptySend);
     const ids: number[] = [];
     for (let id = 2; id <= 101; id++) ids.push((await client.next()).requestId);
     expect(ids).not.toContain(1);
@@ -212,7 +212,7 @@ describe("calls", () => {
     ]);
   });
 
-  it("carry the leader's URL when this node had to forward them", async () => {
+  it("a response carries the leader's URL only when this node is not the leader", async () => {
     const { client, server } = await setUp();
     await client.hello();
     server.leaderUrl = "http://10.0.0.2:9324";
@@ -223,7 +223,7 @@ describe("calls", () => {
     expect((await client.next()).leaderUrl).toBeUndefined();
   });
 
-  it("past the limit are throttled", async () => {
+  it("calls beyond the in-flight limit are throttled", async () => {
     const { client, node } = await setUp({ requestsInFlightMax: 2 });
     await client.hello();
     for (const id of [1, 2, 3]) client.receive(id, { waitMs: 20_000 });
@@ -235,30 +235,30 @@ describe("calls", () => {
     expect(await client.received()).toEqual([]);
   });
 
-  it("pass the cluster's errors on with their details", async () => {
+  it("broker errors reach the stream client with their details", async () => {
     const { client, node } = await setUp();
     await client.hello();
     const details = { retryAfterMs: 250, bytes: 7 };
-    node.failWith(new KQueueyError("THROTTLED", "too much in hand", { details }));
+    node.failWith(new KQueueyError("THROTTLED", "the node is overloaded", { details }));
     client.send(1, ["a"]);
     const error = errorOf(await client.next());
-    expect(error).toMatchObject({ code: "THROTTLED", message: "too much in hand" });
+    expect(error).toMatchObject({ code: "THROTTLED", message: "the node is overloaded" });
     expect(error.details).toEqual({ retryAfterMs: 250, bytes: "7" });
   });
 
-  it("keep the words of an unforeseen fault to the log", async () => {
+  it("the message of an unexpected error is logged and not sent on the stream", async () => {
     const { client, broker, server } = await setUp();
     await client.hello();
     broker.send = () => Promise.reject(new Error("secret path /etc"));
     client.send(1, ["a"]);
     const error = errorOf(await client.next());
-    expect(error.message).toBe("an internal fault; the node's log has it");
+    expect(error.message).toBe("internal error; see the node's log for details");
     expect(server.faults).toHaveLength(1);
   });
 });
 
-describe("deliveries", () => {
-  it("go to nobody after a cancel", async () => {
+describe("stream deliveries", () => {
+  it("a cancelled long poll receives no message", async () => {
     const { client, node } = await setUp();
     await client.hello();
     client.receive(1, { waitMs: 20_000 });
@@ -272,7 +272,7 @@ describe("deliveries", () => {
     expect(await client.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("that are granted while the client cancels come back, and it is told that nothing comes", async () => {
+  it("a grant that races with a cancel is undone, and the client gets CANCELLED", async () => {
     const { client, broker, context } = await setUp();
     await client.hello();
     await broker.send(context, "q", [{ body: utf8.encode("a"), attributes: [] }]);
@@ -291,7 +291,7 @@ describe("deliveries", () => {
     expect(await client.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("go to nobody after a hang-up", async () => {
+  it("the long poll of a disconnected client receives no message", async () => {
     const { client, node, connect } = await setUp();
     await client.hello();
     client.receive(1, { waitMs: 20_000 });
@@ -306,7 +306,7 @@ describe("deliveries", () => {
     expect(await other.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("that are granted while the client hangs up come back with their count", async () => {
+  it("a grant that races with a disconnect is undone, and the receive count is restored", async () => {
     const { client, broker, context } = await setUp();
     await client.hello();
     await broker.send(context, "q", [{ body: utf8.encode("a"), attributes: [] }]);
@@ -329,7 +329,7 @@ describe("deliveries", () => {
     expect(again.messages).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("are undone and answered empty when little of the lease is left", async () => {
+  it("a receive with too little lease time left is undone and returns no messages", async () => {
     const { client, broker, clock, context } = await setUp();
     await client.hello();
     await broker.send(context, "q", [{ body: utf8.encode("a"), attributes: [] }]);
@@ -346,7 +346,7 @@ describe("deliveries", () => {
     expect(await client.received()).toMatchObject([{ receiveCount: 1 }]);
   });
 
-  it("to a client that does not read are undone, and it is cut off in the end", async () => {
+  it("deliveries to a client that does not read are undone, and the client is eventually disconnected", async () => {
     const limits = { sendBufferBytesMax: 1_000_000 };
     const { client, broker, server, context, elapse } = await setUp(limits);
     await client.hello();
@@ -368,38 +368,41 @@ describe("deliveries", () => {
   });
 });
 
-describe("whatever a client sends", () => {
+describe("malformed stream input", () => {
   it.each<readonly [title: string, send: (client: TestClient) => void, close: number]>([
     ["text", (client) => client.socket.send("hello"), 1003],
     ["nothing", (client) => client.socket.send(new Uint8Array(0)), 1002],
-    ["a short frame", (client) => client.socket.send(new Uint8Array(5)), 1002],
-    ["an unknown kind", (client) => client.socket.send(new Uint8Array(8).fill(99)), 1002],
-    ["a welcome", (client) => client.frame({ requestId: 0, kind: FRAME_KIND.welcome }), 1002],
+    ["a truncated frame", (client) => client.socket.send(new Uint8Array(5)), 1002],
+    ["an unknown frame kind", (client) => client.socket.send(new Uint8Array(8).fill(99)), 1002],
+    ["a welcome frame", (client) => client.frame({ requestId: 0, kind: FRAME_KIND.welcome }), 1002],
     [
-      "one request id twice",
+      "a duplicate request id",
       (client) => {
         client.receive(1, { waitMs: 20_000 });
         client.receive(1, { waitMs: 20_000 });
       },
       1002,
     ],
-  ])("%s is answered with a typed error and the end", async (_title, send, close) => {
-    const { client, node } = await setUp();
-    await client.hello();
-    send(client);
-    expect(errorOf(await client.next()).code).toBe("MALFORMED_REQUEST");
-    expect(await client.closed).toBe(close);
-    await until(() => node.waiting === 0);
-  });
+  ])(
+    "sending %s causes MALFORMED_REQUEST and closes the connection",
+    async (_title, send, close) => {
+      const { client, node } = await setUp();
+      await client.hello();
+      send(client);
+      expect(errorOf(await client.next()).code).toBe("MALFORMED_REQUEST");
+      expect(await client.closed).toBe(close);
+      await until(() => node.waiting === 0);
+    },
+  );
 
-  it("a request before the hello ends the connection", async () => {
+  it("a request before the hello closes the connection", async () => {
     const { client } = await setUp();
     client.send(1, ["a"]);
     expect(errorOf(await client.next()).message).toContain("the first frame must be a hello");
     expect(await client.closed).toBe(1002);
   });
 
-  it("a payload that is no message fails that call alone", async () => {
+  it("an undecodable payload fails only its own call", async () => {
     const { client } = await setUp();
     await client.hello();
     for (const method of Object.values(METHOD)) {
@@ -414,14 +417,14 @@ describe("whatever a client sends", () => {
     expect((await client.next()).kind).toBe(FRAME_KIND.response);
   });
 
-  it("an oversized frame ends the connection", async () => {
+  it("an oversized frame closes the connection", async () => {
     const { client } = await setUp();
     await client.hello();
     client.socket.send(new Uint8Array(8_388_609));
     expect(await client.closed).toBe(1009);
   });
 
-  it("never stops the node", async () => {
+  it("random bytes cause no internal error, and the node keeps serving", async () => {
     const { server, connect } = await setUp();
     let seed = 1;
     const random = (): number => {
@@ -445,8 +448,8 @@ describe("whatever a client sends", () => {
   });
 });
 
-describe("stopping", () => {
-  it("asks clients to go, finishes calls and closes", async () => {
+describe("stream shutdown", () => {
+  it("shutdown sends a go-away, lets calls finish and closes the connection", async () => {
     const { client, server, node } = await setUp();
     await client.hello();
     client.receive(1, { waitMs: 20_000 });
@@ -465,7 +468,7 @@ describe("stopping", () => {
     expect(server.stream.connections).toBe(0);
   });
 
-  it("asks a client to go that came after the others were asked", async () => {
+  it("a client that connects after the go-away was sent also gets one", async () => {
     const { client, connect, server, node } = await setUp();
     await client.hello();
     server.stream.goAway("the node is stopping");
@@ -482,7 +485,7 @@ describe("stopping", () => {
     await stopped;
   });
 
-  it("cuts calls that take too long", async () => {
+  it("calls that outlast the grace period are terminated", async () => {
     const { client, server, node } = await setUp();
     await client.hello();
     client.receive(1, { waitMs: 20_000 });
@@ -493,8 +496,8 @@ describe("stopping", () => {
   });
 });
 
-describe("liveness", () => {
-  it("keeps a silent client that answers pings", async () => {
+describe("stream keep-alive", () => {
+  it("an idle client that responds to pings stays connected", async () => {
     const { client, server, elapse } = await setUp({ pingIntervalMs: 100 });
     await client.hello();
     for (let i = 0; i < 5; i++) {
@@ -508,7 +511,7 @@ describe("liveness", () => {
     expect(server.stream.connections).toBe(1);
   });
 
-  it("cuts off one that does not", async () => {
+  it("an idle client that does not respond to pings is disconnected", async () => {
     const { client, server, elapse } = await setUp({ pingIntervalMs: 100 });
     await client.hello();
     client.socket.pause();

@@ -54,7 +54,10 @@ export function fromSendRequest(request: SendRequest): HotSendRequest {
   const { queue, omitSuccesses, requestId } = request;
   const packed = packedOf(request.bodies, Uint32Array.from(request.bodyLengths));
   if (packed !== undefined && request.messages.length > 0) {
-    throw new KQueueyError("MALFORMED_REQUEST", "a send has messages or bodies, not both");
+    throw new KQueueyError(
+      "MALFORMED_REQUEST",
+      "a send request must have either messages or bodies, not both",
+    );
   }
   const messages =
     packed === undefined ? request.messages.map(fromNewMessage) : unpackBodies(packed);
@@ -107,7 +110,7 @@ export function fromTombstoneRequest(request: TombstoneRequest): HotTombstoneReq
   const { queue, receiptHandles, runs, omitSuccesses, requestId } = request;
   for (const { parts } of runs) checkReceiptParts(parts);
   if (runs.length > 0 && receiptHandles.length > 0) {
-    const text = "a tombstone has receipt_handles or runs, not both";
+    const text = "a tombstone request must have either receipt_handles or runs, not both";
     throw new KQueueyError("MALFORMED_REQUEST", text);
   }
   return { queue, receiptHandles, runs, omitSuccesses, requestId };
@@ -272,7 +275,7 @@ export function fromSetQueueAttributesRequest(request: SetQueueAttributesRequest
   if (attributes.deadLetter !== undefined) {
     throw new KQueueyError(
       "INVALID_ARGUMENT",
-      "attributes.dead_letter and remove_dead_letter are both given; give one of them",
+      "attributes.dead_letter and remove_dead_letter are mutually exclusive; set only one",
     );
   }
   return { queue, attributes: { ...attributes, deadLetter: undefined }, requestId };

@@ -9,7 +9,7 @@ import { createConnectHandler, RPC_PATH_PREFIX } from "./connect-handler.ts";
 const CONTEXT = { principal: "native", signal: new AbortController().signal };
 const MESSAGES = 4;
 
-test("who takes nothing of an answer is cut off, and the messages come back", async () => {
+test("a client that does not read its response is disconnected, and its messages become available again", async () => {
   const { broker } = new MemoryCluster();
   await broker.createQueue(CONTEXT, "q", { attributes: {}, extra: {}, tags: {} });
   // Each byte takes six bytes in JSON, so the response exceeds the operating system's socket buffers.
@@ -38,6 +38,6 @@ test("who takes nothing of an answer is cut off, and the messages come back", as
   await listener.stop(0);
 }, 10_000);
 
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await new Promise((resolve) => setImmediate(resolve));
+async function until(condition: () => Promise<boolean>): Promise<void> {
+  while (!(await condition())) await new Promise((resolve) => setImmediate(resolve));
 }

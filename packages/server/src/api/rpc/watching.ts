@@ -9,9 +9,9 @@ import {
 } from "@bufbuild/protobuf";
 import { equalBytes } from "@kqueuey/base";
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 /** An unchanged result is repeated at this interval, so that the client can tell an idle node from a dead one. */
-const SAY_EVERY_MS = 10_000;
+const HEARTBEAT_INTERVAL_MS = 10_000;
 
 /** Options for `watchResults`. */
 export interface WatchOptions<Schema extends DescMessage> {
@@ -30,19 +30,23 @@ export async function* watched<Schema extends DescMessage>({
   look,
   gone,
   stopping,
-  everyMs = LOOK_EVERY_MS,
+  everyMs = POLL_INTERVAL_MS,
 }: WatchOptions<Schema>): AsyncGenerator<MessageShape<Schema>> {
   const signal = AbortSignal.any([gone, stopping]);
-  let said: Uint8Array | undefined;
-  let saidMs = 0;
+  let lastSent: Uint8Array | undefined;
+  let lastSentMs = 0;
   do {
     const value = create(schema, await look());
     const bytes = toBinary(schema, value);
     const nowMs = performance.now();
-    if (said === undefined || nowMs - saidMs >= SAY_EVERY_MS || !equalBytes(said, bytes)) {
+    if (
+      lastSent === undefined ||
+      nowMs - lastSentMs >= HEARTBEAT_INTERVAL_MS ||
+      !equalBytes(lastSent, bytes)
+    ) {
       yield value;
-      said = bytes;
-      saidMs = nowMs;
+      lastSent = bytes;
+      lastSentMs = nowMs;
     }
     // The timer rejects when the signal is aborted.
     await pause(everyMs, undefined, { signal }).catch(() => undefined);

@@ -37,7 +37,7 @@ const GRANTABLE: ReadonlySet<string> = new Set([
 ]);
 
 /** The actions that only the queue's owner may call. */
-const OWNED: ReadonlySet<string> = new Set([
+const OWNER_ONLY: ReadonlySet<string> = new Set([
   "AddPermission",
   "CreateQueue",
   "DeleteQueue",
@@ -56,9 +56,9 @@ export const addPermission: SqsAction = async (call, input) => {
   const statement = readStatement(input, { arn, label });
   await editPolicy(call, name, (before) => {
     const policy = parsePolicy(before) ?? emptyPolicy(arn);
-    const known = policy.statements.find((other) => hasLabel(other, label));
-    if (known !== undefined) {
-      if (mayBeRetry(call) && JSON.stringify(known) === JSON.stringify(statement)) return before;
+    const existing = policy.statements.find((other) => hasLabel(other, label));
+    if (existing !== undefined) {
+      if (mayBeRetry(call) && JSON.stringify(existing) === JSON.stringify(statement)) return before;
       throw invalidParameter("Label", label, "Already exists.");
     }
     const statements = [...policy.statements, statement];
@@ -82,7 +82,7 @@ export function readLabel(input: Members): string {
 
 function readStatement(
   input: Members,
-  of: { readonly arn: string; readonly label: string },
+  target: { readonly arn: string; readonly label: string },
 ): Members {
   const accounts = textList(input, "AWSAccountIds");
   if (accounts.length === 0) throw missingParameter("AWSAccountIds");
@@ -95,22 +95,22 @@ function readStatement(
   checkCount("Actions", actions.length, ACTIONS_MAX);
   for (const action of actions) {
     if (GRANTABLE.has(action)) continue;
-    const reason = OWNED.has(action)
+    const reason = OWNER_ONLY.has(action)
       ? "Only the queue owner is allowed to invoke this action."
       : "Please refer to the appropriate WSDL for a list of valid actions.";
     throw invalidParameter("ActionName", `SQS:${action}`, reason);
   }
   return {
-    Sid: of.label,
+    Sid: target.label,
     Effect: "Allow",
-    Principal: { AWS: oneOrAll(accounts.map((account) => `arn:aws:iam::${account}:root`)) },
-    Action: oneOrAll(actions.map((action) => `SQS:${action}`)),
-    Resource: of.arn,
+    Principal: { AWS: unwrapSingle(accounts.map((account) => `arn:aws:iam::${account}:root`)) },
+    Action: unwrapSingle(actions.map((action) => `SQS:${action}`)),
+    Resource: target.arn,
   };
 }
 
 /** Amazon SQS writes a single-element list as the element itself. */
-function oneOrAll(values: readonly string[]): string | readonly string[] {
+function unwrapSingle(values: readonly string[]): string | readonly string[] {
   const [first] = values;
   return values.length === 1 && first !== undefined ? first : values;
 }

@@ -75,12 +75,11 @@ export function readEach<T>(
 export async function performEach<T, Outcome>(
   target: { readonly call: SqsCall; readonly queue: string },
   items: readonly (T | SqsError)[],
-  perform: (wellRead: readonly T[]) => Promise<readonly Outcome[]>,
+  perform: (valid: readonly T[]) => Promise<readonly Outcome[]>,
 ): Promise<readonly (Outcome | SqsError)[]> {
-  const wellRead = items.filter((item): item is T => !(item instanceof SqsError));
-  if (wellRead.length === 0)
-    await target.call.broker.describeQueue(target.call.context, target.queue);
-  const outcomes = wellRead.length === 0 ? [] : await perform(wellRead);
+  const valid = items.filter((item): item is T => !(item instanceof SqsError));
+  if (valid.length === 0) await target.call.broker.describeQueue(target.call.context, target.queue);
+  const outcomes = valid.length === 0 ? [] : await perform(valid);
   if (outcomes.length === items.length) return outcomes;
   let at = 0;
   return items.map((item) => {
@@ -98,10 +97,10 @@ export async function performEach<T, Outcome>(
 export function receiptOutcomes<T>(
   items: readonly T[],
   results: readonly ReceiptResult[],
-  refusal: (item: T, result: ReceiptResult) => SqsError | undefined,
+  toError: (item: T, result: ReceiptResult) => SqsError | undefined,
 ): readonly EntryOutcome[] {
   return items.map(
-    (item, at) => refusal(item, must(results[at], "every receipt has a result")) ?? {},
+    (item, at) => toError(item, must(results[at], "every receipt has a result")) ?? {},
   );
 }
 

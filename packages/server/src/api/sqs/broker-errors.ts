@@ -53,7 +53,7 @@ export function sqsErrorOf(error: unknown): SqsError {
   const kind = KINDS[code];
   // The details of an internal error go to the log output, not to clients.
   if (kind === "InternalFailure") {
-    return new SqsError(kind, "An internal fault. Report it with the request id.");
+    return new SqsError(kind, "An internal error occurred. Report it with the request id.");
   }
   return new SqsError(kind, TEXTS[code] ?? message);
 }

@@ -10,7 +10,7 @@ export const changeMessageVisibility: SqsAction = async (call, input) => {
   const change = readVisibilityChange(call.limits, input);
   const results = await call.broker.extend(call.context, queue, [change], REVIVES);
   const result = must(results[0], "a receipt has a result");
-  const refusal = visibilityRefusal(call.limits, change, result);
-  if (refusal !== undefined) throw refusal;
+  const error = visibilityRefusal(call.limits, change, result);
+  if (error !== undefined) throw error;
   return NO_OUTPUT;
 };

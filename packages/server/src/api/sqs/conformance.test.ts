@@ -10,7 +10,7 @@ import { ACTION_NAMES } from "./actions.ts";
 const ROWS = BEHAVIOURS.map((row) => [row.action, row.behaviour, row] as const);
 
 /** Time does not advance between calls, so two of the three nodes have stale replicas. */
-describe.each([1, 3])("conformance of %i nodes", (nodes) => {
+describe.each([1, 3])("SQS conformance on %i nodes", (nodes) => {
   test.each(ROWS)("%s: %s", async (_action, _behaviour, row) => {
     const sqs = new SqsCaller({ nodes });
     await row.test(sqs);
@@ -18,7 +18,7 @@ describe.each([1, 3])("conformance of %i nodes", (nodes) => {
   });
 });
 
-test("every action is there", () => {
+test("the conformance table covers every SQS action", () => {
   const named = new Set(BEHAVIOURS.map((row) => row.action));
   expect(ACTION_NAMES.filter((name) => !named.has(name))).toEqual([]);
 });

@@ -76,7 +76,10 @@ async function checkExisting(
 ): Promise<void> {
   const queue = await findQueue(call, name);
   if (queue === undefined) {
-    throw new SqsError("ServiceUnavailable", "The queue was deleted meanwhile. Try again.");
+    throw new SqsError(
+      "ServiceUnavailable",
+      "The queue was deleted concurrently. Retry the request.",
+    );
   }
   const attribute = differingAttribute(queue, wanted, call.identity);
   if (attribute === undefined) return;

@@ -18,16 +18,16 @@ async function createSource(name: string): Promise<void> {
   });
 }
 
-async function ask(action: string, input: Record<string, unknown>): Promise<unknown> {
+async function outputOf(action: string, input: Record<string, unknown>): Promise<unknown> {
   return (await sqs.call(action, input)).output;
 }
 
 describe("ListDeadLetterSourceQueues", () => {
-  test("nothing is no member; sources come in the order of their names", async () => {
-    expect(await ask("ListDeadLetterSourceQueues", { QueueUrl: "dead" })).toEqual({});
+  test("source queues are listed by name, and the member is omitted when there are none", async () => {
+    expect(await outputOf("ListDeadLetterSourceQueues", { QueueUrl: "dead" })).toEqual({});
     for (const name of ["c", "a", "b"]) await createSource(name);
     await sqs.createQueue("other");
-    expect(await ask("ListDeadLetterSourceQueues", { QueueUrl: "dead" })).toEqual({
+    expect(await outputOf("ListDeadLetterSourceQueues", { QueueUrl: "dead" })).toEqual({
       queueUrls: ["a", "b", "c"].map((name) => `${QUEUES_URL}/${name}`),
     });
     const xml = await sqs.query({ Action: "ListDeadLetterSourceQueues", QueueUrl: "dead" });
@@ -36,7 +36,7 @@ describe("ListDeadLetterSourceQueues", () => {
     );
   });
 
-  test("pages follow each other to the end, over many queues", async () => {
+  test("pagination returns every source queue among many other queues", async () => {
     for (let at = 0; at < 250; at++) {
       if (at % 50 === 0) await createSource(`q${1000 + at}`);
       else await sqs.createQueue(`q${1000 + at}`);
@@ -58,10 +58,13 @@ describe("ListDeadLetterSourceQueues", () => {
     [1000, true],
     [0, false],
     [1001, false],
-  ])("MaxResults %i is fine: %s", async (asked, fine) => {
-    const output = await ask("ListDeadLetterSourceQueues", { QueueUrl: "dead", MaxResults: asked });
+  ])("MaxResults %i is accepted: %s", async (maxResults, isAccepted) => {
+    const output = await outputOf("ListDeadLetterSourceQueues", {
+      QueueUrl: "dead",
+      MaxResults: maxResults,
+    });
     expect(output).toEqual(
-      fine
+      isAccepted
         ? {}
         : errorOutput(
             INVALID,
@@ -70,8 +73,8 @@ describe("ListDeadLetterSourceQueues", () => {
     );
   });
 
-  test("the queue must be there", async () => {
-    expect(await ask("ListDeadLetterSourceQueues", { QueueUrl: "nowhere" })).toMatchObject({
+  test("listing the sources of a missing queue fails with QueueDoesNotExist", async () => {
+    expect(await outputOf("ListDeadLetterSourceQueues", { QueueUrl: "nowhere" })).toMatchObject({
       __type: "com.amazonaws.sqs#QueueDoesNotExist",
     });
   });

@@ -15,8 +15,8 @@ export const deleteMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const handle = requiredText(input, "ReceiptHandle");
   const results = await call.broker.tombstone(call.context, queue, [handle]);
-  const refusal = deletionRefusal(queue)(handle, must(results[0], "a receipt has a result"));
-  if (refusal !== undefined) throw refusal;
+  const error = deletionRefusal(queue)(handle, must(results[0], "a receipt has a result"));
+  if (error !== undefined) throw error;
   return NO_OUTPUT;
 };
 

@@ -16,7 +16,7 @@ async function create(name: string, attributes: Record<string, string>): Promise
   return (await sqs.call("CreateQueue", input)).output;
 }
 
-async function shown(name: string): Promise<unknown> {
+async function attributesOf(name: string): Promise<unknown> {
   const input = { QueueUrl: name, AttributeNames: ["All"] };
   return (await sqs.call("GetQueueAttributes", input)).output["Attributes"];
 }
@@ -30,9 +30,9 @@ function caller(): CallContext {
   return { principal: "anonymous", signal: new AbortController().signal };
 }
 
-const MADE = { QueueUrl: expect.stringContaining(".fifo") };
+const CREATED = { QueueUrl: expect.stringContaining(".fifo") };
 
-describe("CreateQueue of a FIFO queue", () => {
+describe("CreateQueue for a FIFO queue", () => {
   test.each([
     {},
     { FifoQueue: "True" },
@@ -43,21 +43,21 @@ describe("CreateQueue of a FIFO queue", () => {
     { FifoThroughputLimit: "perQueue" },
     { DeduplicationScope: "messageGroup", FifoThroughputLimit: "perMessageGroupId" },
     { VisibilityTimeout: "0" },
-  ])("%j is right", async (attributes) => {
-    expect(await create("q.fifo", attributes)).toEqual(MADE);
-    expect(await shown("q.fifo")).toMatchObject({ FifoQueue: "true" });
-    expect(await create("q.fifo", attributes)).toEqual(MADE);
+  ])("a FIFO queue can be created idempotently with %j", async (attributes) => {
+    expect(await create("q.fifo", attributes)).toEqual(CREATED);
+    expect(await attributesOf("q.fifo")).toMatchObject({ FifoQueue: "true" });
+    expect(await create("q.fifo", attributes)).toEqual(CREATED);
   });
 
-  test("another value is refused where the queue is there, and its FIFO attributes are shown", async () => {
+  test("a FIFO queue returns its FIFO attributes, and creating it again with other values fails", async () => {
     await create("q.fifo", { ContentBasedDeduplication: "true" });
-    expect(await shown("q.fifo")).toMatchObject({
+    expect(await attributesOf("q.fifo")).toMatchObject({
       FifoQueue: "true",
       ContentBasedDeduplication: "true",
       DeduplicationScope: "queue",
       FifoThroughputLimit: "perQueue",
     });
-    expect(await create("q.fifo", {})).toEqual(MADE);
+    expect(await create("q.fifo", {})).toEqual(CREATED);
     expect(await create("q.fifo", { DeduplicationScope: "messageGroup" })).toMatchObject({
       message:
         "A queue already exists with the same name and a different value for attribute DeduplicationScope",
@@ -70,21 +70,21 @@ describe("CreateQueue of a FIFO queue", () => {
     ["DeduplicationScope", "Queue"],
     ["FifoThroughputLimit", "none"],
     ["VisibilityTimeout", "-1"],
-  ])("%s=%s is wrong", async (name, value) => {
+  ])("creating a FIFO queue with %s=%s fails", async (name, value) => {
     expect(await create("q.fifo", { [name]: value })).toEqual(
       errorOutput(VALUE, `Invalid value for the parameter ${name}.`),
     );
   });
 
-  test("a limit per group needs deduplication per group", async () => {
+  test("a per-group throughput limit requires the messageGroup deduplication scope", async () => {
     const attributes = { FifoThroughputLimit: "perMessageGroupId" };
     expect(await create("q.fifo", attributes)).toMatchObject({ __type: VALUE });
     const scoped = { ...attributes, DeduplicationScope: "queue" };
     expect(await create("q.fifo", scoped)).toMatchObject({ __type: VALUE });
   });
 
-  test("the suffix counts towards eighty characters", async () => {
-    expect(await create(`${"x".repeat(75)}.fifo`, {})).toEqual(MADE);
+  test("the .fifo suffix counts towards the 80-character name limit", async () => {
+    expect(await create(`${"x".repeat(75)}.fifo`, {})).toEqual(CREATED);
     expect(await create(`${"x".repeat(76)}.fifo`, {})).toMatchObject({
       message: expect.stringContaining("must end with .fifo suffix"),
     });
@@ -94,13 +94,13 @@ describe("CreateQueue of a FIFO queue", () => {
   });
 });
 
-describe("SetQueueAttributes of a FIFO queue", () => {
-  test("changes deduplication by content, and shows a scope that it does not change", async () => {
+describe("SetQueueAttributes for a FIFO queue", () => {
+  test("content-based deduplication can be changed, while a new deduplication scope is only reported", async () => {
     await create("q.fifo", {});
     expect(await set({ ContentBasedDeduplication: "True" })).toEqual({});
     expect(await set({ DeduplicationScope: "messageGroup" })).toEqual({});
     expect(await set({ FifoThroughputLimit: "perMessageGroupId" })).toEqual({});
-    expect(await shown("q.fifo")).toMatchObject({
+    expect(await attributesOf("q.fifo")).toMatchObject({
       ContentBasedDeduplication: "true",
       DeduplicationScope: "messageGroup",
       FifoThroughputLimit: "perMessageGroupId",
@@ -110,7 +110,7 @@ describe("SetQueueAttributes of a FIFO queue", () => {
     expect(await set({ DeduplicationScope: "queue" })).toMatchObject({ __type: VALUE });
   });
 
-  test("does not change the type", async () => {
+  test("a FIFO queue cannot be changed into a standard queue", async () => {
     await create("q.fifo", {});
     expect(await set({ FifoQueue: "false" })).toEqual(
       errorOutput(

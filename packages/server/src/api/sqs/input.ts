@@ -20,7 +20,7 @@ function member(input: Members, name: string): unknown {
   return input[name] ?? undefined;
 }
 
-function wrongKind(name: string, expected: string): SqsError {
+function wrongType(name: string, expected: string): SqsError {
   return new SqsError("MalformedInput", `The member ${name} must be ${expected}.`);
 }
 
@@ -28,7 +28,7 @@ function wrongKind(name: string, expected: string): SqsError {
 export function optionalText(input: Members, name: string): string | undefined {
   const value = member(input, name);
   if (value === undefined || typeof value === "string") return value;
-  throw wrongKind(name, "a string");
+  throw wrongType(name, "a string");
 }
 
 /** Reads a required, non-empty string. */
@@ -44,7 +44,7 @@ export function optionalInteger(input: Members, name: string): number | undefine
   if (value === undefined) return undefined;
   const number = typeof value === "string" && /^-?\d{1,15}$/.test(value) ? Number(value) : value;
   if (typeof number === "number" && Number.isSafeInteger(number)) return number;
-  throw wrongKind(name, "an integer");
+  throw wrongType(name, "an integer");
 }
 
 /** Reads an optional list of structures. */
@@ -52,7 +52,7 @@ export function optionalStructures(input: Members, name: string): readonly Membe
   const value = member(input, name);
   if (value === undefined) return undefined;
   if (Array.isArray(value) && value.every(isMembers)) return value;
-  throw wrongKind(name, "a list of structures");
+  throw wrongType(name, "a list of structures");
 }
 
 /** Reads a list of strings. An absent member yields an empty list. */
@@ -60,7 +60,7 @@ export function textList(input: Members, name: string): readonly string[] {
   const value = member(input, name);
   if (value === undefined) return [];
   if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value;
-  throw wrongKind(name, "a list of strings");
+  throw wrongType(name, "a list of strings");
 }
 
 /**
@@ -71,11 +71,11 @@ export function textMap(input: Members, name: string): ReadonlyMap<string, strin
   const texts = new Map<string, string>();
   const value = member(input, name);
   if (value === undefined) return texts;
-  if (!isMembers(value)) throw wrongKind(name, "a map of strings");
+  if (!isMembers(value)) throw wrongType(name, "a map of strings");
   for (const [key, item] of Object.entries(value)) {
     if (typeof item === "string") texts.set(key, item);
     else if (typeof item === "number" || typeof item === "boolean") texts.set(key, String(item));
-    else if (item !== null) throw wrongKind(name, "a map of strings");
+    else if (item !== null) throw wrongType(name, "a map of strings");
   }
   return texts;
 }
@@ -87,10 +87,10 @@ export function structureMap(
 ): readonly (readonly [string, Members])[] {
   const value = member(input, name);
   if (value === undefined) return [];
-  if (!isMembers(value)) throw wrongKind(name, "a map of structures");
+  if (!isMembers(value)) throw wrongType(name, "a map of structures");
   const entries: [string, Members][] = [];
   for (const [key, item] of Object.entries(value)) {
-    if (!isMembers(item)) throw wrongKind(name, "a map of structures");
+    if (!isMembers(item)) throw wrongType(name, "a map of structures");
     entries.push([key, item]);
   }
   return entries;

@@ -11,27 +11,27 @@ describe("hasTooManyValues", () => {
     ["nested objects", '{"a":'.repeat(MIB)],
     ["empty objects", `[${"{},".repeat(MIB)}{}]`],
     ["members", `{${'"":0,'.repeat(MIB)}"":0}`],
-    ["values after a text with quotes", `["\\"\\\\"${",0".repeat(MIB)}]`],
-  ])("%s", (_what, json) => {
+    ["values after a string with escaped quotes", `["\\"\\\\"${",0".repeat(MIB)}]`],
+  ])("a mebibyte-scale body of %s has too many values", (_what, json) => {
     expect(hasTooManyValues(encodeUtf8(json))).toBe(true);
   });
 
   test.each([
-    ["a text of commas and brackets", JSON.stringify({ MessageBody: "[{,".repeat(MIB) })],
-    ["a text of quotes", JSON.stringify({ MessageBody: '"'.repeat(MIB) })],
-    ["a text of backslashes", JSON.stringify({ MessageBody: "\\".repeat(MIB) })],
-    ["a text that never ends", `"${"[".repeat(MIB)}`],
-    ["a text that ends in an escape", `"${"[".repeat(MIB)}\\`],
-    ["the most values", `[${"0,".repeat(99_998)}0]`],
-  ])("not %s", (_what, json) => {
+    ["a string of commas and brackets", JSON.stringify({ MessageBody: "[{,".repeat(MIB) })],
+    ["a string of quotes", JSON.stringify({ MessageBody: '"'.repeat(MIB) })],
+    ["a string of backslashes", JSON.stringify({ MessageBody: "\\".repeat(MIB) })],
+    ["an unterminated string", `"${"[".repeat(MIB)}`],
+    ["a string that ends in an escape", `"${"[".repeat(MIB)}\\`],
+    ["a list just within the value limit", `[${"0,".repeat(99_998)}0]`],
+  ])("%s does not have too many values", (_what, json) => {
     expect(hasTooManyValues(encodeUtf8(json))).toBe(false);
   });
 
-  test("one more than the most", () => {
+  test("a list just over the value limit has too many values", () => {
     expect(hasTooManyValues(encodeUtf8(`[${"0,".repeat(100_000)}0]`))).toBe(true);
   });
 
-  test("a small body is not looked at", () => {
+  test("a body of up to 64 KiB is not scanned", () => {
     expect(hasTooManyValues(encodeUtf8("[".repeat(65_536)))).toBe(false);
   });
 });

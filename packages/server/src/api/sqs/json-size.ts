@@ -22,7 +22,7 @@ export function hasTooManyValues(json: Uint8Array): boolean {
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];
     if (byte === QUOTE) {
-      at = endOfText(json, at + 1);
+      at = endOfString(json, at + 1);
     } else if (byte === COMMA || byte === OPENING_BRACKET || byte === OPENING_BRACE) {
       values += 1;
       if (values > VALUES_MAX) return true;
@@ -32,7 +32,7 @@ export function hasTooManyValues(json: Uint8Array): boolean {
 }
 
 /** The index of the quote that closes the string starting at `from`. */
-function endOfText(json: Uint8Array, from: number): number {
+function endOfString(json: Uint8Array, from: number): number {
   let at = json.indexOf(QUOTE, from);
   while (at >= 0 && isEscaped(json, from, at)) at = json.indexOf(QUOTE, at + 1);
   return at < 0 ? json.length : at;

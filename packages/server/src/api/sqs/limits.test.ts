@@ -22,7 +22,7 @@ function entries(count: number, bytes = 1): unknown[] {
   return Array.from({ length: count }, (_, at) => ({ Id: String(at), MessageBody }));
 }
 
-describe.each(PROFILES)("the limits of the profile %s", (profile) => {
+describe.each(PROFILES)("SQS limits in the %s profile", (profile) => {
   const limits = SQS_LIMITS[profile];
   const { delaySeconds, visibilitySeconds, waitSeconds, receiveMessages } = limits;
 
@@ -30,23 +30,28 @@ describe.each(PROFILES)("the limits of the profile %s", (profile) => {
     ["SendMessage", { MessageBody: "a" }, "DelaySeconds", delaySeconds],
     ["ReceiveMessage", {}, "MaxNumberOfMessages", receiveMessages],
     ["ReceiveMessage", {}, "VisibilityTimeout", visibilitySeconds],
-  ] as const)("of %s %o: %s", async (action, input, name, { least, most }) => {
-    const sqs = await callerOf(limits);
-    const retention = { MessageRetentionPeriod: String(limits.retentionSeconds.most) };
-    await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes: retention });
-    for (const value of [least, most]) {
-      const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
-      expect([value, codeOf(reply)]).toEqual([value, "200"]);
-    }
-    for (const value of [least - 1, most + 1]) {
-      const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
-      expect(codeOf(reply)).toBe("InvalidParameterValue");
-      expect(reply.output["message"]).toContain(`Value ${value} for parameter ${name} is invalid.`);
-      expect(reply.output["message"]).toContain(String(most));
-    }
-  });
+  ] as const)(
+    "%s %o accepts %s within its range and rejects it outside",
+    async (action, input, name, { least, most }) => {
+      const sqs = await callerOf(limits);
+      const retention = { MessageRetentionPeriod: String(limits.retentionSeconds.most) };
+      await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes: retention });
+      for (const value of [least, most]) {
+        const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
+        expect([value, codeOf(reply)]).toEqual([value, "200"]);
+      }
+      for (const value of [least - 1, most + 1]) {
+        const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
+        expect(codeOf(reply)).toBe("InvalidParameterValue");
+        expect(reply.output["message"]).toContain(
+          `Value ${value} for parameter ${name} is invalid.`,
+        );
+        expect(reply.output["message"]).toContain(String(most));
+      }
+    },
+  );
 
-  test("of WaitTimeSeconds", async () => {
+  test("WaitTimeSeconds is accepted at its maximum and rejected above it", async () => {
     const sqs = await callerOf(limits);
     await sqs.sendMessage("q", "a");
     for (const WaitTimeSeconds of [waitSeconds.most, waitSeconds.most + 1]) {
@@ -62,19 +67,22 @@ describe.each(PROFILES)("the limits of the profile %s", (profile) => {
     ["MessageRetentionPeriod", limits.retentionSeconds],
     ["ReceiveMessageWaitTimeSeconds", waitSeconds],
     ["VisibilityTimeout", visibilitySeconds],
-  ])("of the attribute %s", async (name, { least, most }) => {
-    const sqs = await callerOf(limits);
-    const set = async (value: number): Promise<string> => {
-      const Attributes = { [name]: String(value) };
-      return codeOf(await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes }));
-    };
-    expect(await set(least)).toBe("200");
-    expect(await set(most)).toBe("200");
-    expect(await set(least - 1)).toBe("InvalidAttributeValue");
-    expect(await set(most + 1)).toBe("InvalidAttributeValue");
-  });
+  ])(
+    "the queue attribute %s is accepted within its range and rejected outside",
+    async (name, { least, most }) => {
+      const sqs = await callerOf(limits);
+      const set = async (value: number): Promise<string> => {
+        const Attributes = { [name]: String(value) };
+        return codeOf(await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes }));
+      };
+      expect(await set(least)).toBe("200");
+      expect(await set(most)).toBe("200");
+      expect(await set(least - 1)).toBe("InvalidAttributeValue");
+      expect(await set(most + 1)).toBe("InvalidAttributeValue");
+    },
+  );
 
-  test("of the entries of a batch", async () => {
+  test("a batch is accepted at the entry limit and rejected above it", async () => {
     const sqs = await callerOf(limits);
     const send = async (count: number): Promise<SqsReply> =>
       sqs.call("SendMessageBatch", { QueueUrl: "q", Entries: entries(count) });
@@ -84,7 +92,7 @@ describe.each(PROFILES)("the limits of the profile %s", (profile) => {
     expect(more.output["message"]).toContain(`are ${limits.batchEntriesMax}. You have sent`);
   });
 
-  test("of the bytes of a batch", async () => {
+  test("a batch is accepted at the size limit and rejected above it", async () => {
     const sqs = await callerOf(limits);
     const send = async (more: number): Promise<SqsReply> => {
       const Entries = entries(8, limits.batchBytesMax / 8);
@@ -96,7 +104,7 @@ describe.each(PROFILES)("the limits of the profile %s", (profile) => {
   });
 });
 
-describe("messages in flight", () => {
+describe("in-flight message limit", () => {
   const few: SqsLimits = { ...SQS_LIMITS.aws, inFlightMax: 12 };
 
   async function filled(limits: SqsLimits): Promise<SqsCaller> {
@@ -115,29 +123,29 @@ describe("messages in flight", () => {
     return Array.isArray(messages) ? messages.length : 0;
   }
 
-  test("are 120,000 of a standard queue at most, as the service has it, or as many as there are", () => {
+  test("the in-flight limit is 120,000 in the aws profile and absent in the relaxed profile", () => {
     expect(SQS_LIMITS.aws.inFlightMax).toBe(120_000);
     expect(SQS_LIMITS.relaxed.inFlightMax).toBeUndefined();
   });
 
-  test("are never more than the limit: what is left of it is given, then OverLimit", async () => {
+  test("receives return messages up to the in-flight limit and then fail with OverLimit", async () => {
     const sqs = await filled(few);
     expect(count(await receive(sqs))).toBe(10);
     expect(count(await receive(sqs))).toBe(2);
-    const refused = await receive(sqs);
-    expect([refused.status, codeOf(refused)]).toEqual([403, "OverLimit"]);
+    const rejected = await receive(sqs);
+    expect([rejected.status, codeOf(rejected)]).toEqual([403, "OverLimit"]);
   });
 
-  test("end a poll in vain with an empty answer, or let it go on when one comes back", async () => {
+  test("a long poll at the in-flight limit returns empty, or gets a message once another is deleted", async () => {
     const sqs = await filled(few);
     await receive(sqs);
     const handle = await sqs.receiveHandle("q");
     await receive(sqs);
-    const inVain = receive(sqs, { WaitTimeSeconds: 2 });
+    const timingOut = receive(sqs, { WaitTimeSeconds: 2 });
     // Let the pending promises run, so that the poll is waiting.
     await new Promise(setImmediate);
     sqs.clock.advance(2_000);
-    expect((await inVain).output).toEqual({});
+    expect((await timingOut).output).toEqual({});
     const waiting = receive(sqs, { WaitTimeSeconds: 20 });
     await sqs.call("DeleteMessage", { QueueUrl: "q", ReceiptHandle: handle });
     sqs.clock.advance(1_000);
@@ -145,7 +153,7 @@ describe("messages in flight", () => {
   });
 });
 
-describe("a queue that is not there", () => {
+describe("automatic queue creation", () => {
   const missing = "AWS.SimpleQueueService.NonExistentQueue";
 
   test.each([
@@ -153,28 +161,28 @@ describe("a queue that is not there", () => {
     ["ReceiveMessage", { QueueUrl: "new" }],
     ["SendMessage", { QueueUrl: "http://a/000000000000/new", MessageBody: "a" }],
     ["SendMessageBatch", { QueueUrl: "new", Entries: entries(1) }],
-  ])("is created by %s if so configured", async (action, input) => {
-    const refuses = new SqsCaller();
-    expect(codeOf(await refuses.call(action, input))).toBe(missing);
-    const creates = new SqsCaller({}, { createsQueuesOnUse: true });
-    expect(codeOf(await creates.call(action, input))).toBe("200");
+  ])("%s creates a missing queue only if createsQueuesOnUse is set", async (action, input) => {
+    const withoutAutoCreate = new SqsCaller();
+    expect(codeOf(await withoutAutoCreate.call(action, input))).toBe(missing);
+    const withAutoCreate = new SqsCaller({}, { createsQueuesOnUse: true });
+    expect(codeOf(await withAutoCreate.call(action, input))).toBe("200");
     const names = ["VisibilityTimeout", "DelaySeconds"];
-    const shown = await creates.call("GetQueueAttributes", {
+    const shown = await withAutoCreate.call("GetQueueAttributes", {
       QueueUrl: "new",
       AttributeNames: names,
     });
     expect(shown.output["Attributes"]).toEqual({ VisibilityTimeout: "30", DelaySeconds: "0" });
   });
 
-  test("is created as a FIFO queue if its name says so", async () => {
-    const creates = new SqsCaller({}, { createsQueuesOnUse: true });
+  test("a missing queue whose name ends in .fifo is created as a FIFO queue", async () => {
+    const withAutoCreate = new SqsCaller({}, { createsQueuesOnUse: true });
     const send = { QueueUrl: "new.fifo", MessageBody: "a", MessageGroupId: "g" };
-    expect(codeOf(await creates.call("SendMessage", send))).toBe("InvalidParameterValue");
+    expect(codeOf(await withAutoCreate.call("SendMessage", send))).toBe("InvalidParameterValue");
     const whole = { ...send, MessageDeduplicationId: "d" };
-    expect(codeOf(await creates.call("SendMessage", whole))).toBe("200");
+    expect(codeOf(await withAutoCreate.call("SendMessage", whole))).toBe("200");
     const AttributeNames = ["FifoQueue", "ContentBasedDeduplication"];
-    const asked = { QueueUrl: "new.fifo", AttributeNames };
-    const { output } = await creates.call("GetQueueAttributes", asked);
+    const request = { QueueUrl: "new.fifo", AttributeNames };
+    const { output } = await withAutoCreate.call("GetQueueAttributes", request);
     expect(output["Attributes"]).toEqual({ FifoQueue: "true", ContentBasedDeduplication: "false" });
   });
 
@@ -182,14 +190,14 @@ describe("a queue that is not there", () => {
     ["DeleteMessage", { QueueUrl: "new", ReceiptHandle: "x" }],
     ["GetQueueAttributes", { QueueUrl: "new" }],
     ["PurgeQueue", { QueueUrl: "new" }],
-    ["SendMessage", { QueueUrl: "no queue's name", MessageBody: "a" }],
-  ])("is not created by %s %o", async (action, input) => {
+    ["SendMessage", { QueueUrl: "not a queue name", MessageBody: "a" }],
+  ])("%s %o does not create a missing queue", async (action, input) => {
     const sqs = new SqsCaller({}, { createsQueuesOnUse: true });
     expect(codeOf(await sqs.call(action, input))).toBe(missing);
     expect((await sqs.call("ListQueues", {})).output).toEqual({});
   });
 
-  test("is not created by a request that is wrong", async () => {
+  test("an invalid request does not create a missing queue", async () => {
     const sqs = new SqsCaller({}, { createsQueuesOnUse: true });
     await sqs.call("SendMessage", { QueueUrl: "new", MessageBody: "\u0000" });
     expect((await sqs.call("ListQueues", {})).output).toEqual({});

@@ -5,7 +5,7 @@ import { findQueue } from "./queue-attributes.ts";
 import { queueNameOf, queueUrl } from "./queue-url.ts";
 
 /** How many queues are listed, and described concurrently, per step. */
-const NAMES_AT_ONCE = 100;
+const SCAN_PAGE_SIZE = 100;
 
 /**
  * Lists the queues whose RedrivePolicy targets this queue. There is no reverse index, so it has to describe every
@@ -35,7 +35,7 @@ export async function sourcesOf(
   const sources: string[] = [];
   let { after } = options;
   for (;;) {
-    const listing = { prefix: "", after, limit: NAMES_AT_ONCE };
+    const listing = { prefix: "", after, limit: SCAN_PAGE_SIZE };
     const names = await call.broker.listQueues(call.context, listing);
     const queues = await Promise.all(names.map((name) => findQueue(call, name)));
     for (const queue of queues) {
@@ -44,7 +44,7 @@ export async function sourcesOf(
       if (sources.length === options.limit) return sources;
     }
     const last = names.at(-1);
-    if (names.length < NAMES_AT_ONCE || last === undefined) return sources;
+    if (names.length < SCAN_PAGE_SIZE || last === undefined) return sources;
     after = last;
   }
 }

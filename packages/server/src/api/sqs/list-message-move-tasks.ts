@@ -7,12 +7,14 @@ const RESULTS_MAX = 10;
 
 /** Lists a queue's most recent move tasks, newest first. */
 export const listMessageMoveTasks: SqsAction = async (call, input) => {
-  const asked = optionalInteger(input, "MaxResults");
-  if (asked !== undefined && (asked < 1 || asked > RESULTS_MAX)) {
+  const maxResults = optionalInteger(input, "MaxResults");
+  if (maxResults !== undefined && (maxResults < 1 || maxResults > RESULTS_MAX)) {
     throw numberOutOfRange("MaxResults", RESULTS_MAX);
   }
   const { name } = await readQueueArn(call, input, "SourceArn");
   const tasks = await call.broker.listMoveTasks(call.context, name);
-  const shown = tasks.slice(0, asked ?? 1).map((task) => showTask(call.identity, name, task));
-  return { output: { Results: shown } };
+  const results = tasks
+    .slice(0, maxResults ?? 1)
+    .map((task) => showTask(call.identity, name, task));
+  return { output: { Results: results } };
 };

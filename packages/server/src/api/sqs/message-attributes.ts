@@ -101,14 +101,14 @@ function readAttribute(name: string, input: Members): MessageAttribute {
 }
 
 /** The data type without its custom label: "Number" for "Number.float". */
-function kindOf(type: string): string {
+function baseType(type: string): string {
   const dot = type.indexOf(".");
   return dot < 0 ? type : type.slice(0, dot);
 }
 
 function emptyValue(name: string, type: string): SqsError {
   return invalid(
-    `Message (user) attribute '${name}' must contain a non-empty value of type '${kindOf(type)}'.`,
+    `Message (user) attribute '${name}' must contain a non-empty value of type '${baseType(type)}'.`,
   );
 }
 
@@ -130,7 +130,7 @@ function readText(name: string, type: string, input: Members): Uint8Array {
       `Invalid characters found in message (user) attribute '${name}'. Valid unicode characters are ${ALLOWED_CHARACTERS}.`,
     );
   }
-  if (kindOf(type) === "Number" && !isNumber(text)) {
+  if (baseType(type) === "Number" && !isNumber(text)) {
     throw invalid(`Can't cast the value of message (user) attribute '${name}' to a number.`);
   }
   return encodeUtf8(text);
@@ -151,8 +151,8 @@ function isNumber(text: string): boolean {
   if (/[1-9]/.test(significant.slice(38))) return false;
   // The power of ten of the first significant digit.
   const magnitude = Number(exponent) + whole.length - (digits.length - significant.length) - 1;
-  const isOneAtTop = /^10*$/.test(significant);
-  return magnitude >= -128 && (magnitude < 126 || (magnitude === 126 && isOneAtTop));
+  const isPowerOfTen = /^10*$/.test(significant);
+  return magnitude >= -128 && (magnitude < 126 || (magnitude === 126 && isPowerOfTen));
 }
 
 /** The bytes that attributes add to a message's size: the name, type and value of each. */

@@ -27,11 +27,11 @@ describe("MD5 of message attributes", () => {
     ["4c360f3fdafd970e05fae2f149d997f5", [helpMe, hello, general]],
     ["8cbe4db156db8a94db8b801b7addb984", [attribute("attr1", "Binary", traceparent)]],
     ["5ae4d5d7636402d80f4eb6d213245a88", [attribute("AWSTraceHeader", "String", trace)]],
-  ])("%s", (digest, attributes) => {
+  ])("the attribute digest matches the recorded value %s", (digest, attributes) => {
     expect(attributesDigest(nodeDigests, attributes)).toBe(digest);
   });
 
-  test("a label is part of the type, and a labelled Binary travels as bytes", () => {
+  test("the type's custom label and its base type both affect the attribute digest", () => {
     const plain = attributesDigest(nodeDigests, [attribute("a", "Binary", "x")]);
     const labelled = attributesDigest(nodeDigests, [attribute("a", "Binary.png", "x")]);
     const text = attributesDigest(nodeDigests, [attribute("a", "String.png", "x")]);
@@ -44,12 +44,12 @@ describe("MD5 of bodies", () => {
     ["message", "78e731027d8fd50ed642340b7c9a63b3"],
     ["test", "098f6bcd4621d373cade4e832627b4f6"],
     ["", "d41d8cd98f00b204e9800998ecf8427e"],
-  ])("%s", (body, digest) => {
+  ])('the digest of the body "%s" matches the recorded value', (body, digest) => {
     expect(nodeDigests.md5(encodeUtf8(body))).toBe(digest);
   });
 });
 
-test("a digest's bytes and its hex are the same digest", () => {
+test("a digest round-trips between bytes and hex", () => {
   const bytes = Uint8Array.from({ length: 16 }, (_, at) => at * 17);
   expect(hexOf(bytes)).toBe("00112233445566778899aabbccddeeff");
   expect(digestOf(hexOf(bytes))).toEqual(bytes);

@@ -21,21 +21,21 @@ async function createSource(name: string): Promise<void> {
   });
 }
 
-async function ask(action: string, input: Record<string, unknown>): Promise<unknown> {
+async function outputOf(action: string, input: Record<string, unknown>): Promise<unknown> {
   return (await sqs.call(action, input)).output;
 }
 
 /** Sends `count` messages to q and receives them until they are dead-lettered. */
-async function bury(count: number): Promise<void> {
+async function deadLetter(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await sqs.sendMessage("q", `body ${i}`);
   for (let i = 0; i < 2; i++) {
-    await ask("ReceiveMessage", { QueueUrl: "q", MaxNumberOfMessages: 10 });
+    await outputOf("ReceiveMessage", { QueueUrl: "q", MaxNumberOfMessages: 10 });
   }
 }
 
 async function available(queue: string): Promise<unknown> {
   const name = "ApproximateNumberOfMessages";
-  const output = await ask("GetQueueAttributes", { QueueUrl: queue, AttributeNames: [name] });
+  const output = await outputOf("GetQueueAttributes", { QueueUrl: queue, AttributeNames: [name] });
   return Object(output).Attributes[name];
 }
 
@@ -45,7 +45,7 @@ function handleOf(output: unknown): unknown {
 
 /** Starts a task that moves one message per second to q. */
 async function startSlowly(): Promise<{ startedAt: number; handle: unknown }> {
-  const output = await ask("StartMessageMoveTask", {
+  const output = await outputOf("StartMessageMoveTask", {
     SourceArn: `${ARN}:dead`,
     DestinationArn: `${ARN}:q`,
     MaxNumberOfMessagesPerSecond: 1,
@@ -59,7 +59,7 @@ const BAD_ARN = (member: string): unknown =>
     `You must use this format to specify the ${member}: arn:<partition>:<service>:<region>:<account-id>:<resource-id>`,
   );
 
-const NOT_THERE = (member: string): unknown =>
+const NOT_FOUND = (member: string): unknown =>
   errorOutput(
     RESOURCE,
     `The resource that you specified for the ${member} parameter doesn't exist.`,
@@ -67,18 +67,21 @@ const NOT_THERE = (member: string): unknown =>
 
 describe("StartMessageMoveTask", () => {
   const start = (input: Record<string, unknown>): Promise<unknown> =>
-    ask("StartMessageMoveTask", { SourceArn: `${ARN}:dead`, ...input });
+    outputOf("StartMessageMoveTask", { SourceArn: `${ARN}:dead`, ...input });
 
-  test.each([undefined, 1, 500])("%j messages per second are fine", async (n) => {
-    await createSource("q");
-    const input = { DestinationArn: `${ARN}:q`, MaxNumberOfMessagesPerSecond: n };
-    expect(handleOf(await start(input))).toEqual({
-      taskId: expect.stringMatching(/^[0-9a-f-]{36}$/),
-      sourceArn: `${ARN}:dead`,
-    });
-  });
+  test.each([undefined, 1, 500])(
+    "a move task accepts a rate of %j messages per second",
+    async (n) => {
+      await createSource("q");
+      const input = { DestinationArn: `${ARN}:q`, MaxNumberOfMessagesPerSecond: n };
+      expect(handleOf(await start(input))).toEqual({
+        taskId: expect.stringMatching(/^[0-9a-f-]{36}$/),
+        sourceArn: `${ARN}:dead`,
+      });
+    },
+  );
 
-  test.each([0, 501, -1])("%i messages per second are not", async (n) => {
+  test.each([0, 501, -1])("a move task rejects a rate of %i messages per second", async (n) => {
     expect(await start({ MaxNumberOfMessagesPerSecond: n })).toEqual(
       errorOutput(
         INVALID,
@@ -87,29 +90,29 @@ describe("StartMessageMoveTask", () => {
     );
   });
 
-  test("the source must be given, be an ARN, be there, and be some queue's target", async () => {
+  test("SourceArn must be the ARN of an existing dead-letter queue", async () => {
     expect(await start({ SourceArn: null })).toEqual(
       errorOutput(MISSING, "The request must contain the parameter SourceArn."),
     );
     expect(await start({ SourceArn: "dead" })).toEqual(BAD_ARN("SourceArn"));
-    expect(await start({ SourceArn: `${ARN}:nowhere` })).toEqual(NOT_THERE("SourceArn"));
+    expect(await start({ SourceArn: `${ARN}:nowhere` })).toEqual(NOT_FOUND("SourceArn"));
     expect(await start({})).toEqual(
       errorOutput(INVALID, "Source queue must be configured as a Dead Letter Queue."),
     );
   });
 
-  test("a destination must be an ARN and be there", async () => {
+  test("DestinationArn must be the ARN of an existing queue other than the source", async () => {
     await createSource("q");
     expect(await start({ DestinationArn: "q" })).toEqual(BAD_ARN("DestinationArn"));
-    expect(await start({ DestinationArn: `${ARN}:x` })).toEqual(NOT_THERE("DestinationArn"));
+    expect(await start({ DestinationArn: `${ARN}:x` })).toEqual(NOT_FOUND("DestinationArn"));
     expect(await start({ DestinationArn: `${ARN}:dead` })).toEqual(
       errorOutput(INVALID, "Source queue arn and destination queue arn cannot be the same."),
     );
   });
 
-  test("one task at a time for a queue; the next one may begin once it has ended", async () => {
+  test("a second move task for a queue can start only after the first has finished", async () => {
     await createSource("q");
-    await bury(2);
+    await deadLetter(2);
     await start({ MaxNumberOfMessagesPerSecond: 1 });
     expect(await start({})).toEqual(
       errorOutput(
@@ -121,15 +124,15 @@ describe("StartMessageMoveTask", () => {
     expect(handleOf(await start({}))).toMatchObject({ sourceArn: `${ARN}:dead` });
   });
 
-  test("the messages go back to where they came from, or to the destination", async () => {
+  test("a move task returns messages to their original queue, or sends them to the given destination", async () => {
     await createSource("q");
-    await bury(3);
+    await deadLetter(3);
     await start({});
     sqs.clock.advance(1_000);
     expect(await available("q")).toBe("3");
     expect(await available("dead")).toBe("0");
-    const asked = { QueueUrl: "q", AttributeNames: ["All"], VisibilityTimeout: 600 };
-    const got = await ask("ReceiveMessage", asked);
+    const requested = { QueueUrl: "q", AttributeNames: ["All"], VisibilityTimeout: 600 };
+    const got = await outputOf("ReceiveMessage", requested);
     expect(got).toMatchObject({
       Messages: [{ Body: "body 0", Attributes: { ApproximateReceiveCount: "1" } }],
     });
@@ -144,11 +147,11 @@ describe("StartMessageMoveTask", () => {
 
 describe("ListMessageMoveTasks", () => {
   const list = async (input: Record<string, unknown> = {}): Promise<unknown> =>
-    Object(await ask("ListMessageMoveTasks", { SourceArn: `${ARN}:dead`, ...input })).Results;
+    Object(await outputOf("ListMessageMoveTasks", { SourceArn: `${ARN}:dead`, ...input })).Results;
 
-  test("a running task has a handle, what it moved, and when it was started in ms", async () => {
+  test("a running task is listed with its handle, its progress and its start time in milliseconds", async () => {
     await createSource("q");
-    await bury(3);
+    await deadLetter(3);
     const { startedAt, handle } = await startSlowly();
     sqs.clock.advance(1_000);
     expect(await list()).toEqual([
@@ -167,11 +170,11 @@ describe("ListMessageMoveTasks", () => {
     expect(xml.text).toContain("<ListMessageMoveTasksResultEntry><TaskHandle>");
   });
 
-  test("what has ended has no handle; what failed says why; the newest come first, ten at most", async () => {
+  test("at most ten tasks are listed, newest first; finished ones have no handle and failed ones have a reason", async () => {
     await createSource("q");
     for (let i = 0; i < 11; i++) {
-      if (i === 10) await sqs.sendMessage("dead", "from nowhere");
-      await ask("StartMessageMoveTask", { SourceArn: `${ARN}:dead` });
+      if (i === 10) await sqs.sendMessage("dead", "no source queue");
+      await outputOf("StartMessageMoveTask", { SourceArn: `${ARN}:dead` });
       sqs.clock.advance(1_000);
       await list();
     }
@@ -186,25 +189,28 @@ describe("ListMessageMoveTasks", () => {
     expect(await list()).toHaveLength(1);
   });
 
-  test("a destination that is gone fails the task", async () => {
+  test("a move task fails if its destination has been deleted", async () => {
     await createSource("q");
-    await bury(1);
-    await ask("StartMessageMoveTask", { SourceArn: `${ARN}:dead` });
-    await ask("DeleteQueue", { QueueUrl: "q" });
+    await deadLetter(1);
+    await outputOf("StartMessageMoveTask", { SourceArn: `${ARN}:dead` });
+    await outputOf("DeleteQueue", { QueueUrl: "q" });
     sqs.clock.advance(1_000);
     expect(await list()).toMatchObject([
       { Status: "FAILED", FailureReason: "AWS.SimpleQueueService.NonExistentQueue" },
     ]);
   });
 
-  test.each([undefined, 1, 10])("there are none (MaxResults %j)", async (asked) => {
-    const input = { SourceArn: `${ARN}:dead`, MaxResults: asked };
-    expect(await ask("ListMessageMoveTasks", input)).toEqual({ Results: [] });
-  });
+  test.each([undefined, 1, 10])(
+    "a queue without move tasks lists none (MaxResults %j)",
+    async (requested) => {
+      const input = { SourceArn: `${ARN}:dead`, MaxResults: requested };
+      expect(await outputOf("ListMessageMoveTasks", input)).toEqual({ Results: [] });
+    },
+  );
 
-  test.each([0, 11])("MaxResults %i is refused", async (asked) => {
-    const input = { SourceArn: `${ARN}:dead`, MaxResults: asked };
-    expect(await ask("ListMessageMoveTasks", input)).toEqual(
+  test.each([0, 11])("ListMessageMoveTasks rejects MaxResults %i", async (requested) => {
+    const input = { SourceArn: `${ARN}:dead`, MaxResults: requested };
+    expect(await outputOf("ListMessageMoveTasks", input)).toEqual(
       errorOutput(
         INVALID,
         "Value for parameter MaxResults is invalid. Reason: You must enter a number that's between 1 and 10.",
@@ -212,10 +218,12 @@ describe("ListMessageMoveTasks", () => {
     );
   });
 
-  test("the source must be an ARN of a queue that is there", async () => {
-    expect(await ask("ListMessageMoveTasks", { SourceArn: "x" })).toEqual(BAD_ARN("SourceArn"));
+  test("ListMessageMoveTasks requires the ARN of an existing queue", async () => {
+    expect(await outputOf("ListMessageMoveTasks", { SourceArn: "x" })).toEqual(
+      BAD_ARN("SourceArn"),
+    );
     const reply = await sqs.call("ListMessageMoveTasks", { SourceArn: `${ARN}:x` });
-    expect([reply.status, reply.output]).toEqual([404, NOT_THERE("SourceArn")]);
+    expect([reply.status, reply.output]).toEqual([404, NOT_FOUND("SourceArn")]);
   });
 });
 
@@ -232,31 +240,31 @@ describe("CancelMessageMoveTask", () => {
     handleFor({ taskId }),
     handleFor({ taskId: "x", sourceArn }),
     handleFor({ taskId, sourceArn: "x" }),
-  ])("%s is no handle", async (text) => {
-    expect(await ask("CancelMessageMoveTask", { TaskHandle: text })).toEqual(
+  ])("%s is rejected as a task handle", async (text) => {
+    expect(await outputOf("CancelMessageMoveTask", { TaskHandle: text })).toEqual(
       errorOutput(INVALID, "Value for parameter TaskHandle is invalid."),
     );
   });
 
-  test("ends a running task, once, and says what it moved", async () => {
+  test("cancelling stops a running task and reports its progress, and a second cancel fails", async () => {
     await createSource("q");
-    await bury(3);
+    await deadLetter(3);
     const { handle: running } = await startSlowly();
     sqs.clock.advance(2_000);
-    expect(await ask("CancelMessageMoveTask", { TaskHandle: running })).toEqual({
+    expect(await outputOf("CancelMessageMoveTask", { TaskHandle: running })).toEqual({
       ApproximateNumberOfMessagesMoved: 2,
     });
     sqs.clock.advance(60_000);
     expect(await available("dead")).toBe("1");
-    expect(await ask("ListMessageMoveTasks", { SourceArn: sourceArn })).toMatchObject({
+    expect(await outputOf("ListMessageMoveTasks", { SourceArn: sourceArn })).toMatchObject({
       Results: [{ Status: "CANCELLED", ApproximateNumberOfMessagesMoved: 2 }],
     });
-    expect(await ask("CancelMessageMoveTask", { TaskHandle: running })).toEqual(
+    expect(await outputOf("CancelMessageMoveTask", { TaskHandle: running })).toEqual(
       errorOutput(RESOURCE, "Task does not exist."),
     );
   });
 
-  test("a task that is not there is not found; a handle is required", async () => {
+  test("cancelling fails for an unknown task, a missing queue or a missing handle", async () => {
     const reply = await sqs.call("CancelMessageMoveTask", {
       TaskHandle: handleFor({ taskId, sourceArn }),
     });
@@ -265,10 +273,10 @@ describe("CancelMessageMoveTask", () => {
       errorOutput(RESOURCE, "Task does not exist."),
     ]);
     const gone = handleFor({ taskId, sourceArn: `${ARN}:nowhere` });
-    expect(await ask("CancelMessageMoveTask", { TaskHandle: gone })).toEqual(
-      NOT_THERE("SourceArn"),
+    expect(await outputOf("CancelMessageMoveTask", { TaskHandle: gone })).toEqual(
+      NOT_FOUND("SourceArn"),
     );
-    expect(await ask("CancelMessageMoveTask", {})).toEqual(
+    expect(await outputOf("CancelMessageMoveTask", {})).toEqual(
       errorOutput(MISSING, "The request must contain the parameter TaskHandle."),
     );
   });

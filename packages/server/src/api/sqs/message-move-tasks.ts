@@ -42,16 +42,16 @@ export function noResource(member: "SourceArn" | "DestinationArn"): SqsError {
 
 /** Reads `MaxNumberOfMessagesPerSecond` (1 to 500). Undefined means that the task chooses its own rate. */
 export function readMessagesPerSecond(input: Members): number | undefined {
-  const asked = optionalInteger(input, "MaxNumberOfMessagesPerSecond");
-  if (asked === undefined || (asked >= 1 && asked <= MESSAGES_PER_SECOND_MAX)) return asked;
+  const rate = optionalInteger(input, "MaxNumberOfMessagesPerSecond");
+  if (rate === undefined || (rate >= 1 && rate <= MESSAGES_PER_SECOND_MAX)) return rate;
   throw numberOutOfRange("MaxNumberOfMessagesPerSecond", MESSAGES_PER_SECOND_MAX);
 }
 
 /** Creates the error that the move task actions of Amazon SQS return for a number outside 1 to `max`. */
-export function numberOutOfRange(name: string, most: number): SqsError {
+export function numberOutOfRange(name: string, max: number): SqsError {
   return new SqsError(
     "InvalidParameterValue",
-    `Value for parameter ${name} is invalid. Reason: You must enter a number that's between 1 and ${most}.`,
+    `Value for parameter ${name} is invalid. Reason: You must enter a number that's between 1 and ${max}.`,
   );
 }
 

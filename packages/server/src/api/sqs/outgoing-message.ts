@@ -141,9 +141,9 @@ export function sentMessage(
 export async function refusedMessage(
   call: SqsCall,
   queue: string,
-  refusal: { readonly error: KQueueyError | "too-large"; readonly inBatch: boolean },
+  rejection: { readonly error: KQueueyError | "too-large"; readonly inBatch: boolean },
 ): Promise<SqsError> {
-  const { error, inBatch } = refusal;
+  const { error, inBatch } = rejection;
   if (error !== "too-large" && error.code !== "MESSAGE_TOO_LARGE") return sqsErrorOf(error);
   // Prefer the limit from the error. Other messages of the batch are already stored, and their results must be returned
   // even if the queue cannot be described.

@@ -19,14 +19,18 @@ export interface PageRequest {
 
 /** Reads `MaxResults` and `NextToken`. Throws InvalidParameterValue. */
 export function readPage(input: Members): PageRequest {
-  const asked = optionalInteger(input, "MaxResults");
-  if (asked !== undefined && (asked < 1 || asked > PAGE_MAX)) {
+  const maxResults = optionalInteger(input, "MaxResults");
+  if (maxResults !== undefined && (maxResults < 1 || maxResults > PAGE_MAX)) {
     throw new SqsError(
       "InvalidParameterValue",
       `Value for parameter MaxResults is invalid. Reason: MaxResults must be an integer between 1 and ${PAGE_MAX}.`,
     );
   }
-  return { limit: asked ?? PAGE_MAX, after: readToken(input), wantsToken: asked !== undefined };
+  return {
+    limit: maxResults ?? PAGE_MAX,
+    after: readToken(input),
+    wantsToken: maxResults !== undefined,
+  };
 }
 
 /**
@@ -36,10 +40,10 @@ export function cutPage(
   names: readonly string[],
   page: PageRequest,
 ): { readonly names: readonly string[]; readonly token: Members } {
-  const shown = names.slice(0, page.limit);
-  const last = shown.at(-1);
+  const pageNames = names.slice(0, page.limit);
+  const last = pageNames.at(-1);
   const more = page.wantsToken && names.length > page.limit && last !== undefined;
-  return { names: shown, token: more ? { NextToken: encodeBase64(encodeUtf8(last)) } : {} };
+  return { names: pageNames, token: more ? { NextToken: encodeBase64(encodeUtf8(last)) } : {} };
 }
 
 function readToken(input: Members): string {
