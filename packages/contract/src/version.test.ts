@@ -1,3 +1,4 @@
+/** Checks that the protocol version, its history and the generated code match the proto files. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
@@ -18,7 +19,7 @@ import { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./vers
 
 const protoFolder = new URL("../proto/kqueuey/v1/", import.meta.url);
 
-/** The schemas without comments and blank space, which may change freely. */
+/** Hashes the schemas without comments and whitespace, which may change freely. */
 function hashSchemas(): string {
   const hash = createHash("sha256");
   for (const file of readdirSync(protoFolder).sort()) {
@@ -66,7 +67,7 @@ test("the generated code is of these schemas: `npm run generate` writes it", {
   expect(built.toSorted()).toEqual(generated.toSorted());
 });
 
-/** Comments and places of definitions aside: the generated code does not have them. */
+/** Serialises a file descriptor without source locations and comments, which the generated code omits. */
 function describeFile(file: FileDescriptorProto): string {
   const { sourceCodeInfo: _, ...rest } = clone(FileDescriptorProtoSchema, file);
   const bare = create(FileDescriptorProtoSchema, {

@@ -1,10 +1,10 @@
-/** What the property tests of the hand-written codecs share. */
+/** Generators and assertions shared by the property tests of the hand-written codecs. */
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { expect } from "vitest";
 import { WireWriter } from "../src/wire/writer.ts";
 
-/** One writer for all: frames must not leak into each other. */
+/** All tests share one writer, to check that frames do not leak into each other. */
 export const writer: WireWriter = new WireWriter();
 export const utf8: { encode(text: string): Uint8Array<ArrayBuffer> } = new TextEncoder();
 
@@ -13,7 +13,7 @@ export function written(write: () => void): Uint8Array {
   return writer.take();
 }
 
-/** Compares as canonical bytes: equal messages have equal bytes, whatever made them. */
+/** Compares two messages by their canonical encoding, which is independent of the encoder that produced `bytes`. */
 export function expectSame<Desc extends DescMessage>(
   schema: Desc,
   bytes: Uint8Array,

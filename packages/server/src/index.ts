@@ -1,4 +1,4 @@
-/** The KQueuey node: its configuration, its log, and (for `kqueuey serve`) the process itself. */
+/** Public API of the server package: configuration, logging, backups, and starting a node (used by `kqueuey serve`). */
 
 export type { InspectedQueue } from "@kqueuey/replica";
 export { type BackupHead, BackupReader } from "./backup/backup-file.ts";

@@ -1,3 +1,4 @@
+/** Tests how `startServer` handles a fatal error during startup. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -14,7 +15,7 @@ test("a node that loses its directory before that is open ends, and doesn't star
     vi.restoreAllMocks();
     fs.rmSync(storageDirectory, { recursive: true, force: true });
   });
-  // The disk answers nothing from here on, and somebody clears the directory.
+  // From here on the disk never responds, and another process empties the directory.
   vi.spyOn(fs, "mkdir").mockImplementation(() => {
     for (const name of fs.readdirSync(storageDirectory)) {
       fs.rmSync(path.join(storageDirectory, name), { recursive: true });

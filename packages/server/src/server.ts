@@ -1,9 +1,9 @@
 /**
- * A node as a process: builds the parts, starts them in order, stops them in order.
+ * The composition root of a node: it builds the components, and starts and stops them in order.
  *
- * Start: lock the directory, open the engine, listen for peers, listen for clients. Requests are
- * answered as soon as there is a leader; `/readyz` says when. Stop: leave as `stopping.ts` says, close
- * the disk, give the directory back.
+ * Startup locks the data directory, opens the engine, and listens for peers and then for clients. Requests are served
+ * as soon as there is a leader, which `/readyz` reports. Shutdown drains the node as described in
+ * `lifecycle/shutdown.ts`, stops the engine and unlocks the directory.
  */
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
@@ -52,24 +52,26 @@ import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
 import type { Transport } from "./transport/transport.ts";
 
+/** Options of `startServer`. */
 export interface StartOptions {
   readonly config: ServerConfig;
-  /** The cluster is there without this node, whose place in it `joinCluster` got. */
+  /** True if the node joins an existing cluster, in which `joinCluster` has registered it. */
   readonly joins?: boolean;
-  /** With `isBlocked`, the node tells when nobody takes its log. */
+  /** If the logger has `isBlocked`, the node reports a condition while its log output is not being consumed. */
   readonly logger: Logger & Partial<Pick<RootLogger, "isBlocked">>;
-  /** Of the program, as metrics tell it. */
+  /** The program version, reported in metrics. */
   readonly version?: string;
 }
 
+/** A handle to a started node. */
 export interface RunningServer extends AsyncDisposable {
   readonly clientUrl: string;
   readonly peerAddress: string;
-  /** Settles when the node has ended: with the reason when it had to, undefined after `stop`. */
+  /** Resolves when the node has stopped: with the reason after a fatal error, or with undefined after `stop`. */
   readonly ended: Promise<string | undefined>;
-  /** Reads anew what can be read anew while it runs: the access keys. */
+  /** Reloads the access keys and TLS certificates without a restart. */
   reload(): void;
-  /** Stops in order; a second call waits for the first. */
+  /** Shuts down gracefully. Further calls wait for the same shutdown. */
   stop(): Promise<void>;
 }
 
@@ -241,7 +243,7 @@ class ServerNode implements RunningServer {
     return this.stop();
   }
 
-  // --- parts ------------------------------------------------------------------------------------
+  // --- components -------------------------------------------------------------------------------
 
   #makeEngine(): NodeEngine {
     const portrait = new SelfPortrait(this.#config.storageDirectory, () => ({
@@ -335,14 +337,14 @@ class ServerNode implements RunningServer {
     this.#conditions.meet("accept.failed", { why: error.message, advice: MORE_DESCRIPTORS });
   };
 
-  /** Chooses the faster way to make writes durable, and says so when the disk is too slow for the timeouts. */
+  /** Chooses the faster sync mode, and warns if the disk is too slow for the election timeout. */
   async #measureDisk(): Promise<void> {
     const ports = { disk: this.#disk, monotonicMs: () => performance.now() };
     const result = await new Promise<DiskResult<SyncMeasurement>>((resolve) => {
       measureSyncMode(ports, process.platform, resolve);
     });
     if (!result.ok && result.error.code === "no-space") {
-      // Whoever drains the queues makes room; until then either way will do.
+      // The disk is too full to measure. Either mode works until consumers drain the queues and free some space.
       this.#syncMode = process.platform === "linux" ? "dsync" : "fdatasync";
       this.#conditions.set("disk.full", true, DISK_FULL);
       return;
@@ -359,7 +361,7 @@ class ServerNode implements RunningServer {
     this.#logger.warn("disk.slow", { slowestMs, advice });
   }
 
-  /** Waits until the directory was opened or refused. */
+  /** Waits until the engine has opened the data directory, and throws if it could not. */
   async #engineOpened(): Promise<void> {
     let ended: string | undefined;
     void this.ended.then((reason) => {
@@ -367,7 +369,7 @@ class ServerNode implements RunningServer {
     });
     while (this.#engine.phase === "opening") {
       if (this.#refusal !== undefined) throw this.#refusal;
-      // Nothing drives the engine any more, so it would be opening for ever.
+      // After a fatal error nothing drives the engine, so it would stay in the opening phase forever.
       if (ended !== undefined) throw new KQueueyError("INTERNAL", `the node had to stop: ${ended}`);
       await new Promise((resolve) => setTimeout(resolve, 2));
     }
@@ -397,7 +399,7 @@ class ServerNode implements RunningServer {
   }
 
   #fatal(reason: string): void {
-    // Two peers may say the same at once.
+    // Two peers may report the same fatal condition at once.
     if (this.#isOver) return;
     this.#isOver = true;
     this.#logger.error("engine.fatal", { reason });
@@ -412,7 +414,7 @@ class ServerNode implements RunningServer {
 
   #refused(refusal: OpenRefusal): void {
     this.#refusal = refusalError(refusal, this.#config);
-    // While the directory is opened, `start` fails with it; what is found later ends the node.
+    // While the directory is being opened, `start` throws this error. After that, it is fatal to the node.
     if (this.#engine.phase !== "opening") this.#fatal(this.#refusal.message);
   }
 

@@ -1,8 +1,8 @@
-/** MessageAttribute, by hand. In the program a value is bytes and the type is never empty. */
+/** Hand-written codec for MessageAttribute. In decoded form, the value is always bytes and the type is never empty. */
 import type { WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** An attribute of a message, as Amazon SQS has them. `type` is String, Number or Binary, with an optional `.label`. */
+/** A message attribute, as in Amazon SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
 export interface HotAttribute {
   readonly name: string;
   readonly type: string;
@@ -10,10 +10,12 @@ export interface HotAttribute {
   readonly value: Uint8Array;
 }
 
-/** What messages without attributes share. */
+/** The empty list shared by all messages without attributes. */
 export const NO_ATTRIBUTES: readonly HotAttribute[] = Object.freeze([]);
 
-/** Writes one attribute as field `field`. Values of the type Binary go as data, others as text (they are UTF-8). */
+/**
+ * Writes one attribute as field `field`. Binary values use the `data` field, and other values (UTF-8) the `text` field.
+ */
 export function encodeAttribute(writer: WireWriter, field: number, attribute: HotAttribute): void {
   const { name, type, value } = attribute;
   const mark = writer.begin(field, name.length + type.length + value.length + 12);
@@ -23,7 +25,7 @@ export function encodeAttribute(writer: WireWriter, field: number, attribute: Ho
   writer.end(mark);
 }
 
-/** Reads one attribute whose tag was read last. Throws MALFORMED_REQUEST. */
+/** Reads one attribute, after the reader has consumed its tag. Throws MALFORMED_REQUEST. */
 export function decodeAttribute(reader: WireReader): HotAttribute {
   const outer = reader.enter();
   let name = "";
@@ -54,7 +56,7 @@ export function decodeAttribute(reader: WireReader): HotAttribute {
   return { name, type: type === "" ? defaultType(binary) : type, value };
 }
 
-/** The type of an attribute that names none. */
+/** Returns the type of an attribute that does not specify one. */
 export function defaultType(binary: boolean): string {
   return binary ? "Binary" : "String";
 }

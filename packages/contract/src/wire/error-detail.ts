@@ -1,7 +1,7 @@
 /**
- * ErrorDetail, by hand: errors travel in the hot messages' results and as the stream's error frames.
- * Two facts have fields of their own on the wire and are plain details in the program: `retryAfterMs` (a
- * number) and `leaderUrl` (a text).
+ * Hand-written codec for ErrorDetail, which appears in the per-entry results of hot-path responses and in the stream's
+ * error frames. `retryAfterMs` (a number) and `leaderUrl` (a string) have dedicated fields on the wire but are ordinary
+ * details in a `KQueueyError`.
  */
 import { type ErrorDetails, isErrorCode, KQueueyError } from "../errors.ts";
 import { WireReader } from "./reader.ts";
@@ -24,7 +24,7 @@ export function encodeErrorDetail(writer: WireWriter, error: KQueueyError): void
   if (typeof leaderUrl === "string") writer.textField(6, leaderUrl);
 }
 
-/** What an ErrorDetail says, before it becomes an error: repeated fields of one message merge into it. */
+/** A partly decoded ErrorDetail. It is mutable because protobuf merges repeated occurrences of a message field. */
 export interface ErrorDetailDraft {
   code: string;
   message: string;
@@ -32,6 +32,7 @@ export interface ErrorDetailDraft {
   details: Record<string, string | number | boolean>;
 }
 
+/** Returns an empty draft to decode into. */
 export function newErrorDetailDraft(): ErrorDetailDraft {
   return { code: "", message: "", retryable: false, details: {} };
 }
@@ -65,8 +66,8 @@ export function decodeErrorDetail(reader: WireReader, draft: ErrorDetailDraft): 
 }
 
 /**
- * The error that a draft describes. A code that this version does not know becomes UNAVAILABLE when the
- * peer calls it retryable, else INTERNAL, with the code in `details.code`.
+ * Converts a draft to an error. A code unknown to this version becomes UNAVAILABLE if the peer marked it retryable,
+ * otherwise INTERNAL. The original code is kept in `details.code`.
  */
 export function errorFromDraft(draft: ErrorDetailDraft): KQueueyError {
   const details: ErrorDetails = draft.details;
@@ -75,7 +76,7 @@ export function errorFromDraft(draft: ErrorDetailDraft): KQueueyError {
   return new KQueueyError(code, draft.message, { details: { ...details, code: draft.code } });
 }
 
-/** The error of an error frame whose payload begins at `start`. Throws MALFORMED_REQUEST. */
+/** Decodes the payload of an error frame, starting at `start`. Throws MALFORMED_REQUEST. */
 export function decodeErrorPayload(bytes: Uint8Array, start = 0): KQueueyError {
   const draft = newErrorDetailDraft();
   decodeErrorDetail(new WireReader(bytes, start), draft);
@@ -98,7 +99,7 @@ function decodeDetail(
   setDetail(details, name, value);
 }
 
-/** An own property even for "__proto__", whose assignment would set the prototype. */
+/** Defines an own property. A plain assignment to "__proto__" would change the prototype instead. */
 function setDetail(
   details: Record<string, string | number | boolean>,
   name: string,

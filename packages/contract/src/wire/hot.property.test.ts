@@ -1,6 +1,6 @@
 /**
- * The hand-written codecs against protobuf-es, both ways: what one writes the other reads, to the same
- * message; and no bytes make them throw anything but MALFORMED_REQUEST.
+ * Property tests of the hand-written codecs against protobuf-es. Each must decode the other's output to the same
+ * message, and no input may make a decoder throw anything except MALFORMED_REQUEST.
  */
 import { create, type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
@@ -100,7 +100,7 @@ function attributeMessage({ name, type, value }: HotAttribute) {
       };
 }
 
-/** Errors compare by what they say, not by their stacks. */
+/** Converts a value to plain data, so that errors are compared by content and not by stack trace. */
 function plain(value: unknown): unknown {
   if (KQueueyError.is(value)) {
     return { code: value.code, message: value.message, details: { ...value.details } };
@@ -119,7 +119,7 @@ function plain(value: unknown): unknown {
 
 type Present<T> = { [K in keyof T]: Exclude<T[K], undefined> };
 
-/** Without the members that are not there. */
+/** Drops the properties whose value is undefined. */
 function present<T extends object>(value: T): Present<T> {
   const there = Object.entries(value).filter(([, part]) => part !== undefined);
   return Object.fromEntries(there) as Present<T>;
@@ -404,7 +404,7 @@ describe("garbage", () => {
     ["ExtendRequest", decodeExtendRequest, ExtendRequestSchema],
     ["ReleaseRequest", decodeReleaseRequest, ReleaseRequestSchema],
   ];
-  /** Bytes that look like fields get deeper than uniform noise. */
+  /** Bytes shaped like protobuf fields reach deeper into the decoders than uniform noise does. */
   const fields = fc
     .array(
       fc
@@ -437,7 +437,7 @@ describe("garbage", () => {
           } catch {
             return;
           }
-          // Accepted by hand: then it is a message by the schema's own decoder too.
+          // The hand-written decoder accepted the bytes, so the generated decoder must not throw.
           fromBinary(schema, bytes);
         }),
         { numRuns: 3_000 },

@@ -1,4 +1,4 @@
-/** The packed forms against protobuf-es, both ways: what one writes the other reads, to the same message. */
+/** Property tests of the packed codecs against protobuf-es: each must decode the other's output to the same message. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -27,7 +27,7 @@ import {
   encodePackedSendResponse,
 } from "./send.ts";
 
-/** Columns compare as plain lists. */
+/** Converts typed arrays to plain arrays for comparison. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array || value instanceof Uint32Array) return Array.from(value);
   if (Array.isArray(value)) return value.map(plain);

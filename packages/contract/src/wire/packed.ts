@@ -1,26 +1,26 @@
 /**
- * Packed bodies, deliveries and receipts, by hand: columns instead of a message each. A value of a
- * column is an offset away, so neither side makes an object for a message that nobody looks at.
+ * Hand-written codecs for packed bodies, deliveries and receipts. The packed form is columnar: each value is found by
+ * offset, so neither side allocates an object for a message unless it is accessed.
  */
 import { malformed, type WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** Bytes of one delivery in `ReceiptRun.parts` and `PackedMessages.receipt_parts`. */
+/** Size in bytes of one delivery's entry in `ReceiptRun.parts` and `PackedMessages.receipt_parts`. */
 export const RECEIPT_PART_BYTES = 8;
-/** Bytes of a message id. */
+/** Size of a message id in bytes. */
 export const MESSAGE_ID_BYTES = 16;
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 const NO_NUMBERS: Uint32Array = new Uint32Array(0);
 
-/** Bodies one after another. Decoding shares the frame's memory: copy what outlives the frame. */
+/** Concatenated message bodies. Decoded values share the frame's memory, so copy anything that outlives the frame. */
 export interface PackedBodies {
   readonly bytes: Uint8Array;
-  /** One a body; they add up to `bytes.length`. */
+  /** The length of each body. They add up to `bytes.length`. */
   readonly lengths: Uint32Array;
 }
 
-/** Some receipts of one packed answer. */
+/** Receipts from one packed response: a shared head and tail, and one part per receipt. */
 export interface HotReceiptRun {
   readonly head: Uint8Array;
   /** `RECEIPT_PART_BYTES` for each receipt. */
@@ -28,16 +28,16 @@ export interface HotReceiptRun {
   readonly tail: Uint8Array;
 }
 
-/** Deliveries of one grant, as columns. Value i of a column is of message i. */
+/** The deliveries of one grant in columnar form. Element i of each column belongs to message i. */
 export interface HotPackedMessages {
   readonly bodies: PackedBodies;
   /** `MESSAGE_ID_BYTES` each. */
   readonly messageIds: Uint8Array;
   readonly receipts: HotReceiptRun;
-  /** Of the first message; the others' follow it one by one. */
+  /** The fencing token of the first message. Each following message has the next higher token. */
   readonly fencingToken: number;
   readonly sender: string;
-  /** Wall clock, and what to add for each message. */
+  /** A base wall-clock time. `sentAfterMs` holds each message's offset from it. */
   readonly sentAtMs: number;
   readonly sentAfterMs: Uint32Array;
   readonly firstReceivedAtMs: number;
@@ -56,7 +56,7 @@ export function checkPackedBodies(bodies: PackedBodies): PackedBodies {
   return bodies;
 }
 
-/** Writes `PackedMessages` as field `field`. `writeBodies` appends the bodies, `bodyBytes` in all. */
+/** Writes `PackedMessages` as field `field`. `writeBodies` must append exactly `bodyBytes` bytes of bodies. */
 export function encodePackedMessages(
   writer: WireWriter,
   field: number,
@@ -85,7 +85,7 @@ export function encodePackedMessages(
   writer.end(mark);
 }
 
-/** Reads `PackedMessages` whose tag was read last. Throws MALFORMED_REQUEST, also when columns differ in length. */
+/** Reads `PackedMessages` after its tag. Throws MALFORMED_REQUEST, including when the columns differ in length. */
 export function decodePackedMessages(reader: WireReader): HotPackedMessages {
   const outer = reader.enter();
   const packed = newDraft();
@@ -183,7 +183,7 @@ export function encodeReceiptRun(writer: WireWriter, field: number, run: HotRece
   writer.end(mark);
 }
 
-/** Reads `ReceiptRun` whose tag was read last. Throws MALFORMED_REQUEST. */
+/** Reads a `ReceiptRun` after its tag. Throws MALFORMED_REQUEST. */
 export function decodeReceiptRun(reader: WireReader): HotReceiptRun {
   const outer = reader.enter();
   let head = NOTHING;
@@ -200,13 +200,13 @@ export function decodeReceiptRun(reader: WireReader): HotReceiptRun {
   return { head, parts, tail };
 }
 
-/** Throws MALFORMED_REQUEST unless `parts` are whole. */
+/** Throws MALFORMED_REQUEST unless the length of `parts` is a multiple of `RECEIPT_PART_BYTES`. */
 export function checkReceiptParts(parts: Uint8Array): void {
   if (parts.length % RECEIPT_PART_BYTES === 0) return;
   throw malformed(`parts has ${parts.length} bytes; each receipt has ${RECEIPT_PART_BYTES}`);
 }
 
-/** The text of a UUID whose bytes begin at `at`. */
+/** Formats the 16 bytes at offset `at` as a UUID string. */
 export function uuidText(bytes: Uint8Array, at: number): string {
   let text = "";
   for (let i = 0; i < MESSAGE_ID_BYTES; i++) {

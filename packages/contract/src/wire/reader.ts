@@ -1,7 +1,7 @@
 /**
- * Reads protobuf fields from bytes that may be anything. What cannot be a message throws
- * MALFORMED_REQUEST and nothing else is ever thrown. Unknown fields are passed over, as protobuf has it;
- * numbers above 2^53 - 1, which JavaScript cannot hold exactly, are refused.
+ * Reads protobuf fields from untrusted bytes. Invalid input throws MALFORMED_REQUEST and never any other error. Unknown
+ * fields are skipped, as protobuf requires. Numbers above 2^53 - 1 are rejected, because JavaScript cannot represent
+ * them exactly.
  */
 import { KQueueyError } from "../errors.ts";
 
@@ -14,7 +14,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** Groups (wire types 3 and 4) nest at most this deep in an unknown field. */
 const GROUP_DEPTH_MAX = 32;
 
-/** Walks over one message between two positions; nested messages narrow it with `enter` and `leave`. */
+/** Iterates over the fields of one message. `enter` and `leave` narrow the range to a nested message. */
 export class WireReader {
   readonly #bytes: Uint8Array;
   #at: number;
@@ -39,7 +39,7 @@ export class WireReader {
     return true;
   }
 
-  /** Begins a nested message; returns what `leave` needs. */
+  /** Enters a nested message. Pass the return value to `leave`. */
   enter(): number {
     const length = this.#length();
     const outer = this.#end;
@@ -88,7 +88,7 @@ export class WireReader {
     throw malformed("a varint is longer than 10 bytes");
   }
 
-  /** Values of a repeated uint32, packed or one at a time, after those `before`. */
+  /** Reads values of a repeated uint32 field, packed or not, and returns them appended to `before`. */
   uint32s(before: Uint32Array): Uint32Array {
     if (this.wireType !== 2) return appended(before, Uint32Array.of(this.uint32()));
     const end = this.#length() + this.#at;
@@ -111,7 +111,7 @@ export class WireReader {
     return this.#bytes.subarray(from, this.#at);
   }
 
-  /** A string; bytes that are not UTF-8 are refused. */
+  /** Reads a string. Invalid UTF-8 is rejected. */
   text(): string {
     const length = this.#length();
     const from = this.#at;
@@ -119,14 +119,14 @@ export class WireReader {
     return length === 0 ? "" : decodeUtf8(this.#bytes.subarray(from, this.#at));
   }
 
-  /** A string field's bytes as they are, after the check that they are UTF-8. */
+  /** Returns the raw bytes of a string field, after validating that they are UTF-8. */
   textAsData(): Uint8Array {
     const bytes = this.data();
     decodeUtf8(bytes);
     return bytes;
   }
 
-  /** Passes over the field whose tag was read last. */
+  /** Skips the field whose tag was just read. */
   skip(): void {
     this.#skip(this.wireType, this.field, 0);
   }
@@ -192,7 +192,7 @@ export class WireReader {
     return this.#bytes[this.#at++] ?? 0;
   }
 
-  /** Unlike other 32-bit numbers, a tag has no bits to drop: what does not fit is no tag. */
+  /** Reads a tag. Unlike other 32-bit varints, an oversized tag is rejected instead of truncated. */
   #tag(): number {
     let byte = this.#byte();
     let tag = byte & 0x7f;
@@ -221,7 +221,10 @@ export class WireReader {
   }
 }
 
-/** A peer may send each value by itself, so there is room for as many again: copying all each time would never end. */
+/**
+ * Appends `values`, doubling the capacity. A peer may send each value separately, and copying every time would be
+ * quadratic.
+ */
 function appended(before: Uint32Array, values: Uint32Array): Uint32Array {
   const length = before.length + values.length;
   const bytes = length * Uint32Array.BYTES_PER_ELEMENT;
@@ -232,7 +235,7 @@ function appended(before: Uint32Array, values: Uint32Array): Uint32Array {
   return all;
 }
 
-/** The one error of the decoders. */
+/** Creates the MALFORMED_REQUEST error that all decoders throw. */
 export function malformed(reason: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", `malformed protobuf message: ${reason}`);
 }

@@ -1,4 +1,4 @@
-/** The requests about deliveries (Tombstone, Extend, Release) and their common response, by hand. */
+/** Hand-written codecs for the requests that act on receipts (Tombstone, Extend, Release) and their shared response. */
 import type { KQueueyError } from "../errors.ts";
 import {
   decodeErrorDetail,
@@ -11,56 +11,56 @@ import { decodeReceiptRun, encodeReceiptRun, type HotReceiptRun } from "./packed
 import { malformed, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** A TombstoneRequest in the program. */
+/** A decoded TombstoneRequest. */
 export interface HotTombstoneRequest {
   readonly queue: string;
   readonly receiptHandles: readonly string[];
-  /** Instead of handles: receipts of packed answers. */
+  /** Receipts from packed responses. A request has either these or `receiptHandles`. */
   readonly runs: readonly HotReceiptRun[];
   readonly omitSuccesses: boolean;
-  /** "" when there is none. */
+  /** Empty if the request has no id. */
   readonly requestId: string;
 }
 
-/** An ExtendRequest in the program. */
+/** A decoded ExtendRequest. */
 export interface HotExtendRequest {
   readonly queue: string;
   readonly entries: readonly {
     readonly receiptHandle: string;
-    /** Absent when the caller left it out, which is an error: 0 would release. */
+    /** Undefined if the caller omitted it. That is an error, because defaulting to 0 would release the message. */
     readonly visibilityTimeoutMs: number | undefined;
   }[];
   readonly omitSuccesses: boolean;
   readonly requestId: string;
 }
 
-/** A ReleaseEntry in the program. */
+/** A decoded ReleaseEntry. */
 export interface HotReleaseEntry {
   readonly receiptHandle: string;
   readonly delayMs: number;
-  /** Why the work failed; absent when nobody said. */
+  /** Why processing failed, if the worker gave a reason. */
   readonly failure?: string;
-  /** A dead letter at once. */
+  /** Moves the message to the dead-letter queue immediately. */
   readonly isFinal?: true;
 }
 
-/** A ReleaseRequest in the program. */
+/** A decoded ReleaseRequest. */
 export interface HotReleaseRequest {
   readonly queue: string;
   readonly entries: readonly HotReleaseEntry[];
   readonly omitSuccesses: boolean;
-  /** The receives are not to be counted. */
+  /** The messages were never processed, so these deliveries do not count towards their receive counts. */
   readonly notBegun: boolean;
   readonly requestId: string;
 }
 
-/** What became of one delivery. */
+/** The result for one receipt. */
 export type HotReceiptResult =
   | { readonly ok: true; readonly effective: true }
   | { readonly ok: true; readonly effective: false; readonly reason: "gone" | "stale" }
   | { readonly ok: false; readonly error: KQueueyError };
 
-/** A result that came over the wire: it says which entry it is about. */
+/** A decoded result, with the index of the request entry that it belongs to. */
 export type HotIndexedReceiptResult = HotReceiptResult & { readonly index: number };
 
 /** Writes a TombstoneRequest. */
@@ -137,7 +137,7 @@ export function decodeReleaseRequest(bytes: Uint8Array, start = 0): HotReleaseRe
   return { entries, notBegun, ...head };
 }
 
-/** Writes a TombstoneResponse, ExtendResponse or ReleaseResponse; `omitSuccesses` as the request had it. */
+/** Writes a TombstoneResponse, ExtendResponse or ReleaseResponse. `omitSuccesses` comes from the request. */
 export function encodeReceiptResponse(
   writer: WireWriter,
   results: readonly HotReceiptResult[],
@@ -182,7 +182,7 @@ function encodeTail(writer: WireWriter, request: Head): void {
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
 
-/** The three requests have these fields in common; `onOther` is to read, or pass over, every other. */
+/** Decodes the fields common to the three requests. `onOther` must read or skip every other field. */
 function decodeRequest(
   bytes: Uint8Array,
   start: number,

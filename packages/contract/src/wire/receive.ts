@@ -1,4 +1,4 @@
-/** ReceiveRequest and ReceiveResponse, by hand. */
+/** Hand-written codecs for ReceiveRequest and ReceiveResponse. */
 import {
   decodeAttribute,
   encodeAttribute,
@@ -9,27 +9,27 @@ import { decodePackedMessages, type HotPackedMessages } from "./packed.ts";
 import { WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** A ReceiveRequest in the program. */
+/** A decoded ReceiveRequest. */
 export interface HotReceiveRequest {
   readonly queue: string;
-  /** As on the wire: 0 stands for 1. */
+  /** As on the wire, 0 means 1. */
   readonly maxMessages: number;
-  /** Absent: the queue's. */
+  /** Defaults to the queue's visibility timeout. */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** Absent: the queue's. */
+  /** Defaults to the queue's receive wait time. */
   readonly waitMs?: number | undefined;
-  /** Absent: the limit. */
+  /** Defaults to the server's limit. */
   readonly maxBytes?: number | undefined;
   readonly bodiesAsData: boolean;
-  /** The answer may come packed. */
+  /** Allows the server to respond in the packed form. */
   readonly packed: boolean;
-  /** FIFO queues: the same for all tries of one receive. */
+  /** FIFO queues only: identifies a receive across its retries. */
   readonly attemptId?: string | undefined;
-  /** "" when there is none. */
+  /** Empty if the request has no id. */
   readonly requestId: string;
 }
 
-/** A delivered message. Decoding shares the frame's memory: copy what outlives the frame. */
+/** A delivered message. Decoded values share the frame's memory, so copy anything that outlives the frame. */
 export interface HotReceivedMessage {
   readonly messageId: string;
   readonly receiptHandle: string;
@@ -37,7 +37,7 @@ export interface HotReceivedMessage {
   readonly attributes: readonly HotAttribute[];
   readonly traceHeader: string | undefined;
   readonly sender: string;
-  /** Wall clock. */
+  /** Wall-clock time. */
   readonly sentAtMs: number;
   readonly firstReceivedAtMs: number;
   readonly receiveCount: number;
@@ -47,7 +47,7 @@ export interface HotReceivedMessage {
   readonly groupId?: string | undefined;
   readonly sequenceNumber?: string | undefined;
   readonly deduplicationId?: string | undefined;
-  /** Why the worker that had it last failed. */
+  /** The failure reason reported by the last worker that processed the message. */
   readonly lastFailure?: string | undefined;
 }
 
@@ -122,7 +122,7 @@ export function decodeReceiveRequest(bytes: Uint8Array, start = 0): HotReceiveRe
   return attemptId === undefined ? request : { ...request, attemptId };
 }
 
-/** Writes a ReceiveResponse. Bodies go as data: the stream's clients ask for that. */
+/** Writes a ReceiveResponse. Bodies always use the `data` field, which is what stream clients request. */
 export function encodeReceiveResponse(
   writer: WireWriter,
   messages: readonly HotReceivedMessage[],
@@ -149,7 +149,7 @@ export function encodeReceiveResponse(
   }
 }
 
-/** A ReceiveResponse in the program: messages, or packed ones. */
+/** A decoded ReceiveResponse, which has either individual or packed messages. */
 export interface HotReceiveResponse {
   readonly messages: readonly HotReceivedMessage[];
   readonly packed: HotPackedMessages | undefined;

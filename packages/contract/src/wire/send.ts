@@ -1,4 +1,4 @@
-/** SendRequest and SendResponse, by hand. */
+/** Hand-written codecs for SendRequest and SendResponse. */
 import type { KQueueyError } from "../errors.ts";
 import {
   decodeAttribute,
@@ -17,10 +17,10 @@ import { checkPackedBodies, MESSAGE_ID_BYTES, type PackedBodies, uuidText } from
 import { malformed, WireReader } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** A message to send. Decoding shares the frame's memory: copy what outlives the frame. */
+/** A message to send. Decoded values share the frame's memory, so copy anything that outlives the frame. */
 export interface HotNewMessage {
   readonly body: Uint8Array;
-  /** 0 … 2^32 - 1. Absent: the queue's delay. */
+  /** 0 … 2^32 - 1. Defaults to the queue's delay. */
   readonly delayMs?: number;
   readonly attributes: readonly HotAttribute[];
   readonly traceHeader?: string;
@@ -38,26 +38,26 @@ export interface HotNewMessageInput {
   readonly deduplicationId?: string | undefined;
 }
 
-/** A SendRequest in the program. */
+/** A decoded SendRequest. */
 export interface HotSendRequest {
   readonly queue: string;
   readonly messages: readonly HotNewMessage[];
-  /** Instead of messages: bodies alone. */
+  /** Bodies without metadata. A request has either these or `messages`. */
   readonly packed: PackedBodies | undefined;
   readonly omitSuccesses: boolean;
-  /** "" when there is none. */
+  /** Empty if the request has no id. */
   readonly requestId: string;
 }
 
-/** What became of one message. */
+/** The result for one sent message. */
 export type HotSendResult =
   | { readonly ok: true; readonly messageId: string; readonly sequence: number }
   | { readonly ok: false; readonly error: KQueueyError };
 
-/** A result that came over the wire: it says which message it is about. */
+/** A decoded result, with the index of the message that it belongs to. */
 export type HotIndexedSendResult = HotSendResult & { readonly index: number };
 
-/** Writes one message into a batch of its own: a client's batcher appends as messages come. */
+/** Writes one element of `SendRequest.messages`, so that a client can build a batch incrementally. */
 export function encodeNewMessage(writer: WireWriter, message: HotNewMessageInput): void {
   const { body, delayMs, attributes, traceHeader, groupId, deduplicationId } = message;
   const mark = writer.begin(2, body.length + 8);
@@ -89,7 +89,7 @@ export function encodeSendRequest(
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
 
-/** Writes a SendRequest of bodies alone. `bodyBytes`: of each, as UTF-8. */
+/** Writes a SendRequest that has only bodies. `bodyBytes` holds the encoded length of each body. */
 export function encodePackedSendRequest(
   writer: WireWriter,
   request: {
@@ -154,7 +154,7 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
   return { queue, messages, packed, omitSuccesses, requestId };
 }
 
-/** Undefined when there are neither bodies nor lengths. Throws MALFORMED_REQUEST unless they fit each other. */
+/** Returns the packed bodies, or undefined if there are none. Throws MALFORMED_REQUEST if the lengths do not add up. */
 export function packedOf(
   bytes: Uint8Array | undefined,
   lengths: Uint32Array,
@@ -163,7 +163,10 @@ export function packedOf(
   return checkPackedBodies({ bytes: bytes ?? EMPTY, lengths });
 }
 
-/** Writes the SendResponse to bodies that were all stored; nothing at all when successes are omitted. */
+/**
+ * Writes the SendResponse for packed bodies that were all stored. With `omitSuccesses`, the caller writes nothing
+ * instead.
+ */
 export function encodePackedSendResponse(
   writer: WireWriter,
   sent: { readonly firstSequence: number; readonly messageIds: Uint8Array },
@@ -172,7 +175,7 @@ export function encodePackedSendResponse(
   writer.bytesField(3, sent.messageIds);
 }
 
-/** Writes a SendResponse; `omitSuccesses` as the request had it. */
+/** Writes a SendResponse. `omitSuccesses` comes from the request. */
 export function encodeSendResponse(
   writer: WireWriter,
   results: readonly HotSendResult[],
@@ -253,7 +256,7 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
   }
   reader.leave(outer);
   const message = { body, attributes: attributes ?? NO_ATTRIBUTES };
-  // Nearly every message ends here; the others are worth a second object.
+  // Fast path: most messages have no optional fields. Only the others pay for a second object.
   const isGrouped = groupId !== undefined || deduplicationId !== undefined;
   if (delayMs === undefined && traceHeader === undefined && !isGrouped) return message;
   return {

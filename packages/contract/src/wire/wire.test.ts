@@ -1,3 +1,4 @@
+/** Tests of `WireWriter` and `WireReader`: encoding, buffer reuse and rejection of malformed input. */
 import { describe, expect, test } from "vitest";
 import { KQueueyError } from "../errors.ts";
 import { WireReader } from "./reader.ts";

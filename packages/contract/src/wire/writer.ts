@@ -1,7 +1,7 @@
 /**
- * Writes protobuf fields into a buffer that becomes one frame. Field numbers of the hot messages are below 16, so
- * that a tag is one byte, but for what few messages have. Frames are cut from one slab: a small frame costs no
- * allocation of its own.
+ * Writes protobuf fields into a buffer that becomes one frame. Hot-path messages use field numbers below 16, whose tags
+ * take one byte; only rarely used fields have higher numbers. Small frames are sliced from a shared slab, so they need
+ * no allocation of their own.
  */
 
 declare const TextEncoder: new () => {
@@ -10,11 +10,11 @@ declare const TextEncoder: new () => {
 
 const encoder = new TextEncoder();
 const SLAB_BYTES = 65_536;
-/** A frame that may become larger gets memory of its own, which is used again once the frame is out. */
+/** A frame that grows beyond this size gets a dedicated buffer, which can be recycled after the frame is sent. */
 const SHARED_SLAB_MAX: number = SLAB_BYTES / 4;
-/** Memory kept for large frames. */
+/** Maximum total size of the recycled buffers kept for large frames. */
 const SPARE_BYTES_MAX: number = 8 * 1024 * 1024;
-/** Below this many characters a loop over ASCII beats the encoder's call. */
+/** Up to this many characters, an ASCII loop is faster than calling `TextEncoder`. */
 const ASCII_LOOP_MAX = 64;
 
 /** Wire type 0: varint. */
@@ -22,12 +22,12 @@ export const VARINT = 0;
 /** Wire type 2: length, then that many bytes. */
 export const LENGTH_DELIMITED = 2;
 
-/** Appends fields; `take` cuts off what was written. */
+/** Appends protobuf fields. `take` returns them as one frame. */
 export class WireWriter {
   #bytes: Uint8Array = new Uint8Array(SLAB_BYTES);
   #start = 0;
   #at = 0;
-  /** The slab of small frames while a large one is written, and where it is free. */
+  /** While a large frame is being written, the shared slab and the offset of its free space are saved here. */
   #slab: Uint8Array | undefined;
   #slabAt = 0;
   readonly #spare: Uint8Array[] = [];
@@ -38,7 +38,7 @@ export class WireWriter {
     return this.#at - this.#start;
   }
 
-  /** What was written, to be handed to a socket: the writer does not touch it again, unless it is given back. */
+  /** Returns the written frame, to be passed to a socket. The writer does not touch it again unless it is recycled. */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(this.#start, this.#at);
     this.#start = this.#at;
@@ -51,7 +51,7 @@ export class WireWriter {
     return taken;
   }
 
-  /** A frame of `take` that nobody reads any more: a large one's memory is used for later ones. */
+  /** Returns a frame from `take` that is no longer in use. A large frame's buffer is reused for later frames. */
   giveBack(frame: Uint8Array): void {
     const bytes = frame.buffer.byteLength;
     if (frame.byteOffset > 0 || bytes <= SLAB_BYTES || bytes + this.#spareBytes > SPARE_BYTES_MAX)
@@ -60,12 +60,12 @@ export class WireWriter {
     this.#spareBytes += bytes;
   }
 
-  /** Forgets what was written since the last `take`. */
+  /** Discards what was written since the last `take`. */
   reset(): void {
     this.#at = this.#start;
   }
 
-  /** Makes room for `more` bytes. */
+  /** Ensures capacity for `more` additional bytes. */
   reserve(more: number): void {
     if (this.#at + more <= this.#bytes.length) return;
     const length = this.#at - this.#start;
@@ -95,20 +95,20 @@ export class WireWriter {
     this.#bytes[this.#at++] = value;
   }
 
-  /** Little-endian, as the frame header has it. */
+  /** Little-endian, for the frame header. */
   u16(value: number): void {
     this.reserve(2);
     this.#bytes[this.#at++] = value;
     this.#bytes[this.#at++] = value >>> 8;
   }
 
-  /** Little-endian, as the frame header has it. */
+  /** Little-endian, for the frame header. */
   u32(value: number): void {
     this.u16(value);
     this.u16(value >>> 16);
   }
 
-  /** A u16 length and ASCII text of at most 65,535 characters; others become "?". */
+  /** Writes a u16 length and at most 65,535 ASCII characters. Non-ASCII characters become "?". */
   text16(text: string): void {
     this.u16(text.length);
     for (let i = 0; i < text.length; i++) {
@@ -132,14 +132,14 @@ export class WireWriter {
     this.#bytes[this.#at++] = rest;
   }
 
-  /** The bytes alone. */
+  /** Writes the bytes without a tag or length. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length);
     this.#bytes.set(bytes, this.#at);
     this.#at += bytes.length;
   }
 
-  /** A packed repeated uint32, unless there is none. */
+  /** Writes a packed repeated uint32 field, unless `values` is empty. */
   uint32sField(field: number, values: Uint32Array): void {
     if (values.length === 0) return;
     const mark = this.begin(field, values.length);
@@ -158,14 +158,14 @@ export class WireWriter {
     this.end(mark);
   }
 
-  /** Begins a bytes field of a known length; exactly so many bytes must follow. */
+  /** Begins a bytes field of known length. The caller must then write exactly `length` bytes. */
   lengthField(field: number, length: number): void {
     this.u8((field << 3) | LENGTH_DELIMITED);
     this.varint(length);
     this.reserve(length);
   }
 
-  /** The text alone, as UTF-8. */
+  /** Writes the text as UTF-8 without a tag or length. */
   text(text: string): void {
     this.#text(text);
   }
@@ -206,8 +206,8 @@ export class WireWriter {
   }
 
   /**
-   * Begins a length-delimited field whose length is not known yet; `lengthGuess` saves moving the bytes when it
-   * needs as many varint bytes as the length will. Returns a mark for `end`, valid until then.
+   * Begins a length-delimited field whose length is not yet known. If `lengthGuess` needs as many varint bytes as the
+   * real length, the content does not have to be moved. Returns a mark to pass to `end`.
    */
   begin(field: number, lengthGuess: number): number {
     this.reserve(7);
@@ -224,7 +224,7 @@ export class WireWriter {
 
   /** Ends the field begun last, writing its length. */
   end(mark: number): void {
-    // Room first, while the end is known: from here on nothing may move the buffer.
+    // Reserve first, while the write position is at the end. The buffer must not be reallocated after this point.
     this.reserve(8);
     const room = mark % 8;
     const from = this.#start + Math.floor(mark / 8);
@@ -261,7 +261,7 @@ export class WireWriter {
   }
 }
 
-/** The least power of two above the slab's size that is not below `bytes`. */
+/** Returns the smallest power of two that is larger than a slab and at least `bytes`. */
 function powerOfTwo(bytes: number): number {
   let size = SLAB_BYTES * 2;
   while (size < bytes) size *= 2;

@@ -1,6 +1,6 @@
 /**
- * What clients of a node see: SQS, the native API with its stream, and health, all on one port. How many connections it
- * takes follows from the configuration and from how many descriptors the process may have.
+ * The node's client port, which serves the SQS API, the native API with its stream, the admin and health endpoints and
+ * the console. Its connection limit depends on the configuration and on the process's file descriptor limit.
  */
 import { randomUUID } from "node:crypto";
 import { STREAM_PATH } from "@kqueuey/contract";
@@ -61,6 +61,7 @@ import { exposeNode, type NodeFacts } from "../observe/metrics/node-metrics.ts";
 
 type HealthFacts = Parameters<typeof createHealthHandlers>[0];
 
+/** Dependencies of `ClientPort`. */
 export interface ClientPortParts {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
@@ -70,24 +71,25 @@ export interface ClientPortParts {
   readonly logger: Logger;
   readonly callLog?: CallLog;
   readonly health: Omit<HealthFacts, "nodeId">;
-  /** What only the rest of the node knows of its metrics. */
+  /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
     NodeFacts,
     "version" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
   >;
-  /** Where clients reach this node, and the leader if it is known. */
+  /** The client URL of this node. `leaderUrl` returns the leader's, if it is known. */
   clientUrl(): string;
   leaderUrl(): string | undefined;
-  /** A connection could not be accepted. */
+  /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
 }
 
+/** Wires the broker, authentication and API handlers to one HTTP listener. */
 export class ClientPort {
   readonly #config: ServerConfig;
   readonly #parts: ClientPortParts;
   readonly #calls: CallMetrics;
   readonly #stopping = new AbortController();
-  /** For callers who are held to no rights: the node itself. */
+  /** The broker without authorization checks, for the node's own calls. */
   readonly #ownBroker: Broker;
   readonly #broker: Broker;
   readonly #origins: Origins;
@@ -111,23 +113,26 @@ export class ClientPort {
     this.#listener = this.#makeListener();
   }
 
-  /** Connections from now on are shown this certificate. */
+  /** Uses this certificate for new connections. */
   renew(certificate: Certificate): void {
     this.#listener.renew(certificate);
   }
 
-  /** Takes connections from now on; gives the port. */
+  /** Starts listening and returns the port number. */
   async open(): Promise<number> {
     return (await this.#listener.listen()).port;
   }
 
-  /** Tells clients of streams to go elsewhere. */
+  /** Tells stream clients to reconnect to another node. */
   goAway(): void {
     this.#stopping.abort();
     this.#stream.goAway("this node is stopping");
   }
 
-  /** Takes no new connections, and cuts after `graceMs` what is not done; a shorter time may follow. */
+  /**
+   * Stops accepting connections and aborts unfinished requests after `graceMs`. A later call may shorten the grace
+   * period.
+   */
   async close(graceMs: number): Promise<void> {
     this.#streamStopped ??= this.#stream.stop(graceMs);
     await Promise.all([this.#listener.stop(graceMs), this.#streamStopped]);
@@ -203,7 +208,7 @@ export class ClientPort {
       stopping: this.#stopping.signal,
       onFault: (error, method, requestId) =>
         logger.error("rpc.fault", { requestId, method, error }),
-      // Some answers go on for long: who gets them is asked anew at each part.
+      // Streaming responses are long-lived, so the caller is authenticated again for each message.
       identify: (request) => access.openerOf(knockOf(request, this.#origins)),
     });
     const stream = guardUpgrade(
@@ -291,7 +296,7 @@ export class ClientPort {
     );
   }
 
-  /** No more than leave descriptors for the log. */
+  /** Returns the connection limit, lowered if necessary to leave file descriptors for the write-ahead log. */
   #connectionsMax(): number {
     const wanted = this.#config.connectionsMax;
     const descriptors = descriptorsMax();
@@ -305,5 +310,5 @@ export class ClientPort {
   }
 }
 
-/** Bodies of the native API that are being read. */
+/** Limit on the total size of native API request bodies being read at once. */
 const RPC_BODY_BYTES_MAX = 256 * 1_048_576;

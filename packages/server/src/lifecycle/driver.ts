@@ -1,36 +1,38 @@
 /**
- * Turns the engine's crank: gathers what happened in one turn of the event loop (frames, disk
- * completions, requests, ticks) and runs the engine once for all of it, so that a burst becomes one
- * log entry and one write.
+ * Drives the engine from the event loop. All events of one loop iteration (frames, disk completions, requests, ticks)
+ * are handled in a single engine run, so a burst of requests becomes one Raft log entry and one disk write.
  */
 import type { Clock } from "@kqueuey/base";
 import { threadTime } from "../host/thread-time.ts";
 
-/** How often the engine is told the time when nothing else happens, ms. */
+/** Interval in ms at which the engine runs when it is otherwise idle. */
 const TICK_MS = 10;
 
-/** How old the processor time may be that a turn is measured from. At every tick it costs an idle node a twelfth. */
+/**
+ * Maximum age of the thread CPU time sample used as a baseline. Sampling on every tick adds about 8 % to idle CPU use.
+ */
 const THREAD_LOOK_MS = 50;
-/** Shorter turns are not looked at. */
+/** Iterations shorter than this are not recorded. */
 const TURN_SHORT_MS = 2;
-/** Over how long the longest turn is looked for, at least. */
+/** Minimum window over which the longest iteration is tracked. */
 const TURN_WINDOW_MS = 60_000;
 
-/** How long the event loop was held by one turn of the engine. */
+/** How long one engine iteration blocked the event loop. */
 export interface LongestTurn {
   readonly wallMs: number;
-  /** At most this much of it was work of this thread; the rest is waiting for a processor. */
+  /** Upper bound on this thread's CPU time during the iteration. The rest was spent waiting for a processor. */
   readonly cpuMs: number;
 }
 
 const NO_TURN: LongestTurn = { wallMs: 0, cpuMs: 0 };
 
-/** What the driver drives. */
+/** The engine, as the driver sees it. */
 export interface Driven {
-  /** Works off everything that arrived, with the clocks' values of now. */
+  /** Processes all pending events at the given monotonic and wall-clock times. */
   run(now: ReturnType<Clock["monotonicMs"]>, wall: ReturnType<Clock["nowMs"]>): void;
 }
 
+/** Schedules engine runs and measures how long they take and how late the event loop is. */
 export class Driver {
   readonly #clock: Clock;
   readonly #onCrash: (error: unknown) => void;
@@ -40,7 +42,7 @@ export class Driver {
   #stopped = false;
   #lastTickMs = 0;
   #longestGapMs = 0;
-  /** The longest turns of the current and of the previous window. */
+  /** The longest iterations of the current and the previous window. */
   #turns: LongestTurn = NO_TURN;
   #olderTurns: LongestTurn = NO_TURN;
   #windowEndsMs = 0;
@@ -48,7 +50,7 @@ export class Driver {
   #threadMsBefore = 0;
   #lookAtThreadMs = 0;
 
-  /** `onCrash` is told of an error that the engine threw: a broken assertion, after which it must not run again. */
+  /** `onCrash` is called if the engine throws. That means a failed assertion, so the engine is never run again. */
   constructor(clock: Clock, onCrash: (error: unknown) => void) {
     this.#clock = clock;
     this.#onCrash = onCrash;
@@ -60,7 +62,7 @@ export class Driver {
     this.#timer = setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Something arrived for the engine: it runs once this turn's events are all in. */
+  /** Schedules an engine run for the end of the current event-loop iteration. */
   readonly wake = (): void => {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
@@ -72,7 +74,7 @@ export class Driver {
     clearInterval(this.#timer);
   }
 
-  /** The longest time between two ticks since the last call, in ms beyond the tick: how late the loop ran. */
+  /** Returns the longest event-loop delay in ms since the previous call, measured as the lateness of a tick. */
   takeLoopDelayMs(): number {
     const longest = this.#longestGapMs;
     this.#longestGapMs = 0;
@@ -90,7 +92,7 @@ export class Driver {
     this.wake();
   }
 
-  /** The engine's longest turn of the last one to two minutes. */
+  /** The longest engine iteration of the last one to two minutes. */
   get longestTurn(): LongestTurn {
     return {
       wallMs: Math.max(this.#turns.wallMs, this.#olderTurns.wallMs),
@@ -120,7 +122,7 @@ export class Driver {
       this.#turns = NO_TURN;
       this.#windowEndsMs = nowMs + TURN_WINDOW_MS;
     }
-    // Asked now and then and after long turns only: turns are many, and most of them are short.
+    // CPU time is sampled only periodically and after long iterations, because most iterations are short and frequent.
     const cpuMs = Math.min(wallMs, this.#threadTime() - this.#threadMsBefore);
     if (wallMs <= this.#turns.wallMs && cpuMs <= this.#turns.cpuMs) return;
     this.#turns = {

@@ -1,4 +1,4 @@
-/** A node's certificates: those for its clients and those for the other nodes, renewed while it runs. */
+/** Manages a node's TLS certificates for the client and peer ports, and reloads them while the node runs. */
 import type { ServerConfig } from "../config/spec.ts";
 import { CertificateFolder, type Credentials } from "../host/certificates.ts";
 import { nodeClock } from "../host/clock.ts";
@@ -7,21 +7,22 @@ import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import { EitherSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
 
-/** Who renews certificates by hand wants two weeks; who has it done for him does it long before. */
+/** Warn two weeks before expiry. That leaves time for a manual renewal, and automatic renewal happens much earlier. */
 const SOON_MS = 14 * 86_400_000;
 const LOOK_EVERY_MS = 60_000;
 
+/** Holds the current certificates, polls their directories and raises a condition before they expire. */
 export class Encryption {
   readonly #conditions: Conditions;
   readonly #folders: CertificateFolder[] = [];
   readonly #clients: CertificateFolder | undefined;
   readonly #secure: TlsSockets | undefined;
   readonly sockets: PeerSockets | undefined;
-  /** Told of a new certificate for clients. */
+  /** Called when the client certificate has been replaced. */
   onRenewed: (certificate: Certificate) => void = () => undefined;
   #nextLookMs = 0;
 
-  /** Throws CONFIG_INVALID when a directory has no certificate that can be used. */
+  /** Throws CONFIG_INVALID if a configured directory has no usable certificate. */
   constructor(
     config: Pick<ServerConfig, "clientTlsDirectory" | "peerTlsDirectory" | "tlsOptional">,
     parts: { readonly conditions: Conditions; readonly logger: Logger },
@@ -63,7 +64,7 @@ export class Encryption {
     return this.#clients?.credentials;
   }
 
-  /** When the first certificate is over, wall clock; undefined without any. */
+  /** The wall-clock time at which the first certificate expires, or undefined without TLS. */
   get endsAtMs(): number | undefined {
     const ends = this.#folders.map(({ credentials }) => credentials.endsAtMs);
     return ends.length === 0 ? undefined : Math.min(...ends);
@@ -77,7 +78,7 @@ export class Encryption {
     this.look();
   }
 
-  /** Takes the certificates that are there now. */
+  /** Reloads the certificates from disk and updates the expiry condition. */
   look(): void {
     for (const folder of this.#folders) folder.look();
     const { endsAtMs } = this;

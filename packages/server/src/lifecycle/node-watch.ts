@@ -1,6 +1,6 @@
 /**
- * Looks once a second at what surrounds a running node: how late its event loop runs, the clocks, the room on the
- * disk.
+ * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space and lost messages. It also
+ * ticks the components that need periodic work.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
@@ -15,12 +15,15 @@ import type { Driver } from "./driver.ts";
 import type { Encryption } from "./encryption.ts";
 
 const EVERY_MS = 1_000;
-/** Wall clocks outside of these years are wrong: a machine without a battery begins in 1970. */
+/**
+ * A wall clock outside these years is considered wrong. For example, a machine without a clock battery starts in 1970.
+ */
 const WALL_MIN_MS = Date.UTC(2025, 0);
 const WALL_MAX_MS = Date.UTC(2100, 0);
 
 const LOST = "start nodes that are down, one may have them; see kqueuey cluster lost";
 
+/** Dependencies of `NodeMonitor`. */
 export interface Watched {
   readonly engine: NodeEngine;
   readonly driver: Driver;
@@ -34,6 +37,7 @@ export interface Watched {
   readonly electionTimeoutMs: number;
 }
 
+/** Owns the timer of the periodic checks. */
 export class NodeWatch {
   readonly #watched: Watched;
   #timer: NodeJS.Timeout | undefined;

@@ -1,3 +1,4 @@
+/** Tests the admission of connecting peers. */
 import { incarnation, must, nodeId } from "@kqueuey/base";
 import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
@@ -16,7 +17,7 @@ test("a node is told that it was removed once that is decided, not when one log 
   const marked = leader.settings.put(`${REMOVED}${id}`, "yes");
   cluster.advance(1_000);
   await marked;
-  // They are gone without a word, and the leader makes the change alone.
+  // Both followers crash, so the leader appends the membership change but cannot commit it.
   follower.crash();
   other.crash();
   leader.engine.inTurn(() => {

@@ -1,4 +1,4 @@
-/** A node's connections to the others, as its configuration names them, and what its log says of them. */
+/** Creates the node's peer transport from the configuration and connects it to the engine and the logger. */
 import { type Incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import type { Admission, NodeEngine } from "@kqueuey/replica";
 import type { MemberAddress } from "@kqueuey/storage";
@@ -13,28 +13,30 @@ import type { PeerSockets } from "../transport/peer-sockets.ts";
 import { type PeerAddress, Transport } from "../transport/transport.ts";
 
 const MIB = 1_048_576;
-/** A frame between nodes holds one entry (8 MiB at most) or one answer, with room for what goes around it. */
+/** A peer frame holds one Raft entry (at most 8 MiB) or one response, plus encoding overhead. */
 const FRAME_BYTES_MAX = 16 * MIB;
 /**
- * What may wait for a connection between nodes: frames that always have room, and large ones that can wait elsewhere.
+ * Send buffer limits of a peer connection: one for urgent frames, and one for large frames that the sender can hold
+ * back.
  */
 const PROMPT_BYTES_MAX = 64 * MIB;
 const PATIENT_BYTES_MAX = 32 * MIB;
-/** Nodes speak twice a second. */
+/** Minimum silence before a peer connection counts as dead. Nodes send something twice a second. */
 const SILENT_MIN_MS = 2_000;
 
+/** Dependencies of `createPeerPort`. */
 export interface PeerPortParts {
-  /** In clear text unless given. */
+  /** Defaults to plaintext TCP. */
   readonly sockets?: PeerSockets | undefined;
   readonly engine: NodeEngine;
   readonly logger: Logger;
-  /** A connection could not be accepted. */
+  /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
-  /** The others say that this node was removed from the cluster. */
+  /** Called when a peer reports that this node was removed from the cluster. */
   onRemoved(): void;
 }
 
-/** The other nodes as the transport dials them; those that nobody has an address of are left out. */
+/** Returns the addresses of the other members. Members without a valid address are omitted. */
 export function peersOf(members: readonly MemberAddress[], self: number): readonly PeerAddress[] {
   return members.flatMap(({ id, address }) => {
     const parsed = parseAddress(address, 1);
@@ -43,8 +45,8 @@ export function peersOf(members: readonly MemberAddress[], self: number): readon
 }
 
 /**
- * What becomes of a node that connects. Who is told that it was removed never comes back, so that must be decided: an
- * entry that this node's log alone has may be cut from it again.
+ * Decides whether to admit a connecting node. A node that is told it was removed stops permanently, so that verdict is
+ * given only once the removal is committed. An entry that exists only in this node's log could still be truncated.
  */
 export function judge(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
   const verdict = engine.roster.judge(from, admission);
@@ -54,6 +56,7 @@ export function judge(engine: NodeEngine, from: NodeId, admission: Incarnation):
   return [...members, ...outgoing].some(({ id }) => id === from) ? "welcome" : verdict;
 }
 
+/** Creates the transport for peer connections. The caller opens it. */
 export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Transport {
   const { engine, onAcceptError } = parts;
   const log = new PeerLog(
@@ -66,7 +69,7 @@ export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Tran
       clusterId: clusterIdBytes(config),
       listen: config.peerListen,
       ...(parts.sockets === undefined ? {} : { sockets: parts.sockets }),
-      // The engine says who they are as soon as the directory is open.
+      // The engine supplies the peers once the data directory is open.
       peers: [],
       frameBytesMax: FRAME_BYTES_MAX,
       promptBytesMax: PROMPT_BYTES_MAX,
@@ -84,7 +87,7 @@ export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Tran
       },
       onPeerDown: (peer, channel) => {
         engine.onPeerDown(peer, channel);
-        // The peer's own connection to us may have ended alone.
+        // Only the peer's inbound connection may have closed, while the outbound one is still up.
         if (channel === "main" && !transport.isUp(peer)) log.down(peer);
       },
       onSilent: (peer, channel) => {

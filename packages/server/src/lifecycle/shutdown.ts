@@ -1,43 +1,48 @@
 /**
- * The order in which a node leaves, so that nobody notices. `/readyz` says no from the first moment; the port stays
- * open until load balancers have heard of that. Meanwhile another node begins to lead, and calls go on there. Then
- * the port closes, and what is in hand is finished. All of it fits into one time, after which the host may kill the
- * process; it ends sooner when nothing can be answered any more.
+ * The graceful shutdown sequence of a node. `/readyz` fails from the start, but the client port stays open until load
+ * balancers have noticed. Meanwhile leadership is transferred and calls are served by the new leader. Then the port
+ * closes and in-flight requests finish. The whole sequence fits in one timeout, after which the host may kill the
+ * process. It ends early if there is no quorum to complete the remaining calls.
  */
 
+/** The timeouts of a graceful shutdown. */
 export interface StoppingTimes {
-  /** How long the port stays open for those who have not heard yet. */
+  /** How long the port stays open for clients and load balancers that have not yet noticed the shutdown. */
   readonly noticeMs: number;
-  /** All in all. */
+  /** The time limit of the whole shutdown. */
   readonly drainMs: number;
 }
 
-/** What is stopped. */
+/** The operations on the node that the shutdown sequence uses. */
 export interface Leaving {
-  /** Tells clients of streams to go elsewhere. */
+  /** Tells stream clients to reconnect to another node. */
   goAway(): void;
-  /** Gives leadership away. */
+  /** Starts transferring leadership. */
   resign(): void;
-  /** Answers polls that wait for messages, here and at other nodes, with none. */
+  /** Completes waiting long polls, both local and forwarded, with an empty response. */
   endPolls(): void;
-  /** Answers every other call that waits: nobody will. */
+  /** Fails all other waiting calls, which can no longer complete. */
   endCalls(): void;
-  /** Another node leads, or there is none that could. */
+  /** True if another node is the leader, or no other node is reachable. */
   hasSuccessor(): boolean;
-  /** A majority is there, so that calls are still answered. */
+  /** True if a quorum is reachable, so that calls can still complete. */
   hasMajority(): boolean;
-  /** Takes no new connections, and cuts after `graceMs` what is not done; a shorter time may follow. */
+  /**
+   * Stops accepting connections and aborts unfinished requests after `graceMs`. A later call may shorten the grace
+   * period.
+   */
   close(graceMs: number): Promise<void>;
 }
 
-/** How long a stopping leader waits for its successor before it goes anyway. */
+/** How long a stopping leader waits for the leadership transfer before it continues anyway. */
 const SUCCESSOR_WAIT_MS = 3_000;
-/** Without a majority for so long, another leader is not to be expected. */
+/** After this long without a quorum, the node stops waiting for in-flight calls. */
 const HOPELESS_AFTER_MS = 500;
-/** To write the last answers. */
+/** Time allowed for writing the final responses. */
 const LAST_WORDS_MS = 500;
 const LOOK_EVERY_MS = 10;
 
+/** Runs the shutdown sequence. Resolves when the client port is closed. */
 export async function leave(node: Leaving, times: StoppingTimes): Promise<void> {
   const beganMs = performance.now();
   const leftMs = (): number => Math.max(0, beganMs + times.drainMs - performance.now());
@@ -52,7 +57,7 @@ export async function leave(node: Leaving, times: StoppingTimes): Promise<void> 
   });
   let majorityAtMs = performance.now();
   await until(() => {
-    // Again and again: a call that was being read may have become a poll since.
+    // Repeated, because a request that was still being read may have become a long poll since.
     node.endPolls();
     const nowMs = performance.now();
     if (node.hasMajority()) majorityAtMs = nowMs;
