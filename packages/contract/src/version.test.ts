@@ -30,7 +30,7 @@ function hashSchemas(): string {
   return hash.digest("hex").slice(0, 16);
 }
 
-test("a changed schema forces a new protocol version and a line in the history", () => {
+test("the schema hash matches the newest entry of the protocol history", () => {
   const newest = PROTOCOL_HISTORY.at(-1);
   expect(
     newest?.schemas,
@@ -38,7 +38,7 @@ test("a changed schema forces a new protocol version and a line in the history",
   ).toBe(hashSchemas());
 });
 
-test("the history counts up from 1 to the version, and the oldest understood version is in it", () => {
+test("the history runs from version 1 to the current version and includes the minimum supported version", () => {
   expect(PROTOCOL_HISTORY.map((entry) => entry.version)).toEqual(
     PROTOCOL_HISTORY.map((_, index) => index + 1),
   );
@@ -47,7 +47,7 @@ test("the history counts up from 1 to the version, and the oldest understood ver
   expect(PROTOCOL_VERSION_MIN).toBeLessThanOrEqual(PROTOCOL_VERSION);
 });
 
-test("the generated code is of these schemas: `npm run generate` writes it", {
+test("the generated code matches the proto files (run `npm run generate` if not)", {
   timeout: 30_000,
 }, () => {
   const root = fileURLToPath(new URL("../../../", import.meta.url));

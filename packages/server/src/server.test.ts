@@ -7,7 +7,7 @@ import { loadConfig } from "./config/load.ts";
 import { createLogger } from "./observe/log.ts";
 import { startServer } from "./server.ts";
 
-test("a node that loses its directory before that is open ends, and doesn't start for ever", async () => {
+test("startup fails instead of hanging if the directory lock is lost while the engine is opening", async () => {
   const storageDirectory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-start-"));
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   onTestFinished(() => {
@@ -31,6 +31,6 @@ test("a node that loses its directory before that is open ends, and doesn't star
     write: () => undefined,
   });
   await expect(startServer({ config, logger })).rejects.toThrow(
-    "the node had to stop: another process took the data directory",
+    "the node had to stop: another process took over the data directory",
   );
 });

@@ -112,14 +112,14 @@ class ServerNode implements RunningServer {
   readonly #peers: Transport;
   readonly #clients: ClientPort;
   readonly #disk: NodeDisk;
-  readonly #watch: NodeWatch;
+  readonly #monitor: NodeWatch;
   #end: (reason: string | undefined) => void = () => undefined;
-  #refusal: KQueueyError | undefined;
+  #openError: KQueueyError | undefined;
   #releaseLock: (() => Promise<void>) | undefined;
   #clientPort = 0;
   #syncMode: SyncMode = "dsync";
   #stopping: Promise<void> | undefined;
-  #isOver = false;
+  #hasFailed = false;
 
   constructor({ config, joins = false, logger, version = "unknown" }: StartOptions) {
     this.#config = config;
@@ -129,7 +129,7 @@ class ServerNode implements RunningServer {
     this.ended = new Promise((resolve) => {
       this.#end = resolve;
     });
-    this.#driver = new Driver(nodeClock, (error) => this.#crashed(error));
+    this.#driver = new Driver(nodeClock, (error) => this.#onCrash(error));
     this.#conditions = new Conditions(logger, () => nodeClock.monotonicMs());
     const all = config.logLevel === "debug";
     this.#callLog = new CallLog({ logger, all, monotonicMs: () => nodeClock.monotonicMs() });
@@ -158,11 +158,11 @@ class ServerNode implements RunningServer {
       sockets: this.#encryption.sockets,
       logger,
       onAcceptError: this.#acceptFailed,
-      onRemoved: () => this.#removed(),
+      onRemoved: () => this.#onRemoved(),
     });
     this.#clients = this.#makeClientPort();
     this.#encryption.onRenewed = (certificate) => this.#clients.renew(certificate);
-    this.#watch = new NodeWatch({
+    this.#monitor = new NodeWatch({
       engine: this.#engine,
       driver: this.#driver,
       conditions: this.#conditions,
@@ -192,11 +192,11 @@ class ServerNode implements RunningServer {
   async start(): Promise<void> {
     const { storageDirectory, nodeId: id, clusterId } = this.#config;
     if (isMarkedRemoved(storageDirectory)) {
-      throw invalid(`node ${id} does not start from ${storageDirectory}: ${REMOVED_TEXT}`);
+      throw invalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
     }
     if (await this.#startReserve.makeRoom()) this.#conditions.set("disk.full", true, DISK_FULL);
     this.#releaseLock = await lockDirectory(storageDirectory, () =>
-      this.#fatal("another process took the data directory"),
+      this.#fatal("another process took over the data directory"),
     );
     await this.#measureDisk();
     this.#driver.start({
@@ -209,7 +209,7 @@ class ServerNode implements RunningServer {
     await this.#engineOpened();
     await this.#peers.open();
     this.#clientPort = await this.#clients.open();
-    this.#watch.start();
+    this.#monitor.start();
     void forgetOldNodes({
       directory: storageDirectory,
       settings: this.#settings,
@@ -246,7 +246,7 @@ class ServerNode implements RunningServer {
   // --- components -------------------------------------------------------------------------------
 
   #makeEngine(): NodeEngine {
-    const portrait = new SelfPortrait(this.#config.storageDirectory, () => ({
+    const reporter = new SelfPortrait(this.#config.storageDirectory, () => ({
       version: this.#version,
       certificateEndsAtMs: this.#encryption.endsAtMs,
     }));
@@ -256,7 +256,7 @@ class ServerNode implements RunningServer {
         walSyncMode: () => this.#syncMode,
         clientUrl: () => this.clientUrl,
         conditions: () => this.#conditionNames(),
-        about: () => portrait.text(),
+        about: () => reporter.text(),
       }),
       {
         disk: this.#disk,
@@ -277,7 +277,7 @@ class ServerNode implements RunningServer {
     const logger = this.#logger;
     return {
       fatal: (reason) => this.#fatal(reason),
-      refused: (refusal) => this.#refused(refusal),
+      refused: (refusal) => this.#onOpenRejected(refusal),
       log: (level, event, fields) => {
         if (event === "storage.full") this.#conditions.meet("disk.tight", fields);
         else logger[level](event, fields);
@@ -356,8 +356,7 @@ class ServerNode implements RunningServer {
     const medianMs = Number((rounds[mode]?.medianMs ?? 0).toFixed(3));
     this.#logger.info("disk.measured", { mode, medianMs, slowestMs });
     if (slowestMs * 5 <= this.#config.electionTimeoutMs) return;
-    const advice =
-      "raise --election-timeout-ms, or the leader may change whenever the disk is slow";
+    const advice = "raise --election-timeout-ms, or slow disk writes may cause leader elections";
     this.#logger.warn("disk.slow", { slowestMs, advice });
   }
 
@@ -368,18 +367,18 @@ class ServerNode implements RunningServer {
       ended = reason;
     });
     while (this.#engine.phase === "opening") {
-      if (this.#refusal !== undefined) throw this.#refusal;
+      if (this.#openError !== undefined) throw this.#openError;
       // After a fatal error nothing drives the engine, so it would stay in the opening phase forever.
       if (ended !== undefined) throw new KQueueyError("INTERNAL", `the node had to stop: ${ended}`);
       await new Promise((resolve) => setTimeout(resolve, 2));
     }
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#openError !== undefined) throw this.#openError;
   }
 
   #unreadyReason(): string | undefined {
     if (this.#stopping !== undefined) return "stopping";
     if (this.#draining.isDrained) {
-      return `drained by an operator: kqueuey cluster drain ${this.#config.nodeId} --undo ends it`;
+      return `drained by an operator: undo with kqueuey cluster drain ${this.#config.nodeId} --undo`;
     }
     return this.#engine.unreadyReason();
   }
@@ -393,36 +392,36 @@ class ServerNode implements RunningServer {
     return url === "" ? undefined : url;
   }
 
-  #crashed(error: unknown): void {
+  #onCrash(error: unknown): void {
     this.#logger.error("engine.crashed", { error });
     this.#end(error instanceof Error ? (error.stack ?? error.message) : String(error));
   }
 
   #fatal(reason: string): void {
     // Two peers may report the same fatal condition at once.
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
     this.#logger.error("engine.fatal", { reason });
     this.#driver.stop();
     this.#end(reason);
   }
 
-  #removed(): void {
+  #onRemoved(): void {
     markRemoved(this.#config.storageDirectory);
     this.#fatal(REMOVED_TEXT);
   }
 
-  #refused(refusal: OpenRefusal): void {
-    this.#refusal = refusalError(refusal, this.#config);
+  #onOpenRejected(refusal: OpenRefusal): void {
+    this.#openError = refusalError(refusal, this.#config);
     // While the directory is being opened, `start` throws this error. After that, it is fatal to the node.
-    if (this.#engine.phase !== "opening") this.#fatal(this.#refusal.message);
+    if (this.#engine.phase !== "opening") this.#fatal(this.#openError.message);
   }
 
   async #stop(): Promise<void> {
-    this.#watch.stop();
+    this.#monitor.stop();
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
-      await leave(this.#leaving(), { noticeMs, drainMs });
+      await leave(this.#shutdownSteps(), { noticeMs, drainMs });
     }
     await this.#peers.close();
     await new Promise<void>((resolve) => this.#engine.stop(resolve));
@@ -433,10 +432,10 @@ class ServerNode implements RunningServer {
     this.#end(undefined);
   }
 
-  #leaving(): Leaving {
+  #shutdownSteps(): Leaving {
     const engine = this.#engine;
     const others = engine.members.filter(({ id }) => id !== this.#config.nodeId);
-    const reached = (): number => others.filter(({ id }) => this.#peers.isUp(id)).length;
+    const reachablePeers = (): number => others.filter(({ id }) => this.#peers.isUp(id)).length;
     return {
       goAway: () => this.#clients.goAway(),
       resign: () => engine.beginStop(),
@@ -444,9 +443,9 @@ class ServerNode implements RunningServer {
       endCalls: () => engine.endCalls(),
       hasSuccessor: () => {
         const role = engine.replica(CATALOGUE)?.role;
-        return role === undefined || role.role !== "leader" || reached() === 0;
+        return role === undefined || role.role !== "leader" || reachablePeers() === 0;
       },
-      hasMajority: () => (reached() + 1) * 2 > others.length + 1,
+      hasMajority: () => (reachablePeers() + 1) * 2 > others.length + 1,
       close: (graceMs) => this.#clients.close(graceMs),
     };
   }

@@ -12,7 +12,7 @@ export function encodeErrorDetail(writer: WireWriter, error: KQueueyError): void
   writer.textFieldUnlessEmpty(1, error.code);
   writer.textFieldUnlessEmpty(2, error.message);
   for (const [name, value] of Object.entries(error.details)) {
-    if (isLifted(name, value)) continue;
+    if (hasDedicatedField(name, value)) continue;
     const mark = writer.begin(3, name.length + 16);
     writer.textField(1, name);
     writer.textField(2, String(value));
@@ -113,7 +113,7 @@ function setDetail(
   });
 }
 
-function isLifted(name: string, value: string | number | boolean): boolean {
+function hasDedicatedField(name: string, value: string | number | boolean): boolean {
   if (name === "retryAfterMs") return typeof value === "number";
   return name === "leaderUrl" && typeof value === "string";
 }

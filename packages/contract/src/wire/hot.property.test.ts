@@ -121,8 +121,8 @@ type Present<T> = { [K in keyof T]: Exclude<T[K], undefined> };
 
 /** Drops the properties whose value is undefined. */
 function present<T extends object>(value: T): Present<T> {
-  const there = Object.entries(value).filter(([, part]) => part !== undefined);
-  return Object.fromEntries(there) as Present<T>;
+  const defined = Object.entries(value).filter(([, part]) => part !== undefined);
+  return Object.fromEntries(defined) as Present<T>;
 }
 
 describe("send", () => {
@@ -141,7 +141,7 @@ describe("send", () => {
     requestId: text,
   });
 
-  test("requests", () => {
+  test("send requests round-trip between the hand-written and generated codecs", () => {
     fc.assert(
       fc.property(request, (hot) => {
         const expected = create(SendRequestSchema, {
@@ -172,7 +172,7 @@ describe("send", () => {
     );
   });
 
-  test("a text body is read as its UTF-8 bytes, and an attribute without a type has one", () => {
+  test("a text body decodes to its UTF-8 bytes, and an attribute without a type gets the default type", () => {
     fc.assert(
       fc.property(text, data, (value, bytes) => {
         const sent = create(SendRequestSchema, {
@@ -200,7 +200,7 @@ describe("send", () => {
     );
   });
 
-  test("responses", () => {
+  test("send responses round-trip between the hand-written and generated codecs", () => {
     const result: fc.Arbitrary<HotSendResult> = fc.oneof(
       fc.record({ ok: fc.constant(true as const), messageId: text, sequence: u53 }),
       fc.record({ ok: fc.constant(false as const), error }),
@@ -225,7 +225,7 @@ describe("send", () => {
 });
 
 describe("receive", () => {
-  test("requests", () => {
+  test("receive requests round-trip between the hand-written and generated codecs", () => {
     const request = fc.record({
       queue: text,
       maxMessages: u32,
@@ -252,7 +252,7 @@ describe("receive", () => {
     );
   });
 
-  test("responses", () => {
+  test("receive responses round-trip between the hand-written and generated codecs", () => {
     const message: fc.Arbitrary<HotReceivedMessage> = fc.record({
       messageId: text,
       receiptHandle: text,
@@ -295,7 +295,7 @@ describe("receive", () => {
 describe("tombstone, extend, release", () => {
   const head = { queue: text, omitSuccesses: fc.boolean(), requestId: text };
 
-  test("tombstone requests", () => {
+  test("tombstone requests round-trip between the hand-written and generated codecs", () => {
     const run = fc.record({
       head: fc.uint8Array({ maxLength: 20 }),
       parts: fc
@@ -325,7 +325,7 @@ describe("tombstone, extend, release", () => {
     );
   });
 
-  test("extend requests", () => {
+  test("extend requests round-trip between the hand-written and generated codecs", () => {
     const entry = fc.record({ receiptHandle: text, visibilityTimeoutMs: maybe(u32) });
     fc.assert(
       fc.property(fc.record({ ...head, entries: fc.array(entry, { maxLength: 8 }) }), (hot) => {
@@ -342,7 +342,7 @@ describe("tombstone, extend, release", () => {
     );
   });
 
-  test("release requests", () => {
+  test("release requests round-trip between the hand-written and generated codecs", () => {
     const failure = fc.string({ minLength: 1, unit: "binary" });
     const isFinal = fc.constant(true as const);
     const entry = fc.record(
@@ -363,7 +363,7 @@ describe("tombstone, extend, release", () => {
     );
   });
 
-  test("their responses", () => {
+  test("receipt responses round-trip between the hand-written and generated codecs", () => {
     const result: fc.Arbitrary<HotReceiptResult> = fc.oneof(
       fc.constant({ ok: true as const, effective: true as const }),
       fc.record({
@@ -393,7 +393,7 @@ describe("tombstone, extend, release", () => {
   });
 });
 
-describe("garbage", () => {
+describe("random input", () => {
   const decoders: readonly [string, (bytes: Uint8Array) => unknown, DescMessage][] = [
     ["SendRequest", decodeSendRequest, SendRequestSchema],
     ["SendResponse", decodeSendResponse, SendResponseSchema],
@@ -414,21 +414,24 @@ describe("garbage", () => {
     )
     .map((parts) => new Uint8Array(parts.flat()));
 
-  test.each(decoders)("%s", (_name, decode) => {
-    fc.assert(
-      fc.property(fc.oneof(fc.uint8Array({ maxLength: 64 }), fields), (bytes) => {
-        try {
-          decode(bytes);
-        } catch (thrown) {
-          expect(KQueueyError.is(thrown) && thrown.code).toBe("MALFORMED_REQUEST");
-        }
-      }),
-      { numRuns: 3_000 },
-    );
-  });
+  test.each(decoders)(
+    "decoding random bytes as %s throws nothing but MALFORMED_REQUEST",
+    (_name, decode) => {
+      fc.assert(
+        fc.property(fc.oneof(fc.uint8Array({ maxLength: 64 }), fields), (bytes) => {
+          try {
+            decode(bytes);
+          } catch (thrown) {
+            expect(KQueueyError.is(thrown) && thrown.code).toBe("MALFORMED_REQUEST");
+          }
+        }),
+        { numRuns: 3_000 },
+      );
+    },
+  );
 
   test.each(decoders)(
-    "%s: what the hand-written decoder takes, protobuf-es takes too",
+    "any %s that the hand-written decoder accepts is also accepted by protobuf-es",
     (_name, decode, schema) => {
       fc.assert(
         fc.property(fc.oneof(fc.uint8Array({ maxLength: 64 }), fields), (bytes) => {

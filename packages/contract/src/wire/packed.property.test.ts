@@ -37,14 +37,14 @@ function plain(value: unknown): unknown {
   return value;
 }
 
-describe("packed", () => {
+describe("packed encoding", () => {
   const bodies = fc.array(fc.oneof(data, text), { minLength: 1, maxLength: 8 });
   const bytesOf = (body: Uint8Array | string): Uint8Array =>
     typeof body === "string" ? utf8.encode(body) : body;
   const joined = (all: readonly Uint8Array[]): Uint8Array =>
     Uint8Array.from(all.flatMap((each) => [...each]));
 
-  test("sends", () => {
+  test("packed send requests round-trip between the hand-written and generated codecs", () => {
     const request = fc.record({
       queue: text,
       bodies,
@@ -76,7 +76,7 @@ describe("packed", () => {
     );
   });
 
-  test("answers to sends", () => {
+  test("a packed send response decodes to one result per message, with consecutive sequence numbers", () => {
     const ids = fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 5 });
     fc.assert(
       fc.property(u53, ids, (first, all) => {
@@ -97,7 +97,7 @@ describe("packed", () => {
     );
   });
 
-  test("deliveries", () => {
+  test("packed deliveries round-trip between the hand-written and generated codecs", () => {
     const one = fc.record({
       body: data,
       id: fc.uint8Array({ minLength: 16, maxLength: 16 }),
@@ -172,15 +172,15 @@ describe("packed", () => {
     ["lengths without bodies", { bodyLengths: [3] }],
     ["bodies without lengths", { bodies: Uint8Array.of(1) }],
     [
-      "bodies beside messages",
+      "both packed bodies and messages",
       { bodies: Uint8Array.of(1), bodyLengths: [1], messages: [{ delayMs: 1 }] },
     ],
-  ])("a send with %s is refused", (_, init) => {
+  ])("a send request with %s is rejected", (_, init) => {
     const bytes = toBinary(SendRequestSchema, create(SendRequestSchema, init));
     expect(() => decodeSendRequest(bytes)).toThrow(KQueueyError);
   });
 
-  test("columns of different lengths are refused", () => {
+  test("a packed response whose columns differ in length is rejected", () => {
     const packed = { bodies: Uint8Array.of(1), bodyLengths: [1] };
     const bytes = toBinary(ReceiveResponseSchema, create(ReceiveResponseSchema, { packed }));
     expect(() => decodeReceiveResponse(bytes)).toThrow("columns");

@@ -10,7 +10,7 @@ export const RECEIPT_PART_BYTES = 8;
 /** Size of a message id in bytes. */
 export const MESSAGE_ID_BYTES = 16;
 
-const NOTHING: Uint8Array = new Uint8Array(0);
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 const NO_NUMBERS: Uint32Array = new Uint32Array(0);
 
 /** Concatenated message bodies. Decoded values share the frame's memory, so copy anything that outlives the frame. */
@@ -51,7 +51,7 @@ export function checkPackedBodies(bodies: PackedBodies): PackedBodies {
   let sum = 0;
   for (const length of bodies.lengths) sum += length;
   if (sum !== bodies.bytes.length) {
-    throw malformed(`body_lengths add up to ${sum} bytes, and bodies has ${bodies.bytes.length}`);
+    throw malformed(`body_lengths add up to ${sum} bytes, but bodies has ${bodies.bytes.length}`);
   }
   return bodies;
 }
@@ -146,12 +146,12 @@ export function decodePackedMessages(reader: WireReader): HotPackedMessages {
 
 function newDraft() {
   return {
-    bytes: NOTHING,
+    bytes: NO_BYTES,
     lengths: NO_NUMBERS,
-    messageIds: NOTHING,
-    head: NOTHING,
-    parts: NOTHING,
-    tail: NOTHING,
+    messageIds: NO_BYTES,
+    head: NO_BYTES,
+    parts: NO_BYTES,
+    tail: NO_BYTES,
     fencingToken: 0,
     sender: "",
     sentAtMs: 0,
@@ -186,9 +186,9 @@ export function encodeReceiptRun(writer: WireWriter, field: number, run: HotRece
 /** Reads a `ReceiptRun` after its tag. Throws MALFORMED_REQUEST. */
 export function decodeReceiptRun(reader: WireReader): HotReceiptRun {
   const outer = reader.enter();
-  let head = NOTHING;
-  let parts = NOTHING;
-  let tail = NOTHING;
+  let head = NO_BYTES;
+  let parts = NO_BYTES;
+  let tail = NO_BYTES;
   while (reader.next()) {
     if (reader.field === 1) head = reader.data();
     else if (reader.field === 2) parts = reader.data();

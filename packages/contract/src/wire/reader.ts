@@ -152,7 +152,7 @@ export class WireReader {
         this.#advance(4);
         return;
       default:
-        throw malformed(`wire type ${wireType} is not possible here`);
+        throw malformed(`wire type ${wireType} is not valid here`);
     }
   }
 
@@ -161,12 +161,13 @@ export class WireReader {
     while (this.#at < this.#end) {
       const tag = this.#tag();
       if ((tag & 7) === 4) {
-        if (tag >>> 3 !== field) throw malformed("a group ends that did not begin");
+        if (tag >>> 3 !== field)
+          throw malformed("an end-group tag does not match its start-group tag");
         return;
       }
       this.#skip(tag & 7, tag >>> 3, depth + 1);
     }
-    throw malformed("a group does not end");
+    throw malformed("a group has no end tag");
   }
 
   #expect(wireType: number): void {
@@ -228,9 +229,9 @@ export class WireReader {
 function appended(before: Uint32Array, values: Uint32Array): Uint32Array {
   const length = before.length + values.length;
   const bytes = length * Uint32Array.BYTES_PER_ELEMENT;
-  const hasRoom = before.buffer.byteLength >= bytes;
-  const all = new Uint32Array(hasRoom ? before.buffer : new ArrayBuffer(2 * bytes), 0, length);
-  if (!hasRoom) all.set(before);
+  const hasCapacity = before.buffer.byteLength >= bytes;
+  const all = new Uint32Array(hasCapacity ? before.buffer : new ArrayBuffer(2 * bytes), 0, length);
+  if (!hasCapacity) all.set(before);
   all.set(values, before.length);
   return all;
 }

@@ -81,7 +81,7 @@ export function decodeTombstoneRequest(bytes: Uint8Array, start = 0): HotTombsto
     else reader.skip();
   });
   if (runs.length > 0 && receiptHandles.length > 0) {
-    throw malformed("a tombstone has receipt_handles or runs, not both");
+    throw malformed("a tombstone request may have receipt_handles or runs, but not both");
   }
   return { receiptHandles, runs, ...head };
 }
@@ -171,13 +171,13 @@ export function decodeReceiptResponse(bytes: Uint8Array, start = 0): HotIndexedR
   return results;
 }
 
-interface Head {
+interface CommonFields {
   readonly queue: string;
   readonly omitSuccesses: boolean;
   readonly requestId: string;
 }
 
-function encodeTail(writer: WireWriter, request: Head): void {
+function encodeTail(writer: WireWriter, request: CommonFields): void {
   writer.boolFieldUnlessFalse(3, request.omitSuccesses);
   writer.textFieldUnlessEmpty(15, request.requestId);
 }
@@ -187,7 +187,7 @@ function decodeRequest(
   bytes: Uint8Array,
   start: number,
   onOther: (reader: WireReader) => void,
-): Head {
+): CommonFields {
   const reader = new WireReader(bytes, start);
   let queue = "";
   let omitSuccesses = false;
@@ -240,8 +240,8 @@ function decodeReleaseEntry(reader: WireReader): HotReleaseEntry {
     else reader.skip();
   }
   reader.leave(outer);
-  const said = failure === "" ? {} : { failure };
-  return { receiptHandle, delayMs, ...said, ...(isFinal && { isFinal }) };
+  const failureField = failure === "" ? {} : { failure };
+  return { receiptHandle, delayMs, ...failureField, ...(isFinal && { isFinal }) };
 }
 
 function decodeReceiptResult(reader: WireReader): HotIndexedReceiptResult {
@@ -274,5 +274,5 @@ function decodeReceiptResult(reader: WireReader): HotIndexedReceiptResult {
   if (outcome === "gone" || outcome === "stale") {
     return { ok: true, index, effective: false, reason: outcome };
   }
-  throw malformed("a receipt result has an outcome that does not exist");
+  throw malformed("a receipt result has an unknown outcome");
 }

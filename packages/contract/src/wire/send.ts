@@ -149,7 +149,7 @@ export function decodeSendRequest(bytes: Uint8Array, start = 0): HotSendRequest 
   }
   const packed = packedOf(bytesOfBodies, lengths);
   if (packed !== undefined && messages.length > 0) {
-    throw malformed("a send has messages or bodies, not both");
+    throw malformed("a send request may have messages or bodies, but not both");
   }
   return { queue, messages, packed, omitSuccesses, requestId };
 }

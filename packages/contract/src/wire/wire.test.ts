@@ -12,13 +12,13 @@ function codeOf(action: () => unknown): string {
   try {
     action();
   } catch (error) {
-    return KQueueyError.is(error) ? error.code : `not ours: ${String(error)}`;
+    return KQueueyError.is(error) ? error.code : `unexpected error: ${String(error)}`;
   }
   return "nothing thrown";
 }
 
-describe("the writer", () => {
-  test("numbers of every length read back", () => {
+describe("WireWriter", () => {
+  test("varints of every length round-trip", () => {
     for (const value of [0, 1, 127, 128, 2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 53 - 1]) {
       const writer = new WireWriter();
       writer.uintField(3, value);
@@ -28,7 +28,7 @@ describe("the writer", () => {
     }
   });
 
-  test("a length that was guessed too short or too long is put right", () => {
+  test("a length prefix is corrected when the guess was too short or too long", () => {
     for (const [guess, length] of [
       [0, 300],
       [300, 0],
@@ -49,7 +49,7 @@ describe("the writer", () => {
     }
   });
 
-  test("what was taken is not touched by what is written later, also across slabs", () => {
+  test("taken frames are not modified by later writes, even across slabs", () => {
     const writer = new WireWriter();
     const taken: Uint8Array[] = [];
     for (let i = 0; i < 300; i++) {
@@ -61,7 +61,7 @@ describe("the writer", () => {
     });
   });
 
-  test("texts of any kind and length are UTF-8", () => {
+  test("ASCII, non-ASCII and long strings round-trip as UTF-8", () => {
     for (const text of ["", "ascii", "é", `${"x".repeat(127)}é`, "😀".repeat(50_000)]) {
       const writer = new WireWriter();
       writer.textField(1, text);
@@ -71,7 +71,7 @@ describe("the writer", () => {
     }
   });
 
-  test("reset forgets a frame that is not wanted", () => {
+  test("reset discards the frame being written", () => {
     const writer = new WireWriter();
     writer.raw(bytesOf(1, 2, 3));
     writer.reset();
@@ -81,8 +81,8 @@ describe("the writer", () => {
   });
 });
 
-describe("frames of a writer", () => {
-  test("keep their bytes, whatever is written after them", () => {
+describe("WireWriter buffer management", () => {
+  test("small and large frames keep their bytes when more frames are written", () => {
     const writer = new WireWriter();
     const sizes = [10, 70_000, 20, 200_000, 16_000, 17_000, 1, 500_000, 30];
     const frames = sizes.map((size, i) => {
@@ -95,7 +95,7 @@ describe("frames of a writer", () => {
     });
   });
 
-  test("that are large are written into memory of ones that are out, when these are given back", () => {
+  test("a large frame reuses the buffer of an earlier one only after that buffer was recycled", () => {
     const writer = new WireWriter();
     const write = (size: number): Uint8Array => {
       writer.raw(bytesOf(7));
@@ -115,7 +115,7 @@ describe("frames of a writer", () => {
     expect(write(400_000).buffer).toBe(second.buffer);
   });
 
-  test("that were not wanted leave nothing behind", () => {
+  test("a discarded large frame does not affect later frames", () => {
     const writer = new WireWriter();
     writer.raw(new Uint8Array(300_000).fill(9));
     writer.reset();
@@ -129,31 +129,31 @@ describe("frames of a writer", () => {
   });
 });
 
-describe("the reader refuses as MALFORMED_REQUEST", () => {
+describe("WireReader", () => {
   const skipAll = (bytes: Uint8Array) => () => {
     const reader = new WireReader(bytes);
     while (reader.next()) reader.skip();
   };
 
   test.each([
-    ["a tag cut short", bytesOf(0x80)],
+    ["a truncated tag", bytesOf(0x80)],
     ["field number 0", bytesOf(0x00)],
-    ["a varint that does not end", new Uint8Array(12).fill(0xff)],
-    ["a value cut short", bytesOf(0x08)],
+    ["an unterminated varint", new Uint8Array(12).fill(0xff)],
+    ["a truncated value", bytesOf(0x08)],
     ["a length past the end", bytesOf(0x0a, 5, 1)],
     ["a length of 4 GiB", bytesOf(0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f)],
     ["wire type 6", bytesOf(0x0e)],
-    ["the end of a group that did not begin", bytesOf(0x0c)],
-    ["a group that does not end", bytesOf(0x0b, 0x08, 1)],
-    ["a group that ends as another", bytesOf(0x0b, 0x14)],
-    ["groups nested without end", new Uint8Array(200).fill(0x0b)],
-    ["fixed64 cut short", bytesOf(0x09, 1, 2, 3)],
-    ["fixed32 cut short", bytesOf(0x0d, 1)],
-  ])("%s", (_title, bytes) => {
+    ["an end-group tag without a start-group tag", bytesOf(0x0c)],
+    ["an unterminated group", bytesOf(0x0b, 0x08, 1)],
+    ["a mismatched end-group tag", bytesOf(0x0b, 0x14)],
+    ["excessively nested groups", new Uint8Array(200).fill(0x0b)],
+    ["a truncated fixed64", bytesOf(0x09, 1, 2, 3)],
+    ["a truncated fixed32", bytesOf(0x0d, 1)],
+  ])("the reader throws MALFORMED_REQUEST for %s", (_title, bytes) => {
     expect(codeOf(skipAll(bytes))).toBe("MALFORMED_REQUEST");
   });
 
-  test("a wire type that the field does not have, a number too large, text that is not UTF-8", () => {
+  test("the reader throws MALFORMED_REQUEST for a wrong wire type, an oversized number or invalid UTF-8", () => {
     const read = (bytes: Uint8Array, how: (reader: WireReader) => unknown) => () => {
       const reader = new WireReader(bytes);
       reader.next();
@@ -167,7 +167,7 @@ describe("the reader refuses as MALFORMED_REQUEST", () => {
     expect(codeOf(read(above, (r) => r.uint53()))).toBe("MALFORMED_REQUEST");
   });
 
-  test("unknown fields of every wire type are passed over", () => {
+  test("unknown fields of every wire type are skipped", () => {
     const bytes = bytesOf(
       ...[0x08, 0x96, 0x01],
       ...[0x11, 1, 2, 3, 4, 5, 6, 7, 8],
@@ -186,7 +186,7 @@ describe("the reader refuses as MALFORMED_REQUEST", () => {
   });
 });
 
-test("numbers that come one by one are read as quickly as those that come together", () => {
+test("200,000 unpacked repeated values are read without quadratic copying", () => {
   const count = 200_000;
   const writer = new WireWriter();
   for (let i = 0; i < count; i++) writer.uintField(5, i & 0x7f);

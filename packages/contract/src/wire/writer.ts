@@ -71,7 +71,7 @@ export class WireWriter {
     const length = this.#at - this.#start;
     const needed = length + more;
     const large = needed > SHARED_SLAB_MAX;
-    const grown = large ? this.#memoryFor(needed) : new Uint8Array(SLAB_BYTES);
+    const grown = large ? this.#allocateLarge(needed) : new Uint8Array(SLAB_BYTES);
     grown.set(this.#bytes.subarray(this.#start, this.#at));
     if (large && this.#slab === undefined) {
       this.#slab = this.#bytes;
@@ -82,7 +82,7 @@ export class WireWriter {
     this.#at = length;
   }
 
-  #memoryFor(bytes: number): Uint8Array {
+  #allocateLarge(bytes: number): Uint8Array {
     const found = this.#spare.findIndex((spare) => spare.length >= bytes);
     const [spare] = found < 0 ? [] : this.#spare.splice(found, 1);
     if (spare === undefined) return new Uint8Array(powerOfTwo(bytes));
@@ -217,23 +217,23 @@ export class WireWriter {
       this.#bytes[this.#at++] = ((field << 3) & 0x7f) | LENGTH_DELIMITED | 0x80;
       this.#bytes[this.#at++] = field >>> 4;
     }
-    const room = varintLength(lengthGuess);
-    this.#at += room;
-    return (this.#at - this.#start) * 8 + room;
+    const prefixBytes = varintLength(lengthGuess);
+    this.#at += prefixBytes;
+    return (this.#at - this.#start) * 8 + prefixBytes;
   }
 
   /** Ends the field begun last, writing its length. */
   end(mark: number): void {
     // Reserve first, while the write position is at the end. The buffer must not be reallocated after this point.
     this.reserve(8);
-    const room = mark % 8;
+    const prefixBytes = mark % 8;
     const from = this.#start + Math.floor(mark / 8);
     const length = this.#at - from;
     const needed = varintLength(length);
-    if (needed !== room) {
-      this.#bytes.copyWithin(from + needed - room, from, from + length);
+    if (needed !== prefixBytes) {
+      this.#bytes.copyWithin(from + needed - prefixBytes, from, from + length);
     }
-    this.#at = from - room;
+    this.#at = from - prefixBytes;
     this.varint(length);
     this.#at += length;
   }

@@ -59,7 +59,7 @@ import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { exposeNode, type NodeFacts } from "../observe/metrics/node-metrics.ts";
 
-type HealthFacts = Parameters<typeof createHealthHandlers>[0];
+type HealthSources = Parameters<typeof createHealthHandlers>[0];
 
 /** Dependencies of `ClientPort`. */
 export interface ClientPortParts {
@@ -70,7 +70,7 @@ export interface ClientPortParts {
   readonly certificate: Certificate | undefined;
   readonly logger: Logger;
   readonly callLog?: CallLog;
-  readonly health: Omit<HealthFacts, "nodeId">;
+  readonly health: Omit<HealthSources, "nodeId">;
   /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
     NodeFacts,
@@ -86,27 +86,27 @@ export interface ClientPortParts {
 /** Wires the broker, authentication and API handlers to one HTTP listener. */
 export class ClientPort {
   readonly #config: ServerConfig;
-  readonly #parts: ClientPortParts;
+  readonly #deps: ClientPortParts;
   readonly #calls: CallMetrics;
   readonly #stopping = new AbortController();
   /** The broker without authorization checks, for the node's own calls. */
-  readonly #ownBroker: Broker;
+  readonly #internalBroker: Broker;
   readonly #broker: Broker;
   readonly #origins: Origins;
   readonly #stream: StreamEndpoint;
   readonly #listener: Listener;
   #streamStopped: Promise<void> | undefined;
 
-  constructor(config: ServerConfig, parts: ClientPortParts) {
+  constructor(config: ServerConfig, deps: ClientPortParts) {
     this.#config = config;
-    this.#parts = parts;
-    this.#calls = new CallMetrics(() => nodeClock.monotonicMs(), parts.callLog);
-    this.#ownBroker = this.#makeBroker();
-    const { access } = parts.access;
-    this.#broker = this.#calls.measure(guardBroker(this.#ownBroker, access));
+    this.#deps = deps;
+    this.#calls = new CallMetrics(() => nodeClock.monotonicMs(), deps.callLog);
+    this.#internalBroker = this.#makeBroker();
+    const { access } = deps.access;
+    this.#broker = this.#calls.measure(guardBroker(this.#internalBroker, access));
     const { auditQueue } = config;
     if (auditQueue !== undefined) {
-      access.audit.keep = new AuditQueue(auditQueue, this.#ownBroker, parts.logger).keep;
+      access.audit.keep = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).keep;
     }
     this.#origins = new Origins(config.trustedProxies);
     this.#stream = this.#makeStream();
@@ -140,18 +140,18 @@ export class ClientPort {
 
   #makeBroker(): Broker {
     const { clusterId } = this.#config;
-    return new EngineBroker(this.#parts.engine, {
+    return new EngineBroker(this.#deps.engine, {
       clusterId,
       crc32: nodeCrc32,
       monotonicMs: () => nodeClock.monotonicMs(),
       wallMs: () => nodeClock.nowMs(),
       isStopping: () => this.#stopping.signal.aborted,
-      settings: this.#parts.settings,
+      settings: this.#deps.settings,
     });
   }
 
   #exposeMetrics(queuesMax: number): Promise<Buffer> {
-    const { engine, facts, health } = this.#parts;
+    const { engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
     const all: NodeFacts = {
       ...facts,
@@ -170,7 +170,7 @@ export class ClientPort {
 
   #makeStream(): StreamEndpoint {
     const { clusterId, nodeId } = this.#config;
-    const { clientUrl, engine, leaderUrl, logger } = this.#parts;
+    const { clientUrl, engine, leaderUrl, logger } = this.#deps;
     const featureLevel = (): number => engine.replica(CATALOGUE)?.machine.level ?? 1;
     return new StreamEndpoint(this.#broker, {
       node: { clusterId, nodeId, clientUrl, leaderUrl, featureLevel },
@@ -181,7 +181,7 @@ export class ClientPort {
 
   #makeListener(): Listener {
     const { clientListen, requestBodyBytesMax: bodyBytesMax, trustedProxies } = this.#config;
-    const { certificate, conditions, logger, onAcceptError } = this.#parts;
+    const { certificate, conditions, logger, onAcceptError } = this.#deps;
     const connectionsMax = this.#connectionsMax();
     return createListener(
       {
@@ -199,8 +199,8 @@ export class ClientPort {
   }
 
   #routes(): Routes {
-    const { health, logger } = this.#parts;
-    const { access, keys } = this.#parts.access;
+    const { health, logger } = this.#deps;
+    const { access, keys } = this.#deps.access;
     const { nodeId, requestBodyBytesMax } = this.#config;
     const rpc = createConnectHandler(this.#broker, {
       bodyBytesMax: requestBodyBytesMax,
@@ -216,10 +216,10 @@ export class ClientPort {
       (request) => access.openerOf(knockOf(request, this.#origins)),
       (caller, ...upgrade) => this.#stream.upgrade(...upgrade, caller),
     );
-    const { engine, settings } = this.#parts;
-    const members = this.#memberParts();
-    const probes = createHealthHandlers({ nodeId, ...health }, this.#ownBroker);
-    const answers = new Map<GuardedPath, PlainHandler | NodeHandler>([
+    const { engine, settings } = this.#deps;
+    const members = this.#membersHandlerDeps();
+    const probes = createHealthHandlers({ nodeId, ...health }, this.#internalBroker);
+    const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([
       ...probes,
       ["/metrics", createMetricsHandler((queuesMax) => this.#exposeMetrics(queuesMax))],
       ["/lostz", createLostHandler(() => engine.replica(CATALOGUE))],
@@ -231,7 +231,7 @@ export class ClientPort {
     return {
       requests: [
         pathPrefix(RPC_PATH_PREFIX, rpc),
-        ...[...answers].map(([path, handler]) => this.#guarded(path, handler)),
+        ...[...handlers].map(([path, handler]) => this.#guarded(path, handler)),
         {
           kind: "plain",
           matches: isConsoleRequest,
@@ -243,8 +243,8 @@ export class ClientPort {
     };
   }
 
-  #memberParts(): MembersHandlerDeps {
-    const { engine, leaderUrl, settings } = this.#parts;
+  #membersHandlerDeps(): MembersHandlerDeps {
+    const { engine, leaderUrl, settings } = this.#deps;
     const { clusterId } = this.#config;
     const members = new Members({
       clusterId,
@@ -257,25 +257,25 @@ export class ClientPort {
   }
 
   #guarded(path: GuardedPath, handler: PlainHandler | NodeHandler): PlainRoute | RawRoute {
-    const { access } = this.#parts.access;
-    const need = PATH_NEEDS[path];
-    const guard = access.guardOf(need);
+    const { access } = this.#deps.access;
+    const permission = PATH_NEEDS[path];
+    const guard = access.guardOf(permission);
     const matches = (head: RequestHead): boolean => head.path.startsWith(path);
     if (typeof handler === "function") {
-      const isAsked = (head: RequestHead): boolean => head.path === path;
-      const route: RawRoute = { kind: "raw", matches: isAsked, handle: handler };
+      const isExactPath = (head: RequestHead): boolean => head.path === path;
+      const route: RawRoute = { kind: "raw", matches: isExactPath, handle: handler };
       const audited = auditPassing(guard, access);
       return guardRaw(route, (request) => audited(knockOf(request, this.#origins)));
     }
-    const audited = need === "admin" ? auditPlain(handler, access) : handler;
+    const audited = permission === "admin" ? auditPlain(handler, access) : handler;
     if (!path.endsWith("/")) return guardPlain(exactPath(path, audited), guard);
     return guardPlain({ kind: "plain", matches, handler: audited }, guard);
   }
 
   #makeSqs(): PlainHandler {
     const { sqsAccount, sqsRegion, sqsUrl, limits, createQueuesOnUse } = this.#config;
-    const { logger } = this.#parts;
-    const { access } = this.#parts.access;
+    const { logger } = this.#deps;
+    const { access } = this.#deps.access;
     return createSqsApi(
       {
         broker: this.#broker,
@@ -303,7 +303,7 @@ export class ClientPort {
     const connectionsMax = connectionsFor(wanted, descriptors);
     if (connectionsMax < wanted) {
       const advice = MORE_DESCRIPTORS;
-      const { logger } = this.#parts;
+      const { logger } = this.#deps;
       logger.warn("connections.limited", { connectionsMax, wanted, descriptors, advice });
     }
     return connectionsMax;

@@ -11,11 +11,11 @@ const TICK_MS = 10;
 /**
  * Maximum age of the thread CPU time sample used as a baseline. Sampling on every tick adds about 8 % to idle CPU use.
  */
-const THREAD_LOOK_MS = 50;
+const CPU_SAMPLE_INTERVAL_MS = 50;
 /** Iterations shorter than this are not recorded. */
-const TURN_SHORT_MS = 2;
+const ITERATION_MIN_MS = 2;
 /** Minimum window over which the longest iteration is tracked. */
-const TURN_WINDOW_MS = 60_000;
+const ITERATION_WINDOW_MS = 60_000;
 
 /** How long one engine iteration blocked the event loop. */
 export interface LongestTurn {
@@ -24,7 +24,7 @@ export interface LongestTurn {
   readonly cpuMs: number;
 }
 
-const NO_TURN: LongestTurn = { wallMs: 0, cpuMs: 0 };
+const NO_ITERATION: LongestTurn = { wallMs: 0, cpuMs: 0 };
 
 /** The engine, as the driver sees it. */
 export interface Driven {
@@ -43,12 +43,12 @@ export class Driver {
   #lastTickMs = 0;
   #longestGapMs = 0;
   /** The longest iterations of the current and the previous window. */
-  #turns: LongestTurn = NO_TURN;
-  #olderTurns: LongestTurn = NO_TURN;
+  #longest: LongestTurn = NO_ITERATION;
+  #previousLongest: LongestTurn = NO_ITERATION;
   #windowEndsMs = 0;
   readonly #threadTime: () => number = threadTime();
   #threadMsBefore = 0;
-  #lookAtThreadMs = 0;
+  #nextCpuSampleMs = 0;
 
   /** `onCrash` is called if the engine throws. That means a failed assertion, so the engine is never run again. */
   constructor(clock: Clock, onCrash: (error: unknown) => void) {
@@ -85,9 +85,9 @@ export class Driver {
     const now = this.#clock.monotonicMs();
     this.#longestGapMs = Math.max(this.#longestGapMs, now - this.#lastTickMs);
     this.#lastTickMs = now;
-    if (now >= this.#lookAtThreadMs) {
+    if (now >= this.#nextCpuSampleMs) {
       this.#threadMsBefore = this.#threadTime();
-      this.#lookAtThreadMs = now + THREAD_LOOK_MS;
+      this.#nextCpuSampleMs = now + CPU_SAMPLE_INTERVAL_MS;
     }
     this.wake();
   }
@@ -95,8 +95,8 @@ export class Driver {
   /** The longest engine iteration of the last one to two minutes. */
   get longestTurn(): LongestTurn {
     return {
-      wallMs: Math.max(this.#turns.wallMs, this.#olderTurns.wallMs),
-      cpuMs: Math.max(this.#turns.cpuMs, this.#olderTurns.cpuMs),
+      wallMs: Math.max(this.#longest.wallMs, this.#previousLongest.wallMs),
+      cpuMs: Math.max(this.#longest.cpuMs, this.#previousLongest.cpuMs),
     };
   }
 
@@ -116,18 +116,18 @@ export class Driver {
   #measure(beganMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     const wallMs = nowMs - beganMs;
-    if (wallMs < TURN_SHORT_MS) return;
+    if (wallMs < ITERATION_MIN_MS) return;
     if (nowMs >= this.#windowEndsMs) {
-      this.#olderTurns = this.#turns;
-      this.#turns = NO_TURN;
-      this.#windowEndsMs = nowMs + TURN_WINDOW_MS;
+      this.#previousLongest = this.#longest;
+      this.#longest = NO_ITERATION;
+      this.#windowEndsMs = nowMs + ITERATION_WINDOW_MS;
     }
     // CPU time is sampled only periodically and after long iterations, because most iterations are short and frequent.
     const cpuMs = Math.min(wallMs, this.#threadTime() - this.#threadMsBefore);
-    if (wallMs <= this.#turns.wallMs && cpuMs <= this.#turns.cpuMs) return;
-    this.#turns = {
-      wallMs: Math.max(wallMs, this.#turns.wallMs),
-      cpuMs: Math.max(cpuMs, this.#turns.cpuMs),
+    if (wallMs <= this.#longest.wallMs && cpuMs <= this.#longest.cpuMs) return;
+    this.#longest = {
+      wallMs: Math.max(wallMs, this.#longest.wallMs),
+      cpuMs: Math.max(cpuMs, this.#longest.cpuMs),
     };
   }
 }

@@ -8,8 +8,8 @@ import type { Logger } from "../observe/log.ts";
 import { EitherSockets, type PeerSockets, TlsSockets } from "../transport/peer-sockets.ts";
 
 /** Warn two weeks before expiry. That leaves time for a manual renewal, and automatic renewal happens much earlier. */
-const SOON_MS = 14 * 86_400_000;
-const LOOK_EVERY_MS = 60_000;
+const EXPIRY_WARNING_MS = 14 * 86_400_000;
+const RELOAD_INTERVAL_MS = 60_000;
 
 /** Holds the current certificates, polls their directories and raises a condition before they expire. */
 export class Encryption {
@@ -20,15 +20,15 @@ export class Encryption {
   readonly sockets: PeerSockets | undefined;
   /** Called when the client certificate has been replaced. */
   onRenewed: (certificate: Certificate) => void = () => undefined;
-  #nextLookMs = 0;
+  #nextReloadMs = 0;
 
   /** Throws CONFIG_INVALID if a configured directory has no usable certificate. */
   constructor(
     config: Pick<ServerConfig, "clientTlsDirectory" | "peerTlsDirectory" | "tlsOptional">,
-    parts: { readonly conditions: Conditions; readonly logger: Logger },
+    deps: { readonly conditions: Conditions; readonly logger: Logger },
   ) {
-    this.#conditions = parts.conditions;
-    const { logger } = parts;
+    this.#conditions = deps.conditions;
+    const { logger } = deps;
     const open = (
       directory: string | undefined,
       isMutual: boolean,
@@ -43,7 +43,10 @@ export class Encryption {
           renewed(credentials);
         },
         refused: ({ message: why }) => {
-          logger.error("certificate.refused", { why, advice: "those of before stay in use" });
+          logger.error("certificate.refused", {
+            why,
+            advice: "the previous certificates remain in use",
+          });
         },
       });
       this.#folders.push(folder);
@@ -55,7 +58,7 @@ export class Encryption {
     if (peers === undefined) return;
     this.#secure = new TlsSockets(
       () => peers.credentials,
-      ({ message: why }) => parts.conditions.meet("peers.untrusted", { why }),
+      ({ message: why }) => deps.conditions.meet("peers.untrusted", { why }),
     );
     this.sockets = config.tlsOptional ? new EitherSockets(this.#secure) : this.#secure;
   }
@@ -73,23 +76,24 @@ export class Encryption {
   /** To be called about once a second. */
   tick(): void {
     const nowMs = nodeClock.monotonicMs();
-    if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+    if (nowMs < this.#nextReloadMs) return;
+    this.#nextReloadMs = nowMs + RELOAD_INTERVAL_MS;
     this.look();
   }
 
   /** Reloads the certificates from disk and updates the expiry condition. */
   look(): void {
     for (const folder of this.#folders) folder.look();
-    const { endsAtMs } = this;
-    const isSoon = endsAtMs !== undefined && endsAtMs - nodeClock.nowMs() < SOON_MS;
-    const fields = endsAtMs === undefined ? {} : { endsAt: dateOf({ endsAtMs }) };
-    this.#conditions.set("certificate.ends", isSoon, fields);
+    const { endsAtMs: expiresAtMs } = this;
+    const expiresSoon =
+      expiresAtMs !== undefined && expiresAtMs - nodeClock.nowMs() < EXPIRY_WARNING_MS;
+    const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ endsAtMs: expiresAtMs }) };
+    this.#conditions.set("certificate.ends", expiresSoon, fields);
   }
 }
 
 const OPTIONAL_ADVICE =
-  "clear text is taken as well as TLS: when all nodes have certificates and all clients come by https, start the nodes without tlsOptional, one after the other";
+  "plaintext is accepted as well as TLS: once all nodes have certificates and all clients use https, do a rolling restart without tlsOptional";
 
 function dateOf({ endsAtMs }: Pick<Credentials, "endsAtMs">): string {
   return new Date(endsAtMs).toISOString();

@@ -14,14 +14,15 @@ import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";
 import type { Encryption } from "./encryption.ts";
 
-const EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /**
  * A wall clock outside these years is considered wrong. For example, a machine without a clock battery starts in 1970.
  */
 const WALL_MIN_MS = Date.UTC(2025, 0);
 const WALL_MAX_MS = Date.UTC(2100, 0);
 
-const LOST = "start nodes that are down, one may have them; see kqueuey cluster lost";
+const LOST_MESSAGES_ADVICE =
+  "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
 
 /** Dependencies of `NodeMonitor`. */
 export interface Watched {
@@ -39,15 +40,15 @@ export interface Watched {
 
 /** Owns the timer of the periodic checks. */
 export class NodeWatch {
-  readonly #watched: Watched;
+  readonly #deps: Watched;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(watched: Watched) {
-    this.#watched = watched;
+  constructor(deps: Watched) {
+    this.#deps = deps;
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#look(), EVERY_MS);
+    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -55,13 +56,13 @@ export class NodeWatch {
     clearInterval(this.#timer);
   }
 
-  #look(): void {
-    const { access, conditions, draining, encryption, engine, startReserve, zone } = this.#watched;
-    this.#lookAtLoop();
-    this.#lookAtClock();
+  #check(): void {
+    const { access, conditions, draining, encryption, engine, startReserve, zone } = this.#deps;
+    this.#checkLoopDelay();
+    this.#checkClock();
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
     const count = engine.replica(CATALOGUE)?.lost.count ?? 0;
-    conditions.set("messages.lost", count > 0, { count, advice: LOST });
+    conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
     draining.look();
     zone.look();
     encryption.tick();
@@ -70,16 +71,16 @@ export class NodeWatch {
     void startReserve.keep(nodeClock.monotonicMs());
   }
 
-  #lookAtLoop(): void {
-    const { driver, electionTimeoutMs, engine, logger } = this.#watched;
+  #checkLoopDelay(): void {
+    const { driver, electionTimeoutMs, engine, logger } = this.#deps;
     const delayMs = driver.takeLoopDelayMs();
     if (delayMs <= electionTimeoutMs / 2) return;
     logger.warn("loop.delayed", { delayMs: Math.round(delayMs) });
     engine.handOver("loop-delay");
   }
 
-  #lookAtClock(): void {
-    const { conditions, logger } = this.#watched;
+  #checkClock(): void {
+    const { conditions, logger } = this.#deps;
     const wallMs = nodeClock.nowMs();
     const { suspendedMs, steppedMs } = nodeClock.takeNews();
     if (suspendedMs > 0) logger.warn("clock.suspended", { suspendedMs });

@@ -6,12 +6,12 @@ import { CATALOGUE } from "../broker/directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { judge } from "./peer-port.ts";
 
-test("a node is told that it was removed once that is decided, not when one log alone says so", async () => {
+test("a node is told that it was removed only after the removal is committed", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
   const other = must(
     cluster.nodes.find((node) => node !== leader && node !== follower),
-    "there are three",
+    "the cluster has three nodes",
   );
   const id = nodeId(follower.id);
   const marked = leader.settings.put(`${REMOVED}${id}`, "yes");

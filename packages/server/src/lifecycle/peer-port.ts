@@ -57,10 +57,10 @@ export function judge(engine: NodeEngine, from: NodeId, admission: Incarnation):
 }
 
 /** Creates the transport for peer connections. The caller opens it. */
-export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Transport {
-  const { engine, onAcceptError } = parts;
+export function createPeerPort(config: ServerConfig, deps: PeerPortParts): Transport {
+  const { engine, onAcceptError } = deps;
   const log = new PeerLog(
-    parts.logger,
+    deps.logger,
     (peer) => engine.members.find(({ id }) => id === peer)?.address,
   );
   const transport: Transport = new Transport(
@@ -68,7 +68,7 @@ export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Tran
       id: nodeId(config.nodeId),
       clusterId: clusterIdBytes(config),
       listen: config.peerListen,
-      ...(parts.sockets === undefined ? {} : { sockets: parts.sockets }),
+      ...(deps.sockets === undefined ? {} : { sockets: deps.sockets }),
       // The engine supplies the peers once the data directory is open.
       peers: [],
       frameBytesMax: FRAME_BYTES_MAX,
@@ -95,7 +95,7 @@ export function createPeerPort(config: ServerConfig, parts: PeerPortParts): Tran
       },
       onRefused: (refusal) => {
         log.refused(refusal);
-        if (refusal.by === "them" && refusal.verdict === "removed-node") parts.onRemoved();
+        if (refusal.by === "them" && refusal.verdict === "removed-node") deps.onRemoved();
       },
       onAcceptError,
     },

@@ -37,10 +37,10 @@ export interface Leaving {
 /** How long a stopping leader waits for the leadership transfer before it continues anyway. */
 const SUCCESSOR_WAIT_MS = 3_000;
 /** After this long without a quorum, the node stops waiting for in-flight calls. */
-const HOPELESS_AFTER_MS = 500;
+const NO_QUORUM_TIMEOUT_MS = 500;
 /** Time allowed for writing the final responses. */
-const LAST_WORDS_MS = 500;
-const LOOK_EVERY_MS = 10;
+const FINAL_RESPONSES_MS = 500;
+const POLL_INTERVAL_MS = 10;
 
 /** Runs the shutdown sequence. Resolves when the client port is closed. */
 export async function leave(node: Leaving, times: StoppingTimes): Promise<void> {
@@ -55,24 +55,24 @@ export async function leave(node: Leaving, times: StoppingTimes): Promise<void> 
   const closed = node.close(leftMs()).then(() => {
     isClosed = true;
   });
-  let majorityAtMs = performance.now();
+  let quorumAtMs = performance.now();
   await until(() => {
     // Repeated, because a request that was still being read may have become a long poll since.
     node.endPolls();
     const nowMs = performance.now();
-    if (node.hasMajority()) majorityAtMs = nowMs;
-    return isClosed || nowMs - majorityAtMs >= HOPELESS_AFTER_MS;
+    if (node.hasMajority()) quorumAtMs = nowMs;
+    return isClosed || nowMs - quorumAtMs >= NO_QUORUM_TIMEOUT_MS;
   }, leftMs());
   if (!isClosed) {
     node.endCalls();
-    await node.close(Math.min(LAST_WORDS_MS, leftMs()));
+    await node.close(Math.min(FINAL_RESPONSES_MS, leftMs()));
   }
   await closed;
 }
 
-async function until(isSo: () => boolean, limitMs: number): Promise<void> {
+async function until(condition: () => boolean, limitMs: number): Promise<void> {
   const endMs = performance.now() + limitMs;
-  while (!isSo() && performance.now() < endMs) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+  while (!condition() && performance.now() < endMs) {
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
   }
 }
