@@ -1,11 +1,13 @@
 /**
- * What a queue is, deterministically: commands in, outcomes out, applied in log order on every
- * replica. Pure: no clock, no randomness, no I/O, no promise.
+ * The queue state machine. It takes commands in log order and produces the same outcomes on every replica. The package
+ * is pure: it uses no clock, randomness, I/O or promises.
  *
- * Duties of the one who runs a `QueueMachine`: apply entries in index order (skip those of other kinds);
- * drain births and deaths of bodies and woken queues after each apply; propose a time entry (an entry
- * without commands) when `nextDue()` is near or `pending()`; call `sweep` when idle; feed
- * `readMatchVector` of each entry to raft.
+ * The code that drives a `QueueMachine` must:
+ * - apply entries in index order, and call `skip` for entries that hold no commands of this machine;
+ * - drain the added bodies, the released bodies and the woken queues after each apply;
+ * - propose a time entry (an entry without commands) when `nextDue()` is near or `pending()` is true;
+ * - call `sweep` when idle;
+ * - pass the `readMatchVector` result of each entry to Raft.
  */
 export type {
   DeadLetter,

@@ -1,4 +1,4 @@
-/** What a queue may be told, to the last value, and what is made of changes. */
+/** Tests the codec, the range limits and the update rules of queue attributes and text maps. */
 import { ByteReader, ByteWriter, groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../ids.ts";
@@ -23,7 +23,7 @@ function deadLetter(id: number, maximumReceives: number): QueueAttributeChanges 
   return { deadLetter: { queueId: queueId(id), group: groupId(3), maximumReceives } };
 }
 
-/** Undefined for what nobody may write. */
+/** Encodes and decodes `changes`. Returns undefined if the decoder rejects them. */
 function again(changes: QueueAttributeChanges): QueueAttributeChanges | undefined {
   const writer = new ByteWriter();
   encodeAttributes(writer, changes);
@@ -116,7 +116,7 @@ describe("attributes", () => {
 describe("texts", () => {
   const many = (count: number): Map<string, string> =>
     new Map(Array.from({ length: count }, (_, i) => [`${i}`, "x"]));
-  /** Each text weighs seven bytes besides its name and value. */
+  /** Builds a map of the given size. Each entry counts seven bytes in addition to its name and value. */
   const heavy = (bytes: number): Map<string, string> => new Map([["ü", "x".repeat(bytes - 2 - 7)]]);
 
   function readTexts(texts: TextChanges): Map<string, string | undefined> | undefined {
@@ -156,7 +156,7 @@ describe("texts", () => {
     expect(readTexts(changes)).toEqual(changes);
     expect(readTexts(many(64))?.size).toBe(64);
     expect(readTexts(many(65))).toBeUndefined();
-    // A name of one byte, its length, a byte for whether there is a value, and three for that one's length.
+    // The six other bytes: the name's length, the name, the presence flag and three for the value's length.
     expect(readTexts(new Map([["a", "x".repeat(24_576 - 6)]]))?.size).toBe(1);
     expect(readTexts(new Map([["a", "x".repeat(24_576 - 5)]]))).toBeUndefined();
   });

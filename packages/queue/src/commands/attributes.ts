@@ -1,4 +1,4 @@
-/** Attributes of a queue: their type, defaults, ranges and codec. */
+/** Queue attributes and text maps (tags and extra attributes): their types, defaults, valid ranges and codec. */
 import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
@@ -16,61 +16,64 @@ import {
 } from "../limits.ts";
 import { durationMs, durationWord } from "./duration.ts";
 
-/** Where a message goes that was received too often without a tombstone. */
+/** A dead-letter policy: where a message goes after too many receives without a tombstone. */
 export interface DeadLetter {
   readonly queueId: QueueId;
-  /** The Raft group of that queue: the own one moves in one apply, another one through the outbox. */
+  /**
+   * The Raft group of the dead-letter queue. Within one Raft group a message moves in a single apply; between groups it
+   * moves through the outbox.
+   */
   readonly group: GroupId;
-  /** 1 … 1,000 grants. */
+  /** The number of receives after which a message is dead-lettered: 1 to 1,000. */
   readonly maximumReceives: number;
 }
 
-/** What a FIFO queue is told when it is made. */
+/** The attributes that only FIFO queues have. */
 export interface FifoAttributes {
-  /** Where a deduplication id counts: in the whole queue, or within its message group. Fixed with the queue. */
+  /** Whether a deduplication id applies to the whole queue or to one message group. Fixed at creation. */
   readonly deduplicationScope: "queue" | "messageGroup";
-  /** Kept for the edge, which makes an id of the body where a message has none. May be changed. */
+  /** Stored for the API layer, which derives a missing deduplication id from the body. It can be changed. */
   readonly contentBasedDeduplication: boolean;
 }
 
-/** When a message group of a standard queue is noisy, so that messages of others are received first. */
+/** The thresholds above which a message group of a standard queue is noisy, so that other groups are served first. */
 export interface Fairness {
-  /** 1 … 1,000,000 messages in flight, at least. */
+  /** The minimum number of in-flight messages of a noisy group: 1 to 1,000,000. */
   readonly inFlightMin: number;
-  /** 1 … 100: more than this part of all in flight. With 100 no group is noisy ever. */
+  /** A noisy group holds more than this percentage of all in-flight messages: 1 to 100. 100 disables fairness. */
   readonly inFlightPercent: number;
 }
 
-/** Times in ms, sizes in bytes. The machine's ranges; APIs have narrower ones. */
+/** The attributes of a queue, with times in ms and sizes in bytes. The APIs allow narrower ranges than these. */
 export interface QueueAttributes {
-  /** 0 … 43,200,000. */
+  /** 0 to 43,200,000. */
   readonly visibilityTimeoutMs: number;
-  /** 0 … 31,536,000,000. Applies to messages sent after it was set; in a FIFO queue to those that wait as well. */
+  /** 0 to 31,536,000,000. A change applies to later sends; in a FIFO queue also to messages that are still delayed. */
   readonly delayMs: number;
-  /** 1,000 … 63,072,000,000, rounded up to whole seconds. Applies to the messages already there as well. */
+  /** 1,000 to 63,072,000,000, rounded up to whole seconds. A change also applies to existing messages. */
   readonly retentionMs: number;
-  /** 1 … 4,194,304. Kept for the edge, which enforces it. */
+  /** 1 to 4,194,304. Stored for the API layer, which enforces it. */
   readonly maximumMessageBytes: number;
-  /** 0 … 900,000. Kept for the edge, which waits. */
+  /** The default long-poll duration: 0 to 900,000. Stored for the API layer, which does the waiting. */
   readonly receiveWaitMs: number;
   readonly deadLetter: DeadLetter | undefined;
-  /** Undefined for a standard queue. A queue stays what it is. */
+  /** Undefined for a standard queue. The type of a queue never changes. */
   readonly fifo: FifoAttributes | undefined;
-  /** Of a standard queue; undefined: 30 messages, and more than 10 %. */
+  /** Standard queues only. Undefined selects the defaults: at least 30 messages and more than 10 %. */
   readonly fairness: Fairness | undefined;
 }
 
-/** Attributes to change: an absent one is left as it is; `deadLetter: undefined` removes it. */
+/** A partial update of attributes. An absent key is left unchanged; `deadLetter: undefined` removes the policy. */
 export type QueueAttributeChanges = {
   readonly [K in keyof QueueAttributes]?: QueueAttributes[K];
 };
 
-/** Texts by name that the machine stores and does not read. */
+/** A text map: named strings, such as tags, that the state machine stores without interpreting them. */
 export type Texts = ReadonlyMap<string, string>;
-/** Texts to set; undefined removes. */
+/** Changes to a text map. An undefined value removes the entry. */
 export type TextChanges = ReadonlyMap<string, string | undefined>;
 
-/** What a queue has when its creator says nothing: the defaults of SQS. */
+/** The attributes of a queue that is created without any. They equal the defaults of SQS. */
 export const DEFAULT_ATTRIBUTES: QueueAttributes = {
   visibilityTimeoutMs: 30_000,
   delayMs: 0,
@@ -91,13 +94,13 @@ const NUMBERS = [
 ] as const;
 const DEAD_LETTER_SET = 1 << NUMBERS.length;
 const DEAD_LETTER_REMOVED = 2 << NUMBERS.length;
-/** What only one kind of queue has follows: what a FIFO queue was told, or when groups are noisy. */
+/** Mask bit: attributes specific to the queue type follow, either the FIFO attributes or the fairness thresholds. */
 const KIND_SET = 4 << NUMBERS.length;
 const GROUP_SCOPE = 1;
 const CONTENT_BASED = 2;
 const FAIRNESS = 4;
 
-/** `attributes` with `changes` laid over them; the kind of the queue stays. */
+/** Returns `attributes` with `changes` applied. The queue type (standard or FIFO) is preserved. */
 export function changeAttributes(
   attributes: QueueAttributes,
   changes: QueueAttributeChanges,
@@ -111,8 +114,8 @@ export function changeAttributes(
 }
 
 /**
- * Writes changes; all attributes are changes too. Values out of range are the caller's fault and read back
- * as malformed.
+ * Encodes attribute changes, or a complete set of attributes. Ranges are not checked here: a value that is out of range
+ * is rejected as malformed when it is decoded.
  */
 export function encodeAttributes(writer: ByteWriter, changes: QueueAttributeChanges): void {
   let mask = 0;
@@ -155,7 +158,7 @@ function decodeFairness(reader: ByteReader): Fairness {
   return { inFlightMin, inFlightPercent };
 }
 
-/** Reads what `encodeAttributes` wrote; a value out of range fails the reader. */
+/** Decodes the output of `encodeAttributes`. A value that is out of range fails the reader. */
 export function decodeAttributes(reader: ByteReader): QueueAttributeChanges {
   const mask = reader.u8();
   const both = DEAD_LETTER_SET | DEAD_LETTER_REMOVED;
@@ -163,7 +166,7 @@ export function decodeAttributes(reader: ByteReader): QueueAttributeChanges {
   const changes: { -readonly [K in keyof QueueAttributes]?: QueueAttributes[K] } = {};
   NUMBERS.forEach(([name, from, to], bit) => {
     if ((mask & (1 << bit)) === 0) return;
-    // A size is no duration, but far below where the words of durations differ.
+    // The size attribute is not a duration, but it is far below 2^31, where `durationMs` starts to change values.
     const value = durationMs(reader.u32());
     if (value < from || value > to) reader.fail();
     changes[name] = value;
@@ -192,12 +195,12 @@ export function decodeAttributes(reader: ByteReader): QueueAttributeChanges {
   return changes;
 }
 
-/** Whether the attributes that follow have something that only one kind of queue has. */
+/** Whether the encoded attributes at the reader's position include FIFO attributes or fairness thresholds. */
 export function hasKindAttributes(reader: ByteReader): boolean {
   return (reader.u8() & KIND_SET) !== 0;
 }
 
-/** Writes texts in the order of their names, so that equal texts are equal bytes. */
+/** Encodes a text map sorted by name, so that equal maps produce equal bytes. */
 export function encodeTexts(writer: ByteWriter, texts: TextChanges): void {
   const names = [...texts.keys()].sort();
   writer.u16(names.length);
@@ -209,7 +212,7 @@ export function encodeTexts(writer: ByteWriter, texts: TextChanges): void {
   }
 }
 
-/** Reads what `encodeTexts` wrote; too many, too long or repeated texts fail the reader. */
+/** Decodes the output of `encodeTexts`. Too many entries, too many bytes or a duplicate name fail the reader. */
 export function decodeTexts(reader: ByteReader): Map<string, string | undefined> {
   const texts = new Map<string, string | undefined>();
   const count = reader.u16();
@@ -225,7 +228,7 @@ export function decodeTexts(reader: ByteReader): Map<string, string | undefined>
   return texts;
 }
 
-/** `texts` with `changes` laid over them, or undefined when that would be more than the limits allow. */
+/** Returns `texts` with `changes` applied, or undefined if the result would exceed the limits. */
 export function changeTexts(texts: Texts, changes: TextChanges): Map<string, string> | undefined {
   const result = new Map(texts);
   for (const [name, value] of changes) {
@@ -239,7 +242,7 @@ export function changeTexts(texts: Texts, changes: TextChanges): Map<string, str
   return bytes > TEXTS_BYTES_MAX ? undefined : result;
 }
 
-/** The texts, when none of them is a removal. */
+/** Converts changes to a plain text map. Returns undefined if any change is a removal. */
 export function presentTexts(
   texts: ReadonlyMap<string, string | undefined>,
 ): Map<string, string> | undefined {

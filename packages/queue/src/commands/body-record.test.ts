@@ -1,3 +1,4 @@
+/** Tests the body record codec, its detection of corruption, and the size classes of records. */
 import { ByteWriter, wallTime } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -68,7 +69,7 @@ describe("a body record", () => {
     });
     const bytes = written({ ...plain, attributes });
     expect(readBodyRecord(bytes)?.attributes).toEqual(attributes);
-    // Behind the prefix, the time, the digest, the flags and the sender.
+    // The attribute count follows the prefix, the time, the digest, the flags and the sender.
     const count = 8 + 6 + 16 + 1 + 8;
     expect(bytes[count]).toBe(64);
     bytes[count] = 65;
@@ -102,7 +103,7 @@ describe("a body record", () => {
 });
 
 describe("zeroes, which a disk has where a write went astray", () => {
-  // As CRC-32: nothing sums up to nothing.
+  // Like CRC-32, this checksum is 0 for empty input.
   const crc = (bytes: Uint8Array): number => (bytes.length === 0 ? 0 : sum32(bytes));
 
   it.each([8, 33, 100])("are no record (%i bytes)", (length) => {

@@ -1,23 +1,23 @@
 /**
- * The body record: what is stored of a message in the log, once per replica. The state machine reads
- * its length alone; the edge writes it and reads it back.
+ * The body record: the stored form of a message in the Raft log, written once per replica. The API layer encodes and
+ * decodes it; the state machine reads only its length.
  *
  *     u32 length of everything after the first 8 bytes
- *     u32 CRC-32 of everything after the first 8 bytes, computed by the edge, checked when read from disk
- *     u48 sent at, wall-clock ms
- *     16 bytes MD5 of the body, or zeroes when the API it came by shows none
- *     u8  flags: bit 0, a trace header is there; bit 1, a message group; bit 2, a deduplication id
+ *     u32 CRC-32 of everything after the first 8 bytes, computed by the API layer, verified when read from disk
+ *     u48 send time, wall-clock ms
+ *     16 bytes MD5 of the body, or zeroes if the API that received the message does not expose one
+ *     u8  flags: bit 0, trace header present; bit 1, message group present; bit 2, deduplication id present
  *     text sender · [text trace header] · [text group] · [text deduplication id]
- *     varint count · that many (text name, text type, blob value)
- *     the body, to the end
+ *     varint attribute count · for each attribute (text name, text type, blob value)
+ *     the body, up to the end of the record
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteReader, ByteWriter, wallTime } from "@kqueuey/base";
 import { BODY_RECORD_BYTES_MAX } from "../limits.ts";
 
-/** Bytes before the part that the CRC covers. */
+/** The size of the prefix (length and CRC), which the CRC does not cover. */
 export const BODY_RECORD_PREFIX_BYTES = 8;
-/** The least bytes after the prefix: sent-at, digest, flags, empty sender, no attributes, no body. */
+/** The minimum size after the prefix: send time, digest, flags, an empty sender, no attributes and no body. */
 export const BODY_RECORD_REST_MIN: number = 6 + 16 + 1 + 1 + 1;
 const ATTRIBUTES_MAX = 64;
 const TRACE = 1;
@@ -25,29 +25,30 @@ const GROUP = 2;
 const DEDUPLICATION = 4;
 const NO_MD5 = new Uint8Array(16);
 
-/** An attribute that the sender gave a message. */
+/** A message attribute supplied by the sender. */
 export interface BodyAttribute {
   readonly name: string;
   readonly type: string;
   readonly value: Uint8Array;
 }
 
+/** A decoded body record. */
 export interface BodyRecord {
   readonly sentAtMs: WallTimeMs;
-  /** 16 bytes; zeroes when nobody has computed it. */
+  /** 16 bytes; all zero if the digest was not computed. */
   readonly bodyMd5: Uint8Array;
   readonly sender: string;
   readonly traceHeader: string | undefined;
-  /** Its message group, as its sender named it. */
+  /** The message group id as the sender supplied it. */
   readonly groupId?: string | undefined;
-  /** As its sender gave it, or as the edge made it of the body. */
+  /** Supplied by the sender, or derived from the body by the API layer. */
   readonly deduplicationId?: string | undefined;
   /** At most 64. */
   readonly attributes: readonly BodyAttribute[];
   readonly body: Uint8Array;
 }
 
-/** Appends `record`. A record over the limit is the caller's fault. */
+/** Appends `record` to `writer`. The caller must keep the record within the size and attribute limits. */
 export function encodeBodyRecord(writer: ByteWriter, record: BodyRecord, crc32: Crc32): void {
   assert(record.bodyMd5.length === 16, "an MD5 has 16 bytes");
   assert(record.attributes.length <= ATTRIBUTES_MAX, "too many message attributes");
@@ -77,14 +78,17 @@ export function encodeBodyRecord(writer: ByteWriter, record: BodyRecord, crc32: 
   writer.setU32(start + 4, crc32(writer.view(rest)));
 }
 
-/** What records of bodies alone have in common between their prefix and their body: the same for all of one send. */
+/**
+ * The bytes between the prefix and the body of a plain record, which is a record without digest, flags or attributes.
+ * All plain records of one send share them.
+ */
 export interface PlainHead {
   readonly bytes: Uint8Array;
-  /** Of `bytes`: the records' own go on from it. */
+  /** The CRC of `bytes`, from which the CRC of each record continues. */
   readonly crc: number;
 }
 
-/** The head of records that `sender` sends at `sentAtMs`. */
+/** Builds the shared head of the plain records that `sender` sends at `sentAtMs`. */
 export function plainRecordHead(sentAtMs: WallTimeMs, sender: string, crc32: Crc32): PlainHead {
   const writer = new ByteWriter(64);
   writer.u48(sentAtMs);
@@ -96,7 +100,7 @@ export function plainRecordHead(sentAtMs: WallTimeMs, sender: string, crc32: Crc
   return { bytes, crc: crc32(bytes) };
 }
 
-/** Appends the record of a body alone, under a head of `plainRecordHead`. */
+/** Appends a plain record that consists of `head` (from `plainRecordHead`) and `body`. */
 export function encodePlainRecord(
   writer: ByteWriter,
   head: PlainHead,
@@ -111,20 +115,20 @@ export function encodePlainRecord(
   writer.raw(body);
 }
 
-/** A record of a body alone: where its parts are. */
+/** The send time and the field offsets of a plain record. */
 export interface PlainRecord {
   sentAtMs: number;
-  /** Where the sender's text ends and nothing but the count of attributes, 0, and the body follow. */
+  /** The offset at which the sender ends. Only the attribute count (0) and the body follow. */
   senderEnd: number;
   bodyStart: number;
 }
 
-/** Where a plain record's sender begins: after the prefix, sent-at, digest, flags and the text's length. */
+/** The offset of the sender in a plain record: after the prefix, send time, digest, flags and sender length. */
 export const PLAIN_SENDER_START: number = BODY_RECORD_PREFIX_BYTES + 6 + 16 + 1 + 1;
 
 /**
- * Reads where the parts of a whole record are, if it has a body alone: no digest, no trace header, no attributes and
- * a sender of less than 128 bytes. False otherwise. Whether it is whole is the caller's to check.
+ * Locates the fields of a plain record without decoding it. Returns false if the record has a digest, any flag,
+ * attributes, or a sender of 128 bytes or more. The caller must verify the record's integrity first.
  */
 export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
   let at = BODY_RECORD_PREFIX_BYTES;
@@ -143,7 +147,7 @@ export function readPlainRecord(bytes: Uint8Array, into: PlainRecord): boolean {
   return at + 1 <= bytes.length;
 }
 
-/** Bytes of the whole record that starts at `offset` of `data`; undefined when its prefix does not fit. */
+/** Returns the total size of the record at `offset` of `data`, or undefined if its prefix is out of bounds. */
 export function bodyRecordLength(data: Uint8Array, offset: number): number | undefined {
   if (offset < 0 || offset + BODY_RECORD_PREFIX_BYTES > data.length) return undefined;
   const length =
@@ -155,8 +159,8 @@ export function bodyRecordLength(data: Uint8Array, offset: number): number | und
 }
 
 /**
- * Whether `bytes` are one whole record, undamaged. Zeroes are none: an empty record's checksum would be zero too, and
- * zeroes are what a disk has where a write went astray.
+ * Whether `bytes` are exactly one record with a valid checksum. The minimum size also rejects all-zero bytes, which a
+ * lost or misdirected write leaves on disk and which would otherwise pass as an empty record with checksum zero.
  */
 export function isWholeBodyRecord(bytes: Uint8Array, crc32: Crc32): boolean {
   if (bytes.length < BODY_RECORD_PREFIX_BYTES + BODY_RECORD_REST_MIN) return false;
@@ -165,12 +169,12 @@ export function isWholeBodyRecord(bytes: Uint8Array, crc32: Crc32): boolean {
   return reader.u32() === crc32(bytes.subarray(BODY_RECORD_PREFIX_BYTES));
 }
 
-/** Reads one whole record (prefix included, no byte more), checking its CRC; undefined when it is damaged. */
+/** Verifies and decodes exactly one record, prefix included. Returns undefined if it is corrupt. */
 export function decodeBodyRecord(bytes: Uint8Array, crc32: Crc32): BodyRecord | undefined {
   return isWholeBodyRecord(bytes, crc32) ? readBodyRecord(bytes) : undefined;
 }
 
-/** The same of a record that is known to be whole. */
+/** Decodes a record whose checksum has already been verified. Returns undefined if it is malformed. */
 export function readBodyRecord(bytes: Uint8Array): BodyRecord | undefined {
   const reader = new ByteReader(bytes, BODY_RECORD_PREFIX_BYTES);
   const sentAtMs = wallTime(reader.u48());

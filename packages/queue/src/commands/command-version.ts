@@ -1,24 +1,28 @@
-/** Which version of the format a command needs: an entry is of the version of its newest command. */
+/** Determines the entry format version that a command requires. An entry uses the highest version of its commands. */
 import { ByteReader } from "@kqueuey/base";
 import { decodeAttributes, decodeTexts, hasKindAttributes } from "./attributes.ts";
 import { bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES, REQUEST_HASH, REQUEST_SESSION } from "./command.ts";
 
-/** Kinds below this are of version 1. */
+/** The first command kinds that require entry versions 2 and 3. */
 const FIRST_KIND_OF_2 = 19;
 const FIRST_KIND_OF_3 = 23;
-/** Fields of a receive without a bound and an attempt id. */
+/** The size of a receive's fields without the optional in-flight limit and attempt id. */
 const RECEIVE_BYTES = 10;
-/** Fields of an `accept` before its record. */
+/** The size of the fields that precede the body record of an `accept`. */
 const ACCEPT_HEAD_BYTES = 42;
-/** In the fields of an extension: where the highest byte of the first lease's ms is. */
+/** The offset, within the fields of an `extend`, of the most significant byte of the first lease's duration. */
 const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
 const QUEUE_ID_BYTES = 6;
 
 /**
- * 2 for FIFO queues, message groups and what is fair to them, move tasks, receives with a bound, extensions that
- * revive, changes on a condition and purges with an interval; 3 for failures with a reason, and for the raise to level
- * 2, as for each level one more; else 1. The command was validated.
+ * Returns the entry version that a validated command requires.
+ *
+ * - 2: FIFO queues, message groups, fairness, move tasks, receives with an in-flight limit, extensions that revive an
+ *   expired lease, conditional updates, and purges with a minimum interval.
+ * - 3: `fail` commands.
+ * - The feature level plus 1: `raiseLevel`.
+ * - 1: everything else.
  */
 export function commandVersion(command: Uint8Array): number {
   const kind = command[0] ?? 0;
@@ -31,7 +35,7 @@ export function commandVersion(command: Uint8Array): number {
   switch (kind) {
     case COMMAND.receive:
       return command.length > fields + RECEIVE_BYTES ? 2 : 1;
-    // All leases of a command say alike whether those that are over come to life again.
+    // The revive bit is the same for all leases of a command, so checking the first lease is enough.
     case COMMAND.extend:
       return (command[fields + LEASE_MS_HIGH_BYTE] ?? 0) >= 0x80 ? 2 : 1;
     case COMMAND.accept: {
@@ -55,7 +59,7 @@ export function commandVersion(command: Uint8Array): number {
   }
 }
 
-/** Whether texts that must be so follow those to set. */
+/** Whether a `setQueue` command ends with the expected texts of a conditional update. */
 function hasCondition(command: Uint8Array, fields: number): boolean {
   const reader = new ByteReader(command, fields);
   decodeAttributes(reader);

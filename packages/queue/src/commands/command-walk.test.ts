@@ -1,3 +1,4 @@
+/** Tests command validation, the stability of the command encoding, and the entry builder that batches commands. */
 import { crc32 } from "node:zlib";
 import { clusterTime, incarnation, logIndex, nodeId, wallTime } from "@kqueuey/base";
 import fc from "fast-check";
@@ -95,7 +96,7 @@ const COMMANDS: readonly TestCommand[] = [
   { ...accepted(2 ** 40), group: "g" },
 ];
 
-/** CRC-32 of the bytes of each. */
+/** The CRC-32 of each encoded command in `COMMANDS`. */
 const SUMS = `
   send 1cee41e, receive cd9d56d4, tombstone 1b995b74, extend cac3156f, release 3c0b727b,
   fail 6ea0ae65, undelivered 7d80036, create 7a7667f9, set fc2874a6, set f1a087f3, delete 41b3ad8,
@@ -123,7 +124,7 @@ function operationsOf(command: TestCommand): number {
   return "leases" in command ? command.leases.length : 1;
 }
 
-/** A send of one message whose record has `rest` bytes behind its prefix. */
+/** Encodes a send of one message whose record has `rest` bytes after its prefix. */
 function sendOfRecord(rest: number): Uint8Array {
   const whole = encodeCommand({ op: "send", queue: 1, messages: [{ size: 0 }] });
   const record = whole.length - recordBytes(0);
@@ -153,7 +154,7 @@ describe("validateCommand", () => {
     });
   });
 
-  /** Logs have them, and clusters of two versions send them to each other: they stay as they are. */
+  /** Commands are stored in logs and exchanged in mixed-version clusters, so their encoding must never change. */
   it("is given the same bytes by all versions", () => {
     const sums = COMMANDS.map((command) => {
       return `${command.op} ${crc32(encodeCommand(command)).toString(16)}`;
@@ -284,7 +285,7 @@ describe("validateCommand", () => {
   it("refuses to take texts away from a queue that is new", () => {
     const isTaken = (["create", "set"] as const).map((op) => {
       const command = { op, queue: 1, attributes: {}, tags: new Map([["a", ""]]) };
-      // The empty text at the end goes, and the byte that says that there is one.
+      // Turn the last text into a removal: drop its empty value and clear its presence flag.
       const bytes = encodeCommand(command).slice(0, -1);
       bytes[bytes.length - 1] = 0;
       new DataView(bytes.buffer).setUint32(1, bytes.length - 5, true);

@@ -1,4 +1,7 @@
-/** Walks over a command's bytes without making objects of its parts: the guard in front of the log, and of apply. */
+/**
+ * Validates encoded commands without decoding them into objects. A command is validated before it enters the Raft log
+ * and again before it is applied.
+ */
 import { ByteReader, decodeUtf8 } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import {
@@ -29,16 +32,16 @@ import {
 } from "./command.ts";
 import { durationMs } from "./duration.ts";
 
-/** What a leader needs to know of a command; or why the bytes are none. */
+/** The summary of a valid command that a leader needs, or the reason why the bytes are invalid. */
 export type ValidateResult =
   | {
       readonly ok: true;
       readonly kind: CommandKind;
-      /** 0 for commands that are not about an existing queue. */
+      /** 0 for commands that do not address an existing queue. */
       readonly queueId: QueueId | 0;
-      /** Message operations: messages, receipts, or the receive's limit; 1 for the rest. */
+      /** The number of message operations: messages sent, receipts, or the limit of a receive. Otherwise 1. */
       readonly operations: number;
-      /** Bytes of the whole command. */
+      /** The size of the whole command in bytes. */
       readonly length: number;
     }
   | { readonly ok: false; readonly error: string };
@@ -55,8 +58,9 @@ const NAMES: ReadonlyMap<number, CommandKind> = new Map(
 );
 
 /**
- * Checks the command at `start` of `bytes`: structure, lengths, counts and ranges, never by throwing. A command from
- * outside must also be all there is: compare `length` with the bytes given. The CRC of bodies is not checked here.
+ * Validates the structure, lengths, counts and ranges of the command at `start`. Never throws, and does not verify the
+ * CRC of bodies. For untrusted input, the caller must also compare `length` with the input size to detect trailing
+ * bytes.
  */
 export function validateCommand(bytes: Uint8Array, start = 0): ValidateResult {
   if (start + COMMAND_HEADER_BYTES > bytes.length) return wrong("command cut short");
@@ -84,6 +88,7 @@ function wrong(error: string): ValidateResult {
   return { ok: false, error };
 }
 
+/** Advances the reader past a request id. Returns false if the id is malformed. */
 export function walkRequestId(reader: ByteReader): boolean {
   switch (reader.u8()) {
     case REQUEST_NONE:
@@ -101,7 +106,7 @@ export function walkRequestId(reader: ByteReader): boolean {
   }
 }
 
-/** Passes over the fields; gives the operations, and fails the reader on what can't be. */
+/** Advances past the fields and returns the number of message operations. Invalid fields fail the reader. */
 function walkFields(kind: CommandKind, reader: ByteReader): number {
   switch (kind) {
     case "send":
@@ -135,7 +140,7 @@ function walkFields(kind: CommandKind, reader: ByteReader): number {
       decodeAttributes(reader);
       decodeTexts(reader);
       decodeTexts(reader);
-      // What must be so may follow.
+      // The expected texts of a conditional update may follow.
       if (reader.remaining > 0) decodeTexts(reader);
       return 1;
     case "initCluster":
@@ -227,7 +232,7 @@ function walkDuration(reader: ByteReader, mayBeDefault: boolean): void {
   if (ms > LEASE_MS_MAX && !(mayBeDefault && ms === QUEUE_DEFAULT)) reader.fail();
 }
 
-/** `keyBytes` between the delay and the record of each message. */
+/** `keyBytes` is the size of the message group key between the delay and the record of each message. */
 function walkSend(reader: ByteReader, keyBytes: number): number {
   const count = walkCount(reader);
   for (let i = 0; i < count && reader.ok; i++) {
@@ -240,8 +245,9 @@ function walkSend(reader: ByteReader, keyBytes: number): number {
 }
 
 /**
- * How many messages of a valid `send` or `sendGrouped` are available as soon as it is applied: those without a delay,
- * in a queue that delays `queueDelayMs` by itself. 0 for other commands; of a FIFO send it depends on its groups.
+ * Counts the messages of a valid `send` or `sendGrouped` that have no delay and are therefore available as soon as it
+ * is applied. `queueDelayMs` is the queue's default delay. Returns 0 for other commands, including FIFO sends, for
+ * which availability depends on the state of the message groups.
  */
 export function promptMessages(command: Uint8Array, queueDelayMs: number): number {
   const reader = new ByteReader(command);

@@ -1,12 +1,12 @@
 /**
- * Commands as bytes: encoded once, at the edge; the same bytes travel in forwarding frames, lie in the
- * log and are applied. One is self-delimiting:
+ * Command types and their encoders. The API layer encodes a command once; the same bytes are then forwarded to the
+ * leader, stored in the Raft log and applied. A command is self-delimiting and little-endian:
  *
  *     u8 kind · u32 length of what follows · request id · u48 queue id · fields of the kind
  *     request id: u8 0 | u8 1, 16 bytes of hash | u8 2, u64 session, u64 sequence
  *
- * The version is the entry's (see entry.ts). Little-endian. Encoders trust their caller: what they
- * wrote is checked by `validateCommand` (command-walk.ts), which also guards against bytes from outside.
+ * The format version is stored in the entry (see entry.ts). The encoders trust their caller; `validateCommand` checks
+ * their output as well as bytes from untrusted sources.
  */
 import type { ByteWriter, Crc32, GroupId, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
@@ -20,7 +20,7 @@ import { encodeBodyRecord, encodePlainRecord, plainRecordHead } from "./body-rec
 import { durationWord } from "./duration.ts";
 import { RECEIPT_PART_BYTES } from "./receipt.ts";
 
-/** Kind bytes. Final: a number is never given to another command. */
+/** The kind byte of each command. These numbers are persisted and must never be reused. */
 export const COMMAND = {
   send: 1,
   receive: 2,
@@ -51,45 +51,47 @@ export const COMMAND = {
 /** The name of a command. */
 export type CommandKind = keyof typeof COMMAND;
 
-/** The commands that bring bodies of messages. */
+/** The commands that carry new message bodies. */
 export const SENDS: ReadonlySet<CommandKind> = new Set(["send", "sendGrouped", "sendFifo"]);
 
-/** u32 in place of a duration: take the queue's. */
+/** A u32 sentinel in place of a duration: use the queue's default. */
 export const QUEUE_DEFAULT = 0xffff_ffff;
-/** Beside the ms of an extension: it may revive a lease that is over. */
+/** A flag in the duration of an extension: the extension may revive an expired lease. */
 export const EXTEND_REVIVES = 0x8000_0000;
-/** u32 in place of the delay of a failed message: it becomes a dead letter at once, where its queue has such. */
+/** A u32 sentinel in place of a failed message's delay: dead-letter it now if the queue has a dead-letter queue. */
 export const BURIED = 0xffff_ffff;
-/** Beside the limit of a receive: a bound on what is in flight follows, u32. */
+/** A flag in the limit of a receive: a u32 limit on in-flight messages follows. */
 export const RECEIVE_BOUNDED = 0x8000;
-/** Bytes before the request id. */
+/** The size of the kind and length fields, which precede the request id. */
 export const COMMAND_HEADER_BYTES = 5;
-/** Tags of a request id. */
+/** The request id tag for a command without an id. */
 export const REQUEST_NONE = 0;
+/** The request id tag for a 16-byte hash. */
 export const REQUEST_HASH = 1;
+/** The request id tag for a session id and a sequence number. */
 export const REQUEST_SESSION = 2;
-/** Bytes of a request id that is one, its tag included. */
+/** The size of a hash or session request id, including its tag. */
 const REQUEST_ID_BYTES = 17;
 
-/** How a retry is recognised. */
+/** Identifies a request so that its retries are deduplicated. */
 export type RequestId =
   | { readonly kind: "none" }
-  /** 16 bytes of a hash of (principal, action, queue, request id): remembered for the window in force. */
+  /** A 16-byte hash of (principal, action, queue, request id), kept for the deduplication window. */
   | { readonly kind: "hash"; readonly hash: Uint8Array }
-  /** A session's own count, from 1: exact however late, within 64 of the highest. */
+  /** A per-session counter from 1. It is recognised without a time limit while it is within 64 of the highest. */
   | { readonly kind: "session"; readonly session: SessionId; readonly sequence: number };
 
-/** A request without an id: never recognised as a retry. */
+/** The request id of a command that is never deduplicated. */
 export const NO_REQUEST_ID: RequestId = { kind: "none" };
 
-/** Tag and content of a validated command's request id; undefined when it has none. Shares the command's memory. */
+/** Returns a view of a validated command's request id, including its tag, or undefined if it has none. */
 export function requestIdBytes(command: Uint8Array): Uint8Array | undefined {
   const tag = command[COMMAND_HEADER_BYTES];
   if (tag !== REQUEST_HASH && tag !== REQUEST_SESSION) return undefined;
   return command.subarray(COMMAND_HEADER_BYTES, COMMAND_HEADER_BYTES + REQUEST_ID_BYTES);
 }
 
-/** The attempt key of a validated receive; undefined when it has none. Shares the command's memory. */
+/** Returns a view of a validated receive's attempt key, or undefined if it has none. */
 export function attemptKeyBytes(command: Uint8Array): Uint8Array | undefined {
   const limit = COMMAND_HEADER_BYTES + (requestIdBytes(command)?.length ?? 1) + 6;
   const isBounded = ((command[limit + 1] ?? 0) & (RECEIVE_BOUNDED >>> 8)) !== 0;
@@ -97,7 +99,7 @@ export function attemptKeyBytes(command: Uint8Array): Uint8Array | undefined {
   return command.length < key + KEY_BYTES ? undefined : command.subarray(key, key + KEY_BYTES);
 }
 
-/** What every command on a queue says. */
+/** The fields common to all commands that address a queue. */
 export interface QueueCommand {
   readonly requestId: RequestId;
   readonly queueId: QueueId;
@@ -105,73 +107,75 @@ export interface QueueCommand {
 
 /** A message to send. */
 export interface SendMessage extends BodyRecord {
-  /** ms, 0 … 31,536,000,000; absent: the queue's delay at apply. */
+  /** 0 to 31,536,000,000. Defaults to the queue's delay at the time the command is applied. */
   readonly delayMs?: number | undefined;
 }
 
-/** 1 … 1,000 messages. */
+/** Sends 1 to 1,000 messages to a standard queue. */
 export interface SendCommand extends QueueCommand {
   readonly messages: readonly SendMessage[];
 }
 
-/** A message to send to a standard queue, some messages of which have groups. */
+/** A message for a standard queue that may belong to a message group. */
 export interface GroupedMessage extends SendMessage {
-  /** 16 bytes that stand for its message group: equal for equal ids, else different. Absent: it has none. */
+  /** A 16-byte hash of the message group id. Absent if the message has no group. */
   readonly groupKey?: Uint8Array | undefined;
 }
 
-/** 1 … 1,000 messages. */
+/** Sends 1 to 1,000 messages with optional message groups to a standard queue. */
 export interface SendGroupedCommand extends QueueCommand {
   readonly messages: readonly GroupedMessage[];
 }
 
 /** A message to send to a FIFO queue. */
 export interface FifoMessage extends BodyRecord {
-  /** 16 bytes that stand for its message group: equal for equal ids, else different. */
+  /** A 16-byte hash of the message group id. */
   readonly groupKey: Uint8Array;
-  /** 16 bytes that stand for its deduplication id. */
+  /** A 16-byte hash of the deduplication id. */
   readonly deduplicationKey: Uint8Array;
 }
 
-/** 1 … 1,000 messages, in this order. */
+/** Sends 1 to 1,000 messages to a FIFO queue, in the given order. */
 export interface SendFifoCommand extends QueueCommand {
   readonly messages: readonly FifoMessage[];
 }
 
+/** Leases available messages to a consumer. */
 export interface ReceiveCommand extends QueueCommand {
-  /** 1 … 1,000 messages. */
+  /** The maximum number of messages: 1 to 1,000. */
   readonly limit: number;
-  /** Body records' bytes to grant at most, though at least one message. Sizes are rounded up by at most 1/8. */
+  /** The maximum total size of the body records, each rounded up by at most 1/8. The first message may exceed it. */
   readonly maxBytes: number;
-  /** ms, 0 … 43,200,000; absent: the queue's timeout at apply. 0 grants tokens and leaves the messages visible. */
+  /** 0 to 43,200,000. Defaults to the queue's timeout when applied. 0 issues tokens but leaves the messages visible. */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** Messages of the queue in flight at most, these included; absent: as many as there are. */
+  /** The maximum number of in-flight messages in the queue, including this grant. Unlimited if absent. */
   readonly inFlightMax?: number | undefined;
-  /** FIFO queues: 16 bytes that stand for the receive request attempt id. */
+  /** For FIFO queues, a 16-byte hash of the receive request attempt id. */
   readonly attemptKey?: Uint8Array | undefined;
 }
 
-/** A lease, as its receipt tells it. */
+/** Identifies a lease, as decoded from its receipt handle. */
 export interface LeaseReference {
   readonly sequence: Sequence;
   readonly token: FencingToken;
 }
 
-/** For tombstones and undelivered releases: 1 … 1,000 leases. */
+/** The arguments of `tombstone` and `undelivered`: 1 to 1,000 leases. */
 export interface LeasesCommand extends QueueCommand {
   readonly leases: readonly LeaseReference[];
 }
 
 /**
- * For extensions (the lease then lasts `ms` from now; 0 releases) and releases (available after `ms`):
- * 1 … 1,000 leases.
+ * The arguments of `extend` and `release`: 1 to 1,000 leases. An extended lease lasts `ms` from now, and 0 releases it.
+ * A released message becomes available after `ms`.
  */
 export interface TimedLeasesCommand extends QueueCommand {
-  /** Of extensions: also of leases that are over, while nobody was given the message since. */
+  /** For `extend` only: also extend an expired lease, provided that the message has not been leased again. */
   readonly revives?: boolean | undefined;
   readonly leases: readonly (LeaseReference & { readonly ms: number })[];
 }
 
+/** Creates a queue in its Raft group, under an id that the catalogue has reserved. */
 export interface CreateQueueCommand extends QueueCommand {
   readonly name: string;
   /** The catalogue's placement generation. */
@@ -181,75 +185,82 @@ export interface CreateQueueCommand extends QueueCommand {
   readonly tags: Texts;
 }
 
+/** Updates the attributes, extra attributes and tags of a queue. */
 export interface SetQueueCommand extends QueueCommand {
   readonly attributes: QueueAttributeChanges;
   readonly extra: TextChanges;
   readonly tags: TextChanges;
-  /** What `extra` must have for anything to change; undefined for a text that must not be there. */
+  /** Makes the update conditional on these values of `extra`. An undefined value requires the entry to be absent. */
   readonly expected?: TextChanges | undefined;
 }
 
+/** Deletes all messages of a queue. */
 export interface PurgeQueueCommand extends QueueCommand {
-  /** ms, 1 … 43,200,000: refused when a purge that said so, too, is not as long ago. */
+  /** 1 to 43,200,000. The purge is rejected if another purge with an interval ran less than this long ago. */
   readonly intervalMs?: number | undefined;
 }
 
-/** Group 0: takes a queue id for a name and remembers what to create, so that anyone can finish it. */
+/**
+ * For Raft group 0: assigns a queue id to a name and stores the queue's settings, so that any node can finish the
+ * creation.
+ */
 export interface ReserveQueueCommand {
   readonly requestId: RequestId;
   readonly name: string;
-  /** Where the queue will live. */
+  /** The Raft group that will hold the queue. */
   readonly group: GroupId;
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
   readonly tags: Texts;
 }
 
-/** At the target of a move between groups: takes one message of a source's outbox. */
+/** Stores one message from the outbox of a queue in another Raft group. */
 export interface AcceptCommand extends QueueCommand {
   readonly sourceQueue: QueueId;
-  /** The message's number in the source's outbox, from 1; accepted in this order. */
+  /** The message's number in the source's outbox, from 1. Messages are accepted in this order. */
   readonly outboxSequence: number;
   readonly originQueue: QueueId;
   readonly originSequence: Sequence;
   readonly receiveCount: number;
   readonly firstReceivedMs: WallTimeMs;
-  /** ms since the message was first enqueued: a duration, since cluster times do not travel between groups. */
+  /**
+   * The time since the message was first enqueued. It is a duration because each Raft group has its own cluster time.
+   */
   readonly ageMs: number;
   /** The whole body record. */
   readonly record: Uint8Array;
-  /** Of its message group, when it comes from a FIFO queue. */
+  /** The key of the message's group, if it has one. */
   readonly groupKey?: Key | undefined;
 }
 
-/** Work on messages failed: they come back after a time, or are dead letters, and the next worker reads why. */
+/** Reports failed processing. Each message is redelivered after a delay or dead-lettered, and keeps the reason. */
 export interface FailCommand extends QueueCommand {
   readonly leases: readonly (LeaseReference & {
-    /** 0 … 43,200,000, or `BURIED`. */
+    /** The retry delay: 0 to 43,200,000, or `DEAD_LETTER_NOW`. */
     readonly ms: number;
-    /** At most 256 bytes in UTF-8; "": nothing is known. */
+    /** The reason, at most 256 bytes of UTF-8. Empty if unknown. */
     readonly failure: string;
   })[];
 }
 
-/** At the source: the outbox up to and including a number was dealt with. */
+/** Removes the messages up to and including `throughSequence` from the source queue's outbox. */
 export interface DropOutboxCommand extends QueueCommand {
   readonly throughSequence: number;
-  /** "accepted": forget them. "returned": the target is gone; make them available again. */
+  /** "accepted" deletes the messages. "returned" makes them available again because the target no longer exists. */
   readonly disposition: "accepted" | "returned";
 }
 
-/** Begins to move the messages that are in the queue now. */
+/** Starts a move task for the messages that are in the queue now. */
 export interface StartMoveCommand extends QueueCommand {
-  /** 16 bytes that name the task. */
+  /** The 16-byte id of the task. */
   readonly taskId: Uint8Array;
-  /** Where to; absent: to the queue that each came from as a dead letter. */
+  /** The destination queue. If absent, each message returns to the queue that dead-lettered it. */
   readonly destination?: QueueId | undefined;
-  /** Messages a second, 1 … 100,000; absent: as fast as tasks usually are. */
+  /** Messages per second: 1 to 100,000. Defaults to `MOVE_RATE_DEFAULT`. */
   readonly perSecond?: number | undefined;
 }
 
-/** Ends a running move task of the queue; what it moved stays moved. */
+/** Cancels a running move task. Messages that were already moved stay in their destination. */
 export interface CancelMoveCommand extends QueueCommand {
   readonly taskId: Uint8Array;
 }
@@ -281,7 +292,7 @@ function end(writer: ByteWriter, start: number): void {
   writer.setU32(start + 1, writer.length - start - COMMAND_HEADER_BYTES);
 }
 
-/** Appends a send; body records are made in place, so a body is copied once. */
+/** Appends a `send`. Body records are encoded in place, so each body is copied only once. */
 export function encodeSend(writer: ByteWriter, command: SendCommand, crc32: Crc32): void {
   const start = begin(writer, COMMAND.send, command.requestId, command.queueId);
   writer.u16(command.messages.length);
@@ -293,10 +304,10 @@ export function encodeSend(writer: ByteWriter, command: SendCommand, crc32: Crc3
   end(writer, start);
 }
 
-/** The key of no message group. */
+/** The all-zero key, which marks a message without a group. */
 const NO_GROUP: Uint8Array = new Uint8Array(KEY_BYTES);
 
-/** Appends a send of messages with groups to a standard queue. */
+/** Appends a `sendGrouped`: a send with message groups to a standard queue. */
 export function encodeSendGrouped(
   writer: ByteWriter,
   command: SendGroupedCommand,
@@ -313,7 +324,7 @@ export function encodeSendGrouped(
   end(writer, start);
 }
 
-/** Appends a send to a FIFO queue. */
+/** Appends a `sendFifo`. */
 export function encodeSendFifo(writer: ByteWriter, command: SendFifoCommand, crc32: Crc32): void {
   const start = begin(writer, COMMAND.sendFifo, command.requestId, command.queueId);
   writer.u16(command.messages.length);
@@ -330,18 +341,18 @@ function writeKey(writer: ByteWriter, key: Uint8Array): void {
   writer.raw(key);
 }
 
-/** Messages that are bodies alone, one after another: no object for any of them. */
+/** A send of plain bodies that are concatenated in one buffer, which avoids an object per message. */
 export interface PackedSendCommand {
   readonly requestId: RequestId;
   readonly queueId: QueueId;
   readonly bodies: Uint8Array;
-  /** One a body. */
+  /** The length of each body. */
   readonly lengths: Uint32Array;
   readonly sentAtMs: WallTimeMs;
   readonly sender: string;
 }
 
-/** The same bytes as `encodeSend` of those messages. */
+/** Appends a `send` of packed bodies. The bytes equal those that `encodeSend` produces for the same messages. */
 export function encodePackedSend(
   writer: ByteWriter,
   command: PackedSendCommand,
@@ -360,13 +371,13 @@ export function encodePackedSend(
   end(writer, start);
 }
 
-/** Receipts of one grant as `packReceipts` made them. */
+/** The receipts of one grant in the form that `packReceipts` produces. */
 export interface LeaseRun {
   readonly grantFirst: FencingToken;
   readonly parts: Uint8Array;
 }
 
-/** The same bytes as `encodeTombstone` of those leases. */
+/** Appends a `tombstone` of packed receipts. The bytes equal those of `encodeTombstone` for the same leases. */
 export function encodePackedTombstone(
   writer: ByteWriter,
   command: {
@@ -390,6 +401,7 @@ export function encodePackedTombstone(
   end(writer, start);
 }
 
+/** Appends a `receive`. */
 export function encodeReceive(writer: ByteWriter, command: ReceiveCommand): void {
   const start = begin(writer, COMMAND.receive, command.requestId, command.queueId);
   const { inFlightMax } = command;
@@ -422,24 +434,27 @@ function encodeTimedLeases(writer: ByteWriter, kind: number, command: TimedLease
   end(writer, start);
 }
 
-/** The work is done: the messages are deleted for good. */
+/** Appends a `tombstone`, which acknowledges messages and deletes them permanently. */
 export function encodeTombstone(writer: ByteWriter, command: LeasesCommand): void {
   encodeLeases(writer, COMMAND.tombstone, command);
 }
 
-/** The grant never reached a worker: messages come back and their counts are restored. */
+/** Appends an `undelivered`, which undoes a grant that never reached a consumer and restores the receive counts. */
 export function encodeUndelivered(writer: ByteWriter, command: LeasesCommand): void {
   encodeLeases(writer, COMMAND.undelivered, command);
 }
 
+/** Appends an `extend`, which changes the deadlines of leases. */
 export function encodeExtend(writer: ByteWriter, command: TimedLeasesCommand): void {
   encodeTimedLeases(writer, COMMAND.extend, command);
 }
 
+/** Appends a `release`, which ends leases early. */
 export function encodeRelease(writer: ByteWriter, command: TimedLeasesCommand): void {
   encodeTimedLeases(writer, COMMAND.release, command);
 }
 
+/** Appends a `fail`, which ends leases and records why processing failed. */
 export function encodeFail(writer: ByteWriter, command: FailCommand): void {
   const start = begin(writer, COMMAND.fail, command.requestId, command.queueId);
   writer.u16(command.leases.length);
@@ -452,7 +467,9 @@ export function encodeFail(writer: ByteWriter, command: FailCommand): void {
   end(writer, start);
 }
 
-/** Group 0: every node reads what programs of this level write. */
+/**
+ * Appends a `raiseLevel` for Raft group 0, which records that every node can read the formats of this feature level.
+ */
 export function encodeRaiseLevel(
   writer: ByteWriter,
   command: { readonly requestId: RequestId; readonly level: number },
@@ -462,6 +479,7 @@ export function encodeRaiseLevel(
   end(writer, start);
 }
 
+/** Appends a `createQueue`. */
 export function encodeCreateQueue(writer: ByteWriter, command: CreateQueueCommand): void {
   const start = begin(writer, COMMAND.createQueue, command.requestId, command.queueId);
   writer.u32(command.placement);
@@ -472,6 +490,7 @@ export function encodeCreateQueue(writer: ByteWriter, command: CreateQueueComman
   end(writer, start);
 }
 
+/** Appends a `setQueue`. */
 export function encodeSetQueue(writer: ByteWriter, command: SetQueueCommand): void {
   const start = begin(writer, COMMAND.setQueue, command.requestId, command.queueId);
   encodeAttributes(writer, command.attributes);
@@ -485,17 +504,19 @@ function encodePlain(writer: ByteWriter, kind: number, command: QueueCommand): v
   end(writer, begin(writer, kind, command.requestId, command.queueId));
 }
 
-/** In the queue's group: the queue and its messages go. */
+/** Appends a `deleteQueue`, which deletes the queue and its messages in the queue's Raft group. */
 export function encodeDeleteQueue(writer: ByteWriter, command: QueueCommand): void {
   encodePlain(writer, COMMAND.deleteQueue, command);
 }
 
+/** Appends a `purgeQueue`. */
 export function encodePurgeQueue(writer: ByteWriter, command: PurgeQueueCommand): void {
   const start = begin(writer, COMMAND.purgeQueue, command.requestId, command.queueId);
   if (command.intervalMs !== undefined) writer.u32(command.intervalMs);
   end(writer, start);
 }
 
+/** Appends a `reserveQueue`, the first step of creating a queue. */
 export function encodeReserveQueue(writer: ByteWriter, command: ReserveQueueCommand): void {
   const start = begin(writer, COMMAND.reserveQueue, command.requestId, 0);
   writer.u16(command.group);
@@ -506,21 +527,22 @@ export function encodeReserveQueue(writer: ByteWriter, command: ReserveQueueComm
   end(writer, start);
 }
 
-/** Group 0: the queue was created in its group. */
+/** Appends a `confirmQueue`, which records in the catalogue that the queue was created in its Raft group. */
 export function encodeConfirmQueue(writer: ByteWriter, command: QueueCommand): void {
   encodePlain(writer, COMMAND.confirmQueue, command);
 }
 
-/** Group 0: the name is not to be found any more; the queue is to be deleted in its group. */
+/** Appends a `markDeleting`, which hides the name in the catalogue before the queue is deleted in its Raft group. */
 export function encodeMarkDeleting(writer: ByteWriter, command: QueueCommand): void {
   encodePlain(writer, COMMAND.markDeleting, command);
 }
 
-/** Group 0: the queue was deleted in its group; the name is free again. */
+/** Appends a `forgetQueue`, which frees the name in the catalogue after the queue was deleted in its Raft group. */
 export function encodeForgetQueue(writer: ByteWriter, command: QueueCommand): void {
   encodePlain(writer, COMMAND.forgetQueue, command);
 }
 
+/** Appends an `openSession`. No API proposes this command, but it is part of the log format. */
 export function encodeOpenSession(
   writer: ByteWriter,
   command: { readonly requestId: RequestId },
@@ -528,7 +550,7 @@ export function encodeOpenSession(
   end(writer, begin(writer, COMMAND.openSession, command.requestId, 0));
 }
 
-/** Proposed once by the first leader; 32 secret bytes. Later ones change nothing. */
+/** Appends an `initCluster`, with which the first leader sets the 32-byte cluster secret. Later ones have no effect. */
 export function encodeInitCluster(
   writer: ByteWriter,
   command: { readonly requestId: RequestId; readonly secret: Uint8Array },
@@ -539,6 +561,7 @@ export function encodeInitCluster(
   end(writer, start);
 }
 
+/** Appends an `accept`. */
 export function encodeAccept(writer: ByteWriter, command: AcceptCommand): void {
   const start = begin(writer, COMMAND.accept, command.requestId, command.queueId);
   writer.u48(command.sourceQueue);
@@ -553,6 +576,7 @@ export function encodeAccept(writer: ByteWriter, command: AcceptCommand): void {
   end(writer, start);
 }
 
+/** Appends a `dropOutbox`. */
 export function encodeDropOutbox(writer: ByteWriter, command: DropOutboxCommand): void {
   const start = begin(writer, COMMAND.dropOutbox, command.requestId, command.queueId);
   writer.u53(command.throughSequence);
@@ -560,6 +584,7 @@ export function encodeDropOutbox(writer: ByteWriter, command: DropOutboxCommand)
   end(writer, start);
 }
 
+/** Appends a `startMove`. */
 export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): void {
   const start = begin(writer, COMMAND.startMove, command.requestId, command.queueId);
   assert(command.taskId.length === TASK_ID_BYTES, "a task id has 16 bytes");
@@ -569,6 +594,7 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
   end(writer, start);
 }
 
+/** Appends a `cancelMove`. */
 export function encodeCancelMove(writer: ByteWriter, command: CancelMoveCommand): void {
   const start = begin(writer, COMMAND.cancelMove, command.requestId, command.queueId);
   assert(command.taskId.length === TASK_ID_BYTES, "a task id has 16 bytes");

@@ -1,4 +1,4 @@
-/** Where the body records in an entry's data begin: for a store that asks which of them are whole. */
+/** Locates the body records within a log entry, so that storage can check each of them for corruption. */
 import { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../remembered/key-index.ts";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength } from "./body-record.ts";
@@ -6,13 +6,13 @@ import { COMMAND, COMMAND_HEADER_BYTES } from "./command.ts";
 import { validateCommand, walkRequestId } from "./command-walk.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader } from "./entry.ts";
 
-/** Bytes of an `accept` between its queue and its record. */
+/** The size of the fields of an `accept` between its queue id and its record. */
 const ACCEPT_BYTES = 6 + 8 + 6 + 6 + 4 + 6 + 6;
 const DELAY_BYTES = 4;
 
 /**
- * Ascending; undefined when the bytes are no entry of commands. The contents of records are not looked at, so that
- * damage in them changes nothing.
+ * Returns the offsets of the entry's body records in ascending order, or undefined if the entry is malformed. The
+ * contents of the records are not read, so corruption inside them does not affect the result.
  */
 export function bodyRecordsOf(entry: Uint8Array): readonly number[] | undefined {
   const header = readEntryHeader(entry);
@@ -28,12 +28,12 @@ export function bodyRecordsOf(entry: Uint8Array): readonly number[] | undefined 
   return records;
 }
 
-/** The CRC-32 that the record at `at` states of its contents. */
+/** Returns the CRC-32 stored in the prefix of the record at `at`. */
 export function bodyRecordCrc(bytes: Uint8Array, at: number): number {
   return new ByteReader(bytes, at + BODY_RECORD_PREFIX_BYTES - 4).u32();
 }
 
-/** The records of a valid command that begins at `start`. */
+/** Appends the record offsets of the valid command at `start` to `records`. */
 function addRecords(entry: Uint8Array, start: number, records: number[]): void {
   const reader = new ByteReader(entry, start);
   const kind = reader.u8();
@@ -50,7 +50,7 @@ function addRecords(entry: Uint8Array, start: number, records: number[]): void {
   }
 }
 
-/** What stands before each record in a command of this kind; undefined if it has none. */
+/** Returns the number of bytes before each record in a command of this kind, or undefined if it has no records. */
 function bytesBefore(kind: number): number | undefined {
   switch (kind) {
     case COMMAND.send:

@@ -1,12 +1,12 @@
 /**
- * An entry's data: a batch of commands from many clients under one time.
+ * The payload of a Raft log entry: a batch of commands from many clients with one timestamp.
  *
- *     u8 version (1, or the one that a command needs)
- *     u8 flags (bit 0: a match vector follows the commands; bit 1: request ids have all the room of today)
- *     u48 cluster time · u48 wall time · u16 count of commands
- *     the commands · [u8 count · that many (u16 node, u32 incarnation, u48 boot, u48 match)]
+ *     u8 version (the highest that any of the commands requires, at least 1)
+ *     u8 flags (bit 0: a match vector follows the commands; bit 1: the wide deduplication window applies)
+ *     u48 cluster time · u48 wall time · u16 command count
+ *     the commands · [u8 member count · for each member (u16 node, u32 incarnation, u48 boot, u48 match)]
  *
- * An entry without commands is a time entry.
+ * An entry without commands is a time entry: it only advances cluster time.
  */
 import type { ClusterTimeMs, Incarnation, LogIndex, NodeId, WallTimeMs } from "@kqueuey/base";
 import { assert, ByteReader } from "@kqueuey/base";
@@ -20,18 +20,25 @@ import { commandVersion } from "./command-version.ts";
 import { validateCommand } from "./command-walk.ts";
 
 /**
- * The newest version that this machine knows. An entry is written under the version of its newest command, so that
- * a replica that does not know one stops before the entry and does not go another way.
+ * The newest entry version that this build supports. A replica that does not support an entry's version stops before
+ * applying it instead of diverging from the others.
  */
 export const ENTRY_VERSION_MAX = 3;
-/** Bytes before the first command. */
+/** The size of the header, which precedes the first command. */
 export const ENTRY_HEADER_BYTES = 16;
+/** Entry flag: a match vector follows the commands. */
 export const FLAG_MATCH_VECTOR = 1;
-/** Older programs pass over it, and remember fewer request ids: where one of them runs, it is not set. */
+/**
+ * Entry flag: the request ledger uses its larger size limit. Older versions ignore the flag and use the smaller limit,
+ * so the leader does not set it while any member runs such a version.
+ */
 export const FLAG_WIDE_WINDOW = 2;
 const MATCH_BYTES = 18;
 
-/** What a leader knew of a member's log when it wrote the entry; raft refuses a member that comes back with less. */
+/**
+ * The leader's match index for one member when it wrote the entry. Raft rejects a member that returns with a shorter
+ * log.
+ */
 export interface Match {
   readonly node: NodeId;
   readonly incarnation: Incarnation;
@@ -39,19 +46,19 @@ export interface Match {
   readonly match: LogIndex;
 }
 
-/** At most 64 members. */
+/** The match indexes of at most 64 members. */
 export type MatchVector = readonly Match[];
 
-/** What the leader stamps on an entry. */
+/** The metadata that the leader adds to an entry. */
 export interface EntryStamp {
   readonly clusterTimeMs: ClusterTimeMs;
   readonly wallTimeMs: WallTimeMs;
   readonly matchVector?: MatchVector | undefined;
-  /** A program from before `FLAG_WIDE_WINDOW` applies the entry, too. */
+  /** True if a member runs a version older than `FLAG_WIDE_WINDOW`, so that the flag must not be set. */
   readonly isNarrow?: boolean;
 }
 
-/** The open entry of a leader: encoded commands go in, an entry's data comes out. */
+/** Collects encoded commands into the leader's next log entry. */
 export class EntryBuilder {
   #bytes: Uint8Array = new Uint8Array(16 * 1024);
   #length = ENTRY_HEADER_BYTES;
@@ -59,17 +66,17 @@ export class EntryBuilder {
   #operations = 0;
   #version = 1;
 
-  /** Commands so far. */
+  /** The number of commands appended so far. */
   get commands(): number {
     return this.#commands;
   }
 
-  /** Message operations so far: at most 4,096. */
+  /** The number of message operations appended so far, at most 4,096. */
   get operations(): number {
     return this.#operations;
   }
 
-  /** Bytes that `finish` would give, without a match vector. */
+  /** The current size of the entry without a match vector. */
   get bytes(): number {
     return this.#length;
   }
@@ -79,8 +86,9 @@ export class EntryBuilder {
   }
 
   /**
-   * Copies one validated command in; gives its ordinal, or undefined, and nothing changed, when the
-   * entry has no room for it: finish it and begin the next. An empty entry takes any valid command.
+   * Copies a validated command into the entry and returns its ordinal. If it does not fit, returns undefined and
+   * changes nothing; the caller then finishes this entry and starts the next. Any valid command fits into an empty
+   * entry.
    */
   append(command: Uint8Array, operations: number): number | undefined {
     const room = ENTRY_BYTES_MAX - (1 + MATCH_VECTOR_MAX * MATCH_BYTES);
@@ -98,7 +106,7 @@ export class EntryBuilder {
     return this.#commands - 1;
   }
 
-  /** The entry's data, owned by the caller; the builder is empty again. */
+  /** Returns the encoded entry, which the caller then owns, and resets the builder. */
   finish(stamp: EntryStamp): Uint8Array {
     const vector = stamp.matchVector ?? [];
     assert(vector.length <= MATCH_VECTOR_MAX, "match vector too long");
@@ -116,7 +124,8 @@ export class EntryBuilder {
     this.#length = ENTRY_HEADER_BYTES;
     this.#commands = 0;
     this.#operations = 0;
-    // A well-filled buffer is given away uncopied; a mostly empty one would be pinned by those who keep the entry.
+    // Hand over a well-filled buffer without copying. Copy from a mostly empty one, which the entry would otherwise
+    // pin.
     if (length * 4 < bytes.length * 3) return bytes.slice(0, length);
     this.#bytes = new Uint8Array(bytes.length);
     return bytes.subarray(0, length);
@@ -154,7 +163,7 @@ function setU48(view: DataView, at: number, value: number): void {
   view.setUint16(at + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-/** What the front of an entry says. */
+/** The decoded header of an entry. */
 export interface EntryHeader {
   readonly version: number;
   readonly clusterTimeMs: ClusterTimeMs;
@@ -162,11 +171,12 @@ export interface EntryHeader {
   readonly commands: number;
 }
 
+/** Whether this build can apply entries of the given version. */
 export function isKnownVersion(version: number): boolean {
   return version >= 1 && version <= ENTRY_VERSION_MAX;
 }
 
-/** Undefined when the bytes are too short. */
+/** Decodes the header of an entry. Returns undefined if the data is too short. */
 export function readEntryHeader(data: Uint8Array): EntryHeader | undefined {
   const reader = new ByteReader(data);
   const version = reader.u8();
@@ -178,8 +188,8 @@ export function readEntryHeader(data: Uint8Array): EntryHeader | undefined {
 }
 
 /**
- * The match vector that an entry carries, for `raft.noteVector` when the entry is appended or applied;
- * undefined when it carries none (or is no entry of a version known here).
+ * Returns the entry's match vector, which the caller passes to Raft when the entry is appended or applied. Returns
+ * undefined if the entry has none, is malformed or has an unknown version.
  */
 export function readMatchVector(data: Uint8Array): MatchVector | undefined {
   if (((data[1] ?? 0) & FLAG_MATCH_VECTOR) === 0) return undefined;
@@ -194,7 +204,7 @@ export function readMatchVector(data: Uint8Array): MatchVector | undefined {
   return decodeMatchVector(new ByteReader(data, at));
 }
 
-/** Reads a vector; undefined when the bytes are none. */
+/** Decodes a match vector. Returns undefined if it is malformed. */
 export function decodeMatchVector(reader: ByteReader): MatchVector | undefined {
   const count = reader.u8();
   const vector: Match[] = [];

@@ -1,20 +1,22 @@
-/** Message ids: derived, not stored. */
+/** Derives message ids from the queue id and the sequence number, so that ids need not be stored. */
 import { assert } from "@kqueuey/base";
 import type { QueueId, Sequence } from "../ids.ts";
 
-/** Bytes of an id. */
+/** The size of a binary message id. */
 export const MESSAGE_ID_BYTES = 16;
 
 /**
- * The id of the message that queue `queue` took in as its `sequence`-th: a UUID (version 8: vendor-defined) of the
- * 128-bit mix of both under `key` (the cluster secret, 16 bytes or more). One pair gives one id for ever; without the
- * key, ids tell nothing. The mix is HalfSipHash-like (add, rotate, xor on 32-bit lanes, 2 + 8 rounds); ids name
- * messages and grant nothing, so it need not be a cryptographic MAC.
+ * Returns the id of the message with the given sequence number in `queue`: a version 8 (vendor-defined) UUID made from
+ * a keyed 128-bit mix of both numbers. `key` is the cluster secret, at least 16 bytes long.
+ *
+ * The same pair always yields the same id, and an id reveals neither number without the key. The mix resembles
+ * HalfSipHash (add, rotate and xor on 32-bit lanes, 2 + 8 rounds). An id confers no rights, so the mix need not be a
+ * cryptographic MAC.
  */
 export function messageId(key: Uint8Array, queue: QueueId, sequence: Sequence): string {
   mix(key, queue, sequence);
   const [a = 0, b = 0, c = 0, d = 0] = mixed;
-  // In one piece: a text put together of short ones is a chain of them, and each of its readers walks along it.
+  // Build the string in one call. Concatenating short strings would create a rope that every reader must traverse.
   // biome-ignore format: a line for each group of digits
   return String.fromCharCode(
     hex(a, 28), hex(a, 24), hex(a, 20), hex(a, 16), hex(a, 12), hex(a, 8), hex(a, 4), hex(a, 0), HYPHEN,
@@ -26,7 +28,7 @@ export function messageId(key: Uint8Array, queue: QueueId, sequence: Sequence): 
   );
 }
 
-/** The ids of `count` messages with sequences from `first` on: 16 bytes each, one after another. */
+/** Returns the concatenated 16-byte ids of `count` messages with consecutive sequence numbers from `first`. */
 export function messageIdRun(
   key: Uint8Array,
   queue: QueueId,
@@ -39,7 +41,7 @@ export function messageIdRun(
   return bytes;
 }
 
-/** Writes one id's 16 bytes at `to.at`. */
+/** Writes the 16 bytes of one id to `to.bytes` at offset `to.at`. */
 export function writeMessageId(
   key: Uint8Array,
   queue: number,
@@ -57,10 +59,10 @@ export function writeMessageId(
   }
 }
 
-/** The mix made last: text or bytes are made of it before anybody else gets to run. */
+/** The result of the last `mix`. Sharing it is safe because each caller consumes it synchronously. */
 const mixed = new Uint32Array(4);
 const words = new Uint32Array(5);
-/** The key used last, as words: a node has one. */
+/** Caches the last key as 32-bit words. A node only ever uses one key. */
 const keyWords = new Uint32Array(4);
 let keyOfWords: Uint8Array | undefined;
 
@@ -93,14 +95,14 @@ function mix(key: Uint8Array, queue: number, sequence: number): void {
     }
     a ^= word;
   }
-  // Version 8 and the variant of RFC 9562 take their six bits.
+  // Six bits are overwritten with the UUID version (8) and the variant of RFC 9562.
   mixed[0] = a;
   mixed[1] = (b & 0xffff_0fff) | 0x8000;
   mixed[2] = (c & 0x3fff_ffff) | 0x8000_0000;
   mixed[3] = d;
 }
 
-/** The key's bytes are never changed, so the same array is the same key. */
+/** Fills the key cache. Keys are never mutated, so the identity of the array identifies the key. */
 function readKey(key: Uint8Array): void {
   assert(key.length >= 16, "a message id's key has 16 bytes or more");
   for (let w = 0; w < 4; w++) {
@@ -116,7 +118,7 @@ function readKey(key: Uint8Array): void {
 
 const HYPHEN = 0x2d;
 
-/** The character code of the hex digit that begins `shift` bits above the lowest. */
+/** Returns the character code of the hex digit at bit position `shift` of `word`. */
 function hex(word: number, shift: number): number {
   const digit = (word >>> shift) & 15;
   return digit < 10 ? 0x30 + digit : 0x57 + digit;

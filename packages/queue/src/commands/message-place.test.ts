@@ -1,3 +1,4 @@
+/** Tests that a message's sequence number can be recovered from its id. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { queueId, sequence } from "../ids.ts";

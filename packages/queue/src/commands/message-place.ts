@@ -1,17 +1,17 @@
 /**
- * Which message an id stands for. Ids are not stored, but what makes them loses little: `messageId` mixes queue and
- * sequence into 128 bits of which a UUID keeps 122, and each step of the mix can be undone. So an id tells its sequence
- * in a fraction of a millisecond, however many messages there are.
+ * Inverts `messageId`: recovers a message's sequence number from its id. The mix produces 128 bits, of which the UUID
+ * keeps 122, and each of its steps is invertible. A lookup therefore needs no index and takes a fraction of a
+ * millisecond, regardless of the number of messages.
  *
- * Only the word with the sequence's low bits is not simply undone, since it enters both before and after its rounds.
- * What is known on both sides leaves one equation, `rotl(x + m, 16) + (rotl(x, 17) ^ k) = c`, in which each bit of x
- * follows from the one below it.
+ * Only the word that holds the low bits of the sequence number cannot be undone directly, because it enters the mix
+ * both before and after its rounds. The known states on both sides leave one equation, `rotl(x + m, 16) + (rotl(x, 17)
+ * ^ k) = c`, in which each bit of x follows from the bit below it.
  */
 import type { QueueId, Sequence } from "../ids.ts";
 import { MESSAGE_ID_BYTES, writeMessageId } from "./message-id.ts";
 
 const HIGH = 0x1_0000_0000;
-/** The last word of the mix. */
+/** The final word that the mix absorbs. */
 const END_WORD = 0xff;
 
 interface Lanes {
@@ -21,7 +21,7 @@ interface Lanes {
   d: number;
 }
 
-/** The 16 bytes of a UUID; undefined for what is none. */
+/** Parses a UUID into 16 bytes. Returns undefined if the text is not a UUID. */
 export function messageIdBytes(text: string): Uint8Array | undefined {
   if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
   const digits = text.replaceAll("-", "");
@@ -31,8 +31,9 @@ export function messageIdBytes(text: string): Uint8Array | undefined {
 }
 
 /**
- * The sequence below `end` that has this id in `queue`; undefined when none has. `from` is a multiple of 2^32, each of
- * which takes its time. `key` is the one that ids are made with.
+ * Returns the sequence number from `from` up to `end` (exclusive) that has this id in `queue`, or undefined if none
+ * has. `from` must be a multiple of 2^32, and the cost grows with each block of 2^32 in the range. `key` is the key
+ * that `messageId` used.
  */
 export function sequenceOfId(
   key: Uint8Array,
@@ -48,7 +49,7 @@ export function sequenceOfId(
   absorb(before, Math.floor(queue / HIGH));
   const made = new Uint8Array(MESSAGE_ID_BYTES);
   for (let high = from / HIGH; high * HIGH < end; high++) {
-    // A UUID's version and variant stand where six bits of the mix were.
+    // Try all values of the six bits that the UUID version and variant replaced.
     for (let lost = 0; lost < 64; lost++) {
       const after = wordsOf(id);
       after.b = (after.b & ~0xf000) | ((lost & 15) << 12);
@@ -77,7 +78,7 @@ function wordsOf(bytes: Uint8Array, isLittle = false): Lanes {
   return { a: word(0), b: word(1), c: word(2), d: word(3) };
 }
 
-/** Takes a word in, as the mix does. */
+/** Absorbs one word in the same way as the mix in message-id.ts. */
 function absorb(lanes: Lanes, word: number): void {
   lanes.d ^= word;
   for (let round = 0; round < 2; round++) {
@@ -95,7 +96,7 @@ function absorb(lanes: Lanes, word: number): void {
   lanes.a ^= word;
 }
 
-/** The opposite, of a word that is known. */
+/** The inverse of `absorb`, for a known word. */
 function release(lanes: Lanes, word: number, rounds: number): void {
   lanes.a ^= word;
   for (let round = 0; round < rounds; round++) {
@@ -117,9 +118,9 @@ function left(word: number, bits: number): number {
   return (word << bits) | (word >>> (32 - bits));
 }
 
-/** Words that may have led from one state to the other; a few of them did not. */
+/** Returns the candidate words that lead from `before` to `after`. The caller must discard false positives. */
 function wordsBetween(before: Lanes, after: Lanes): number[] {
-  // x is the word with `before.d` over it. In the second round, c after its first sum is known without it.
+  // x is the word xor `before.d`. Lane c after the first addition of the second round is known without x.
   const last = left(after.c, 16);
   const c = (last - left(after.b ^ last, 19)) | 0;
   const m = (before.c + (left(before.b, 5) ^ (before.a + before.b))) | 0;
@@ -132,7 +133,7 @@ function wordsBetween(before: Lanes, after: Lanes): number[] {
   return words;
 }
 
-/** The x of the equation above whose bit 15, and the carry into bit 16 of x + m, are as guessed. */
+/** Solves the equation in the file header for x, given a guess of bit 15 of x and of the carry into bit 16 of x + m. */
 function solve(of: { c: number; m: number; k: number }, guess: number): number | undefined {
   const { c, m, k } = of;
   const isCarried = guess >>> 1;

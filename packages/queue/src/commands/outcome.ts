@@ -1,106 +1,110 @@
-/** What became of a command: plain values, equal on every replica, produced only where somebody waits. */
+/**
+ * The results of commands. Outcomes are plain values that would be equal on every replica, but a replica only builds
+ * them when a caller is waiting.
+ */
 import type { ClusterTimeMs, DurationMs, GroupId } from "@kqueuey/base";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
 
-/** Why a command changed nothing. */
+/** Why a command was rejected. A rejected command changes nothing. */
 export type RefusalReason =
-  /** No such queue in this group (or in the catalogue). */
+  /** The queue does not exist in this Raft group or in the catalogue. */
   | "queue-not-found"
-  /** The session is not known any more, or the sequence is too far behind: whether it was executed can't be said. */
+  /** The session was evicted or the sequence number is too old, so it is unknown whether the command already ran. */
   | "session-expired"
-  /** The request id was used for a command of another kind or on another queue. */
+  /** The request id was already used for a different kind of command or a different queue. */
   | "request-id-reused"
-  /** A limit of the machine: texts of a queue, sources of accepted messages. */
+  /** The command would exceed a limit of the state machine, such as the size of a text map. */
   | "limit-reached"
-  /** As many messages are in flight as the receive allows. */
+  /** The queue already has as many in-flight messages as the receive allows. */
   | "in-flight-limit"
-  /** The queue was deleted, and this is a late duplicate of its creation. */
+  /** The command is a late duplicate of the creation of a queue that has since been deleted. */
   | "queue-deleted"
-  /** The command is for the catalogue and this is not group 0. */
+  /** A catalogue command was applied to a Raft group other than 0. */
   | "wrong-group"
-  /** The catalogue entry is not in the state that this step needs. */
+  /** The catalogue entry is not in the state that this step requires. */
   | "wrong-state"
-  /** The bytes are no command. */
+  /** The bytes are not a valid command. */
   | "malformed"
-  /** The queue is being emptied by another move task. */
+  /** Another move task is already running on the queue. */
   | "task-running"
-  /** No such move task runs. */
+  /** No move task with this id is running. */
   | "task-not-found"
-  /** Messages with groups for a standard queue, or without for a FIFO queue. */
+  /** A FIFO send addressed a standard queue, or a standard send addressed a FIFO queue. */
   | "wrong-kind"
-  /** The texts of the queue are not those that the change was made for. */
+  /** The queue's extra attributes do not match the precondition of the update. */
   | "not-as-expected"
-  /** The queue was purged within the interval that the purge names. */
+  /** The queue was already purged within the interval that the purge specifies. */
   | "purged-recently";
 
-/** What became of one receipt of a batch; the values of `SettledOutcome.results`. */
+/** The result for one receipt of a batch. These are the values of `SettledOutcome.results`. */
 export const SETTLED = {
-  /** It had its effect. */
+  /** The operation took effect. */
   ok: 0,
-  /** The message does not exist any more. */
+  /** The message no longer exists. */
   gone: 1,
-  /** The message was leased to somebody else since. */
+  /** The fencing token is stale: the message has been leased again since. */
   stale: 2,
-  /** Extend and release: the lease is over, though nobody else has the message yet. */
+  /** The lease has expired or was released, but the message has not been leased again. */
   notInFlight: 3,
-  /** Extend: the lease would last longer than 12 hours since its grant. */
+  /** The extension would make the lease last more than 12 hours from its grant. */
   tooLong: 4,
 } as const;
 
+/** The outcome of a rejected command. */
 export interface RefusedOutcome {
   readonly kind: "refused";
   readonly reason: RefusalReason;
 }
 
-/** Message i of the command has sequence `firstSequence + i`, unless there are `sequences`. */
+/** The outcome of a send. Message i has the sequence number `firstSequence + i`, unless `sequences` is set. */
 export interface SentOutcome {
   readonly kind: "sent";
   readonly queueId: QueueId;
   readonly firstSequence: Sequence;
   readonly count: number;
-  /** In a FIFO queue, when some messages repeat others: of each message, or of the one that it repeats. */
+  /** Set when a FIFO send contained duplicates: the sequence number of each message, or of its original. */
   readonly sequences?: Float64Array | undefined;
-  /** The answer to a retry: nothing was stored now. */
+  /** True if this is the stored outcome for a retry, so that nothing was enqueued this time. */
   readonly replayed: boolean;
 }
 
-/** The messages of one grant, in the order granted; columns of equal length, element i is message i. */
+/** The outcome of a receive. The arrays are parallel columns in grant order: element i describes message i. */
 export interface GrantedOutcome {
   readonly kind: "granted";
   readonly queueId: QueueId;
   readonly replayed: boolean;
-  /** First token of the whole grant; 0 when nothing was granted. With `grantCount`, what a receipt's MAC covers. */
+  /** The first fencing token of the grant, or 0 if it is empty. A receipt's MAC covers this and `grantCount`. */
   readonly grantFirst: number;
-  /** Messages of the whole grant: for a replay it may be more than the messages here. */
+  /** The size of the original grant. For a replayed outcome it may be larger than `count`. */
   readonly grantCount: number;
-  /** Messages here. */
+  /** The number of messages in this outcome. */
   readonly count: number;
-  /** Length of the lease as granted. */
+  /** The lease duration that was granted. */
   readonly leaseMs: DurationMs;
-  /** The machine's time at this apply: deadlines compare with it. */
+  /** The cluster time at which the command was applied, for comparison with `deadlines`. */
   readonly nowMs: ClusterTimeMs;
   readonly sequences: Float64Array;
-  /** Index of the entry that holds the body record. */
+  /** The index of the log entry that holds the body record. */
   readonly entries: Float64Array;
-  /** Offset of the body record in that entry's data. */
+  /** The offset of the body record within that entry's data. */
   readonly offsets: Uint32Array;
   readonly tokens: Float64Array;
-  /** Cluster time. */
+  /** The lease deadlines in cluster time. */
   readonly deadlines: Float64Array;
-  /** This grant included. */
+  /** The receive counts, including this grant. */
   readonly receiveCounts: Uint32Array;
-  /** Wall-clock ms. */
+  /** The times of the first receive, in wall-clock ms. */
   readonly firstReceived: Float64Array;
-  /** Undefined when no message here was ever moved; else 0 where it was not. Message ids come from these. */
+  /** With `originSequences`, the source of a moved message's id; 0 for other messages. Undefined if none was moved. */
   readonly originQueues: Float64Array | undefined;
   readonly originSequences: Float64Array | undefined;
-  /** The queue it was moved from at last, as a dead letter; 0 where it was not. */
+  /** The queue that most recently dead-lettered the message, or 0. */
   readonly sourceQueues: Float64Array | undefined;
-  /** Why work on each message failed last; undefined when nothing is known of any, "" where it is not. */
+  /** The last failure reason of each message, or "" if it has none. Undefined if no message has one. */
   readonly failures?: readonly string[] | undefined;
 }
 
-/** For tombstone, extend, release and undelivered: one of `SETTLED` per receipt, in order. */
+/** The outcome of tombstone, extend, release, undelivered and fail: one `SETTLED` value per receipt, in order. */
 export interface SettledOutcome {
   readonly kind: "settled";
   readonly queueId: QueueId;
@@ -108,53 +112,58 @@ export interface SettledOutcome {
   readonly replayed: boolean;
 }
 
-/** For the commands that only succeed. */
+/** The outcome of a command that returns no data. */
 export interface DoneOutcome {
   readonly kind: "done";
-  /** False when there was nothing to do: it was so already. */
+  /** False if the state was already as requested. */
   readonly changed: boolean;
   readonly replayed: boolean;
 }
 
-/** For `reserveQueue`. */
+/** The outcome of `reserveQueue`. */
 export interface ReservedOutcome {
   readonly kind: "reserved";
   readonly queueId: QueueId;
   readonly group: GroupId;
   readonly placement: number;
-  /** "reserved": made now, or by an earlier call that was not finished: go on with it. Else the name is taken. */
+  /**
+   * "reserved" means that the caller should continue the creation, whichever call began it. Otherwise the name is
+   * taken.
+   */
   readonly state: CatalogueState;
-  /** True when this call made the entry. */
+  /** True if this call created the catalogue entry. */
   readonly created: boolean;
   readonly replayed: boolean;
 }
 
-/** Where a catalogue entry stands in the two steps of creation and of deletion. */
+/** The progress of a catalogue entry through the two-step creation and deletion of its queue. */
 export type CatalogueState = "reserved" | "active" | "deleting";
 
+/** The outcome of `openSession`. */
 export interface SessionOutcome {
   readonly kind: "session";
   readonly sessionId: SessionId;
   readonly replayed: boolean;
 }
 
-/** For `accept`. */
+/** The outcome of `accept`. */
 export interface AcceptedOutcome {
   readonly kind: "accepted";
-  /** True: it had been accepted before, and was not stored again. */
+  /** True if the message had already been accepted and was not stored again. */
   readonly duplicate: boolean;
 }
 
-/** For `startMove` and `cancelMove`. */
+/** The outcome of `startMove` and `cancelMove`. */
 export interface MoveOutcome {
   readonly kind: "move";
-  /** 16 bytes. */
+  /** The 16-byte id of the task. */
   readonly taskId: Uint8Array;
-  /** Messages moved so far. */
+  /** The number of messages moved so far. */
   readonly moved: number;
   readonly replayed: boolean;
 }
 
+/** The result of any command. */
 export type Outcome =
   | RefusedOutcome
   | SentOutcome
@@ -166,7 +175,7 @@ export type Outcome =
   | AcceptedOutcome
   | MoveOutcome;
 
-/** Takes the outcomes of one entry, in order. `ordinal` is the command's place in the entry, from 0. */
+/** Receives the outcomes of one entry in order. `ordinal` is the command's zero-based position in the entry. */
 export interface OutcomeSink {
   outcome(ordinal: number, outcome: Outcome): void;
 }

@@ -1,4 +1,4 @@
-/** The packed forms give the same bytes, ids and receipts as the forms for single messages. */
+/** Tests that the packed (columnar) encoders produce the same bytes, ids and receipts as the per-message ones. */
 import { createHmac } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { ByteWriter, encodeUtf8, groupId, wallTime } from "@kqueuey/base";

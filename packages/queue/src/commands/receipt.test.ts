@@ -1,3 +1,4 @@
+/** Tests the encoding and verification of receipt handles, and the derivation of message ids. */
 import { createHmac } from "node:crypto";
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
@@ -9,7 +10,7 @@ import { decodeReceipt, encodeGrantReceipts, grantMac, type Mac, type Receipt } 
 const key = new Uint8Array(32).fill(5);
 const mac: Mac = (bytes) => createHmac("sha256", key).update(bytes).digest();
 
-/** The handle of one message of its grant. */
+/** Encodes the receipt handle of a single message. */
 function encodeReceipt(receipt: Receipt, mac16: Uint8Array): string {
   const sequences = Float64Array.of(receipt.sequence);
   const tokens = Float64Array.of(receipt.token);
@@ -91,7 +92,7 @@ describe("a receipt handle of an earlier version", () => {
     expect(decodeReceipt(text, mac)).toEqual({ ok: true, receipt: leased });
   });
 
-  /** What a text would say, under a MAC of ours. */
+  /** Builds a handle with some bytes changed and a valid MAC. */
   function made(changes: readonly (readonly [at: number, value: number])[]): string {
     const bytes = Buffer.from(encodeReceipt(leased, grantMac(leased, mac)), "base64url");
     for (const [at, value] of changes) bytes[at] = value;
@@ -130,7 +131,7 @@ describe("a message id", () => {
     expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
     expect(messageId(key, queueId(1), sequence(1))).toBe(id);
     expect(messageId(new Uint8Array(32).fill(6), queueId(1), sequence(1))).not.toBe(id);
-    // Ids are formats: they must not change between versions.
+    // The derivation of ids is a stable format: it must not change between versions.
     expect(id).toBe("f4389a1b-a903-88e4-a9db-e1bf411ac9ef");
     const uneven = Uint8Array.from({ length: 32 }, (_, i) => i * 37);
     expect(messageId(uneven, queueId(0x0102_0304_0506), sequence(0x0708_090a_0b0c))).toBe(
@@ -150,7 +151,7 @@ describe("a message id", () => {
       }
     }
     expect(seen.size).toBe(10_000);
-    // 30 free digits of 16 values, one fixed digit, and one of 4 values: 3.1 equal on average.
+    // With 30 free digits of 16 values, one fixed digit and one digit of 4 values, 3.1 digits match on average.
     expect(equal / 10_000).toBeGreaterThan(2.8);
     expect(equal / 10_000).toBeLessThan(3.5);
   });

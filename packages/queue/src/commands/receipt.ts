@@ -1,24 +1,24 @@
-/** Receipt handles: what a worker shows to settle a lease, as text. */
+/** Encodes and verifies receipt handles: the authenticated strings with which a consumer settles a lease. */
 import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { fencingToken, queueId, sequence } from "../ids.ts";
 
-/** A lease of a message, and the grant (a run of tokens given by one receive) that it is part of. */
+/** A decoded receipt: one lease and the grant it belongs to. A grant is the run of tokens issued by one receive. */
 export interface Receipt {
   readonly group: GroupId;
   readonly queueId: QueueId;
   readonly sequence: Sequence;
   readonly token: FencingToken;
   readonly grantFirst: FencingToken;
-  /** 1 … 1,000; `token` is one of `grantFirst … grantFirst + grantCount - 1`. */
+  /** 1 to 1,000. `token` lies between `grantFirst` and `grantFirst + grantCount - 1`. */
   readonly grantCount: number;
 }
 
-/** A keyed MAC (such as HMAC-SHA256 under the cluster secret), of 16 bytes or more; the first 16 count. */
+/** A keyed MAC of at least 16 bytes, such as HMAC-SHA256 under the cluster secret. Only the first 16 are used. */
 export type Mac = (bytes: Uint8Array) => Uint8Array;
 
-/** What `decodeReceipt` says of a text. */
+/** The result of `decodeReceipt`. */
 export type ReceiptDecode =
   | { readonly ok: true; readonly receipt: Receipt }
   | { readonly ok: false };
@@ -27,10 +27,10 @@ const VERSION = 1;
 const MAC_BYTES = 16;
 const GRANT_BYTES = 1 + 2 + 6 + 6 + 2;
 const RECEIPT_BYTES = GRANT_BYTES + 6 + 2 + MAC_BYTES;
-/** Longest text that is looked at. */
+/** Longer receipt handles are rejected without being decoded. */
 export const RECEIPT_TEXT_MAX = 200;
 
-/** What the MAC of a grant covers: one MAC serves all receipts of a grant. */
+/** The fields that the MAC covers. All receipts of a grant share one MAC. */
 export interface Grant {
   readonly group: GroupId;
   readonly queueId: QueueId;
@@ -38,26 +38,29 @@ export interface Grant {
   readonly grantCount: number;
 }
 
-/** Base64url without padding. A host may have a faster one; `decode` gives undefined for what is none. */
+/**
+ * A codec for unpadded base64url, which the host can replace with a faster one. `decode` returns undefined for invalid
+ * input.
+ */
 export interface Base64Url {
-  /** The bytes are only valid during the call. */
+  /** `bytes` is only valid during the call. */
   encode(bytes: Uint8Array): string;
   decode(text: string): Uint8Array | undefined;
 }
 
-/** The 16 bytes that receipts of `grant` carry. */
+/** Computes the 16-byte MAC that all receipts of `grant` carry. */
 export function grantMac(grant: Grant, mac: Mac): Uint8Array {
   const bytes = new Uint8Array(GRANT_BYTES);
   writeGrant(bytes, grant);
   return mac(bytes).slice(0, MAC_BYTES);
 }
 
-/** Bytes of the handle being made: text is made of them before anybody else gets to run. */
+/** The handle being built. Sharing the buffer is safe because it is converted to text synchronously. */
 const scratch = new Uint8Array(RECEIPT_BYTES);
 
 /**
- * The handles of a grant's messages, in its order: 55 characters of base64url each. `mac16` is the
- * grant's `grantMac`; the first `count` elements of the columns count.
+ * Returns the receipt handles of a grant's first `count` messages, in order. Each is 55 characters of base64url.
+ * `mac16` is the result of `grantMac`.
  */
 export function encodeGrantReceipts(
   grant: Grant,
@@ -86,12 +89,12 @@ export function encodeGrantReceipts(
   return handles;
 }
 
-/** Bytes of one message in a run of receipts: sequence (6), token after the grant's first (2). */
+/** The size of one message's part of packed receipts: its sequence number (6) and its token offset in the grant (2). */
 export const RECEIPT_PART_BYTES = 8;
 
 /**
- * The receipts of a grant's messages in columns: a handle is base64url of `head`, the message's 8 bytes
- * of `parts`, and the grant's MAC.
+ * Encodes the receipts of a grant in packed form. The handle of one message is the base64url encoding of `head`, the
+ * message's 8 bytes of `parts`, and the grant's MAC.
  */
 export function packReceipts(
   grant: Grant,
@@ -118,12 +121,12 @@ export function packReceipts(
   return { head, parts };
 }
 
-/** A run of receipts that this cluster made: of which grant. */
+/** The result of `decodeReceiptRun`: the grant to which valid packed receipts belong. */
 export type ReceiptRunDecode =
   | { readonly ok: true; readonly grant: Grant }
   | { readonly ok: false };
 
-/** Checks a run of receipts; not ok when any of them is not one that this cluster made. Never throws. */
+/** Verifies packed receipts. Fails if the MAC is wrong or any part is invalid. Never throws. */
 export function decodeReceiptRun(
   run: { readonly head: Uint8Array; readonly parts: Uint8Array; readonly tail: Uint8Array },
   mac: Mac,
@@ -140,7 +143,7 @@ export function decodeReceiptRun(
   return { ok: true, grant };
 }
 
-/** What `head` says, when `tail` is its MAC. */
+/** Decodes the grant in `head` if `tail` is its MAC. */
 function readGrant(head: Uint8Array, tail: Uint8Array, mac: Mac): Grant | undefined {
   const group = readNumber(head, 1, 2);
   const queue = readNumber(head, 3, 6);
@@ -158,7 +161,7 @@ function readGrant(head: Uint8Array, tail: Uint8Array, mac: Mac): Grant | undefi
   };
 }
 
-/** Reads a handle; not ok for anything that this cluster did not make. Never throws. */
+/** Decodes a receipt handle. Fails if it is malformed or its grant was not issued by this cluster. Never throws. */
 export function decodeReceipt(
   text: string,
   mac: Mac,
@@ -191,7 +194,7 @@ function writeGrant(bytes: Uint8Array, grant: Grant): void {
   writeNumber(bytes, 15, { value: grant.grantCount, bytes: 2 });
 }
 
-/** Little-endian, as everywhere; without a view object, since this runs for every message received. */
+/** Writes a little-endian integer. It avoids allocating a `DataView` because it is on the receive hot path. */
 function writeNumber(
   bytes: Uint8Array,
   at: number,
@@ -229,7 +232,10 @@ function toBase64Url(bytes: Uint8Array): string {
   return text;
 }
 
-/** Strict: no padding, no other characters, no bits left over; one receipt has one text. */
+/**
+ * Decodes strictly, rejecting padding, other characters and non-zero trailing bits, so that a receipt has one text
+ * form.
+ */
 function fromBase64Url(text: string): Uint8Array | undefined {
   if (text.length % 4 === 1) return undefined;
   const bytes = new Uint8Array(Math.floor((text.length * 6) / 8));
@@ -249,5 +255,5 @@ function fromBase64Url(text: string): Uint8Array | undefined {
   return (bits & ((1 << held) - 1)) === 0 ? bytes : undefined;
 }
 
-/** For hosts without a faster one. */
+/** The portable fallback for hosts that supply no faster codec. */
 const BASE64_URL: Base64Url = { encode: toBase64Url, decode: fromBase64Url };
