@@ -24,7 +24,7 @@ function deadLetter(id: number, maximumReceives: number): QueueAttributeChanges 
 }
 
 /** Encodes and decodes `changes`. Returns undefined if the decoder rejects them. */
-function again(changes: QueueAttributeChanges): QueueAttributeChanges | undefined {
+function roundTrip(changes: QueueAttributeChanges): QueueAttributeChanges | undefined {
   const writer = new ByteWriter();
   encodeAttributes(writer, changes);
   const reader = new ByteReader(writer.view());
@@ -32,7 +32,7 @@ function again(changes: QueueAttributeChanges): QueueAttributeChanges | undefine
   return reader.ok && reader.remaining === 0 ? read : undefined;
 }
 
-describe("attributes", () => {
+describe("queue attributes", () => {
   it.each<[string, QueueAttributeChanges[], QueueAttributeChanges[]]>([
     [
       "a visibility timeout",
@@ -41,23 +41,27 @@ describe("attributes", () => {
     ],
     ["a delay", [{ delayMs: 0 }, { delayMs: 31_536_000_000 }], [{ delayMs: 31_536_001_000 }]],
     [
-      "a retention",
+      "a retention period",
       [{ retentionMs: 1_000 }, { retentionMs: 63_072_000_000 }],
       [{ retentionMs: 999 }, { retentionMs: 63_072_001_000 }],
     ],
     [
-      "a size of messages",
+      "a maximum message size",
       [{ maximumMessageBytes: 1 }, { maximumMessageBytes: 4_194_304 }],
       [{ maximumMessageBytes: 0 }, { maximumMessageBytes: 4_194_305 }],
     ],
-    ["a wait", [{ receiveWaitMs: 0 }, { receiveWaitMs: 900_000 }], [{ receiveWaitMs: 900_001 }]],
     [
-      "a dead-letter queue",
+      "a long-poll duration",
+      [{ receiveWaitMs: 0 }, { receiveWaitMs: 900_000 }],
+      [{ receiveWaitMs: 900_001 }],
+    ],
+    [
+      "a dead-letter policy",
       [deadLetter(1, 1), deadLetter(2 ** 48 - 1, 1_000), { deadLetter: undefined }],
       [deadLetter(1, 0), deadLetter(1, 1_001)],
     ],
     [
-      "a share of a message group",
+      "a fairness threshold",
       [1, 1_000_000].flatMap((inFlightMin) =>
         [1, 100].map((inFlightPercent) => ({ fairness: { inFlightMin, inFlightPercent } })),
       ),
@@ -68,23 +72,23 @@ describe("attributes", () => {
         { fairness: { inFlightMin: 5, inFlightPercent: 101 } },
       ],
     ],
-    ["a FIFO queue", [{ fifo }, { fifo: grouped }, { fifo: grouped, delayMs: 5 }], []],
-  ])("have %s in its range alone", (_, taken, refused) => {
-    for (const changes of taken) expect(again(changes)).toStrictEqual(changes);
-    for (const changes of refused) expect(again(changes)).toBeUndefined();
+    ["a FIFO configuration", [{ fifo }, { fifo: grouped }, { fifo: grouped, delayMs: 5 }], []],
+  ])("%s round-trips within its range and is rejected outside it", (_, accepted, rejected) => {
+    for (const changes of accepted) expect(roundTrip(changes)).toStrictEqual(changes);
+    for (const changes of rejected) expect(roundTrip(changes)).toBeUndefined();
   });
 
   it.each([
-    ["a dead-letter queue both set and removed", [96, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0]],
-    ["a dead-letter queue of no id", [32, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0]],
-    ["a kind that nobody knows", [128, 5]],
-  ])("are not read with %s", (_, bytes) => {
+    ["a dead-letter policy that is both set and removed", [96, 1, 0, 0, 0, 0, 0, 0, 0, 1, 0]],
+    ["a dead-letter queue with id 0", [32, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0]],
+    ["unknown bits for the queue type", [128, 5]],
+  ])("decoding attributes fails on %s", (_, bytes) => {
     const reader = new ByteReader(Uint8Array.from(bytes));
     decodeAttributes(reader);
     expect(reader.ok).toBe(false);
   });
 
-  it("say whether one kind of queue alone has them", () => {
+  it("hasKindAttributes is true only for FIFO and fairness attributes", () => {
     const fairness = { inFlightMin: 5, inFlightPercent: 20 };
     const has = (changes: QueueAttributeChanges): boolean => {
       const writer = new ByteWriter();
@@ -96,7 +100,7 @@ describe("attributes", () => {
     ]);
   });
 
-  it("change, but for the kind of the queue", () => {
+  it("changeAttributes applies changes but preserves the queue type", () => {
     const standard = { ...DEFAULT_ATTRIBUTES, delayMs: 5 };
     const fairness = { inFlightMin: 5, inFlightPercent: 20 };
     expect(changeAttributes(standard, { fifo, fairness, retentionMs: 9_000 })).toEqual({
@@ -113,11 +117,12 @@ describe("attributes", () => {
   });
 });
 
-describe("texts", () => {
+describe("text maps", () => {
   const many = (count: number): Map<string, string> =>
     new Map(Array.from({ length: count }, (_, i) => [`${i}`, "x"]));
   /** Builds a map of the given size. Each entry counts seven bytes in addition to its name and value. */
-  const heavy = (bytes: number): Map<string, string> => new Map([["ü", "x".repeat(bytes - 2 - 7)]]);
+  const ofSize = (bytes: number): Map<string, string> =>
+    new Map([["ü", "x".repeat(bytes - 2 - 7)]]);
 
   function readTexts(texts: TextChanges): Map<string, string | undefined> | undefined {
     const writer = new ByteWriter();
@@ -127,7 +132,7 @@ describe("texts", () => {
     return reader.ok && reader.remaining === 0 ? read : undefined;
   }
 
-  it("are set and removed, 64 of them and 24 KiB at most", () => {
+  it("changeTexts sets and removes entries, up to 64 entries and 24 KiB", () => {
     const texts = new Map([
       ["a", "1"],
       ["b", "2"],
@@ -142,13 +147,13 @@ describe("texts", () => {
     ]);
     expect(changeTexts(many(64), new Map())?.size).toBe(64);
     expect(changeTexts(many(64), new Map([["more", ""]]))).toBeUndefined();
-    expect(changeTexts(heavy(24_576), new Map())?.size).toBe(1);
-    expect(changeTexts(heavy(24_577), new Map())).toBeUndefined();
-    expect(changeTexts(many(2), heavy(24_576 - 18))?.size).toBe(3);
-    expect(changeTexts(many(2), heavy(24_576 - 17))).toBeUndefined();
+    expect(changeTexts(ofSize(24_576), new Map())?.size).toBe(1);
+    expect(changeTexts(ofSize(24_577), new Map())).toBeUndefined();
+    expect(changeTexts(many(2), ofSize(24_576 - 18))?.size).toBe(3);
+    expect(changeTexts(many(2), ofSize(24_576 - 17))).toBeUndefined();
   });
 
-  it("are read as they were written, within the same limits", () => {
+  it("a text map round-trips up to 64 entries and 24 KiB, and is rejected beyond that", () => {
     const changes = new Map([
       ["a", undefined],
       ["c", "3"],
@@ -162,15 +167,15 @@ describe("texts", () => {
   });
 
   it.each([
-    ["a name twice", [2, 0, 1, 97, 0, 1, 97, 0]],
-    ["a value that is neither there nor not", [1, 0, 1, 97, 2]],
-  ])("are not read with %s", (_, bytes) => {
+    ["a duplicate name", [2, 0, 1, 97, 0, 1, 97, 0]],
+    ["a presence flag other than 0 or 1", [1, 0, 1, 97, 2]],
+  ])("decoding a text map fails on %s", (_, bytes) => {
     const reader = new ByteReader(Uint8Array.from(bytes));
     decodeTexts(reader);
     expect(reader.ok).toBe(false);
   });
 
-  it("that a queue is created with have no removal among them", () => {
+  it("textsWithoutRemovals rejects a map that contains a removal", () => {
     expect(presentTexts(many(2))).toEqual(many(2));
     expect(presentTexts(new Map([["a", undefined]]))).toBeUndefined();
   });

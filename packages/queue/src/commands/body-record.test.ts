@@ -34,14 +34,14 @@ const plain = {
   body: new Uint8Array(3),
 };
 
-function written(record: BodyRecord): Uint8Array {
+function encode(record: BodyRecord): Uint8Array {
   const writer = new ByteWriter();
   encodeBodyRecord(writer, record, sum32);
   return writer.take();
 }
 
-describe("a body record", () => {
-  it("comes back as it was written, and says its length", () => {
+describe("body records", () => {
+  it("a body record round-trips and reports its length", () => {
     fc.assert(
       fc.property(records, (record) => {
         const writer = new ByteWriter();
@@ -58,42 +58,45 @@ describe("a body record", () => {
   it.each([
     ["a message group", { groupId: "g", deduplicationId: undefined }],
     ["a deduplication id", { groupId: undefined, deduplicationId: "d" }],
-    ["both, and a trace header", { groupId: "g", deduplicationId: "d", traceHeader: "t" }],
-  ])("comes back with %s", (_, more) => {
-    expect(readBodyRecord(written({ ...plain, ...more }))).toEqual({ ...plain, ...more });
+    [
+      "a message group, a deduplication id and a trace header",
+      { groupId: "g", deduplicationId: "d", traceHeader: "t" },
+    ],
+  ])("a body record with %s round-trips", (_, more) => {
+    expect(readBodyRecord(encode({ ...plain, ...more }))).toEqual({ ...plain, ...more });
   });
 
-  it("has 64 attributes at most, and no flags that nobody knows", () => {
+  it("a body record with more than 64 attributes or an unknown flag is rejected", () => {
     const attributes = Array.from({ length: 64 }, (_, i) => {
       return { name: `${i}`, type: "String", value: new Uint8Array(1) };
     });
-    const bytes = written({ ...plain, attributes });
+    const bytes = encode({ ...plain, attributes });
     expect(readBodyRecord(bytes)?.attributes).toEqual(attributes);
     // The attribute count follows the prefix, the time, the digest, the flags and the sender.
     const count = 8 + 6 + 16 + 1 + 8;
     expect(bytes[count]).toBe(64);
     bytes[count] = 65;
     expect(readBodyRecord(bytes)).toBeUndefined();
-    const flagged = written(plain);
+    const flagged = encode(plain);
     flagged[8 + 6 + 16] = 8;
     expect(readBodyRecord(flagged)).toBeUndefined();
   });
 
-  it("says in four bytes how long it is", () => {
+  it("bodyRecordLength reads a four-byte length and returns undefined out of bounds", () => {
     const bytes = Uint8Array.from([9, 4, 3, 2, 1, 0, 0, 0, 0]);
     expect(bodyRecordLength(bytes, 1)).toBe(0x0102_0304 + 8);
     expect(bodyRecordLength(bytes, 2)).toBeUndefined();
     expect(bodyRecordLength(bytes, -1)).toBeUndefined();
   });
 
-  it("that is damaged anywhere is not taken", () => {
+  it("a body record with any corrupt byte is rejected", () => {
     fc.assert(
       fc.property(records, fc.nat(), fc.integer({ min: 1, max: 255 }), (record, at, xor) => {
         const writer = new ByteWriter();
         encodeBodyRecord(writer, record, sum32);
         const bytes = writer.take();
-        const place = at % bytes.length;
-        bytes[place] = (bytes[place] ?? 0) ^ xor;
+        const index = at % bytes.length;
+        bytes[index] = (bytes[index] ?? 0) ^ xor;
         expect(decodeBodyRecord(bytes, sum32)).toBeUndefined();
       }),
       { numRuns: 100 },
@@ -102,11 +105,11 @@ describe("a body record", () => {
   });
 });
 
-describe("zeroes, which a disk has where a write went astray", () => {
+describe("all-zero bytes left by a lost write", () => {
   // Like CRC-32, this checksum is 0 for empty input.
   const crc = (bytes: Uint8Array): number => (bytes.length === 0 ? 0 : sum32(bytes));
 
-  it.each([8, 33, 100])("are no record (%i bytes)", (length) => {
+  it.each([8, 33, 100])("%i zero bytes are not a valid body record", (length) => {
     const zeroes = new Uint8Array(length);
     expect(isWholeBodyRecord(zeroes, crc)).toBe(false);
     expect(isWholeBodyRecord(zeroes.subarray(0, bodyRecordLength(zeroes, 0)), crc)).toBe(false);
@@ -114,8 +117,8 @@ describe("zeroes, which a disk has where a write went astray", () => {
   });
 });
 
-describe("a size class", () => {
-  it("is at least the size, and at most 1/8 more", () => {
+describe("size classes", () => {
+  it("a size class rounds a size up by at most 1/8", () => {
     for (const size of [0, 1, 15, 16, 17, 33, 143, 144, 145, 1_000, 65_535, 65_536, 4_194_304]) {
       const rounded = sizeOfClass(sizeClassOf(size));
       expect(rounded).toBeGreaterThanOrEqual(size);

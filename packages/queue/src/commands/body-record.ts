@@ -50,7 +50,7 @@ export interface BodyRecord {
 
 /** Appends `record` to `writer`. The caller must keep the record within the size and attribute limits. */
 export function encodeBodyRecord(writer: ByteWriter, record: BodyRecord, crc32: Crc32): void {
-  assert(record.bodyMd5.length === 16, "an MD5 has 16 bytes");
+  assert(record.bodyMd5.length === 16, "an MD5 digest must have 16 bytes");
   assert(record.attributes.length <= ATTRIBUTES_MAX, "too many message attributes");
   const start = writer.length;
   writer.u32(0);

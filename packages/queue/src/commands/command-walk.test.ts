@@ -97,7 +97,7 @@ const COMMANDS: readonly TestCommand[] = [
 ];
 
 /** The CRC-32 of each encoded command in `COMMANDS`. */
-const SUMS = `
+const CHECKSUMS = `
   send 1cee41e, receive cd9d56d4, tombstone 1b995b74, extend cac3156f, release 3c0b727b,
   fail 6ea0ae65, undelivered 7d80036, create 7a7667f9, set fc2874a6, set f1a087f3, delete 41b3ad8,
   purge 7385e828, purge af8fefa6, reserve cec14d5b, confirm 9cb84dc8, mark 71d01a7, forget 7083d357,
@@ -110,7 +110,7 @@ function accepted(outboxSequence: number): Extract<TestCommand, { readonly op: "
   return { op: "accept", queue: 1, source: 2, outboxSequence, origin: [2, 1], ...rest };
 }
 
-const HOURS = 43_200_000;
+const TWELVE_HOURS = 43_200_000;
 
 const ofSession: TestCommand = { op: "purge", queue: 1, id: { session: 1, count: 1 } };
 
@@ -137,7 +137,7 @@ function sendOfRecord(rest: number): Uint8Array {
 }
 
 describe("validateCommand", () => {
-  it("knows every kind, its queue, operations and length", () => {
+  it("validation reports the kind, queue, operation count and length of every command kind", () => {
     const kinds = new Set<string>();
     for (const command of COMMANDS) {
       const bytes = encodeCommand(command);
@@ -155,14 +155,14 @@ describe("validateCommand", () => {
   });
 
   /** Commands are stored in logs and exchanged in mixed-version clusters, so their encoding must never change. */
-  it("is given the same bytes by all versions", () => {
-    const sums = COMMANDS.map((command) => {
+  it("the encoding of every command matches its recorded checksum", () => {
+    const checksums = COMMANDS.map((command) => {
       return `${command.op} ${crc32(encodeCommand(command)).toString(16)}`;
     });
-    expect(sums).toEqual(SUMS.trim().split(/,\s+/));
+    expect(checksums).toEqual(CHECKSUMS.trim().split(/,\s+/));
   });
 
-  it("refuses every command cut short, and one with bytes between", () => {
+  it("validation rejects every truncated command and every command with an extra byte", () => {
     for (const command of COMMANDS) {
       const bytes = encodeCommand(command);
       for (let length = 0; length < bytes.length; length++) {
@@ -174,7 +174,7 @@ describe("validateCommand", () => {
     }
   });
 
-  it("never throws on any bytes", () => {
+  it("validation never throws on corrupt bytes", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...COMMANDS),
@@ -192,31 +192,37 @@ describe("validateCommand", () => {
 
   it.each([
     ["a lease over 12 hours", { op: "extend", queue: 1, leases: [[1, 1, 43_200_001]] }],
-    ["a visibility over 12 hours", { op: "receive", queue: 1, limit: 1, visibilityMs: 43_200_001 }],
-    ["a limit of none", { op: "receive", queue: 1, limit: 0 }],
-    ["a limit over 1,000", { op: "receive", queue: 1, limit: 1_001 }],
-    ["no message", { op: "send", queue: 1, messages: [] }],
-    ["a retention under a second", { op: "create", queue: 1, attributes: { retentionMs: 999 } }],
-    ["an extension of over 12 hours", revived(43_200_001)],
-    ["a failure over 12 hours", { op: "fail", queue: 1, leases: [[1, 1, 43_200_001]] }],
     [
-      "a reason of over 256 bytes",
+      "a visibility timeout over 12 hours",
+      { op: "receive", queue: 1, limit: 1, visibilityMs: 43_200_001 },
+    ],
+    ["a receive limit of 0", { op: "receive", queue: 1, limit: 0 }],
+    ["a receive limit over 1,000", { op: "receive", queue: 1, limit: 1_001 }],
+    ["a send without messages", { op: "send", queue: 1, messages: [] }],
+    [
+      "a retention period under one second",
+      { op: "create", queue: 1, attributes: { retentionMs: 999 } },
+    ],
+    ["a reviving extension over 12 hours", revived(43_200_001)],
+    ["a retry delay over 12 hours", { op: "fail", queue: 1, leases: [[1, 1, 43_200_001]] }],
+    [
+      "a failure reason over 256 bytes",
       { op: "fail", queue: 1, leases: [[1, 1, 0]], failure: "x".repeat(257) },
     ],
-    ["a level that is none", { op: "raise", level: 1 }],
-    ["a level of later", { op: "raise", level: 3 }],
-    ["a move of too many a second", { op: "startMove", queue: 1, task: 1, perSecond: 100_001 }],
-    ["no lease", { op: "tombstone", queue: 1, leases: [] }],
-    ["no name", { op: "reserve", name: "" }],
-    ["a name of 256 letters", { op: "reserve", name: "n".repeat(256) }],
-    ["a purge with an interval of none", { op: "purge", queue: 1, intervalMs: 0 }],
-    ["a purge with one of more than 12 hours", { op: "purge", queue: 1, intervalMs: 43_200_001 }],
+    ["a raise to feature level 1", { op: "raise", level: 1 }],
+    ["a raise to an unknown feature level", { op: "raise", level: 3 }],
+    ["a move rate over the maximum", { op: "startMove", queue: 1, task: 1, perSecond: 100_001 }],
+    ["a tombstone without leases", { op: "tombstone", queue: 1, leases: [] }],
+    ["an empty queue name", { op: "reserve", name: "" }],
+    ["a queue name of 256 bytes", { op: "reserve", name: "n".repeat(256) }],
+    ["a purge interval of 0", { op: "purge", queue: 1, intervalMs: 0 }],
+    ["a purge interval over 12 hours", { op: "purge", queue: 1, intervalMs: 43_200_001 }],
     [
-      "too much text",
+      "an oversized text map",
       { op: "set", queue: 1, attributes: {}, extra: new Map([["Policy", "x".repeat(30_000)]]) },
     ],
   ] as const satisfies readonly (readonly [string, TestCommand])[])(
-    "refuses %s",
+    "validation rejects %s",
     (_what, command) => {
       expect(validateCommand(encodeCommand(command)).ok).toBe(false);
     },
@@ -224,26 +230,26 @@ describe("validateCommand", () => {
 
   it.each<[string, TestCommand, number]>([
     [
-      "a visibility of 12 hours",
-      { op: "receive", queue: 1, limit: 1_000, visibilityMs: HOURS },
+      "a visibility timeout of 12 hours",
+      { op: "receive", queue: 1, limit: 1_000, visibilityMs: TWELVE_HOURS },
       1_000,
     ],
-    ["an extension of 12 hours", revived(HOURS), 1],
-    ["a failure for 12 hours", { op: "fail", queue: 1, leases: [[1, 1, HOURS]] }, 1],
+    ["a reviving extension of 12 hours", revived(TWELVE_HOURS), 1],
+    ["a retry delay of 12 hours", { op: "fail", queue: 1, leases: [[1, 1, TWELVE_HOURS]] }, 1],
     [
-      "a reason of 256 bytes",
+      "a failure reason of 256 bytes",
       { op: "fail", queue: 1, leases: [[1, 1, 0]], failure: "x".repeat(256) },
       1,
     ],
-    ["a name of 255 letters", { op: "reserve", name: "n".repeat(255) }, 1],
-    ["a purge with an interval of 1 ms", { op: "purge", queue: 1, intervalMs: 1 }, 1],
+    ["a queue name of 255 bytes", { op: "reserve", name: "n".repeat(255) }, 1],
+    ["a purge interval of 1 ms", { op: "purge", queue: 1, intervalMs: 1 }, 1],
     [
-      "as many messages as there may be",
+      "a send of 1,000 messages",
       { op: "send", queue: 1, messages: Array(1_000).fill({ size: 0 }) },
       1_000,
     ],
     [
-      "two leases",
+      "a release of two leases",
       {
         op: "release",
         queue: 1,
@@ -254,36 +260,36 @@ describe("validateCommand", () => {
       },
       2,
     ],
-  ])("takes %s", (_what, command, operations) => {
+  ])("validation accepts %s", (_what, command, operations) => {
     expect(validateCommand(encodeCommand(command))).toMatchObject({ ok: true, operations });
   });
 
   it.each<[string, TestCommand, number, number]>([
-    ["a purge of no queue", { op: "purge", queue: 1 }, 6, 0],
-    ["a name of a queue that is there", { op: "reserve", name: "orders" }, 6, 1],
-    ["a message from no queue", accepted(1), 12, 0],
-    ["an outbox number of 0", accepted(1), 18, 0],
-    ["a message that no queue took in", accepted(1), 26, 0],
-    ["a message that was never taken in", accepted(1), 32, 0],
-    ["a session of no number", ofSession, 6, 0],
-    ["a session past 48 bits", ofSession, 12, 1],
-    ["a request of no number", ofSession, 14, 0],
-    ["a request id of a kind that nobody knows", { op: "purge", queue: 1 }, 5, 3],
+    ["a purge with queue id 0", { op: "purge", queue: 1 }, 6, 0],
+    ["a reservation with a queue id", { op: "reserve", name: "orders" }, 6, 1],
+    ["an accept with source queue 0", accepted(1), 12, 0],
+    ["an accept with outbox number 0", accepted(1), 18, 0],
+    ["an accept with origin queue 0", accepted(1), 26, 0],
+    ["an accept with origin sequence 0", accepted(1), 32, 0],
+    ["session id 0", ofSession, 6, 0],
+    ["a session id over 48 bits", ofSession, 12, 1],
+    ["session sequence 0", ofSession, 14, 0],
+    ["an unknown request id tag", { op: "purge", queue: 1 }, 5, 3],
     [
-      "a return that is neither",
+      "an unknown outbox disposition",
       { op: "dropOutbox", queue: 1, through: 5, disposition: "returned" },
       20,
       2,
     ],
-  ])("refuses %s", (_what, command, at, value) => {
+  ])("validation rejects %s", (_what, command, at, value) => {
     const bytes = encodeCommand(command);
     expect(validateCommand(bytes).ok).toBe(true);
     bytes[at] = value;
     expect(validateCommand(bytes).ok).toBe(false);
   });
 
-  it("refuses to take texts away from a queue that is new", () => {
-    const isTaken = (["create", "set"] as const).map((op) => {
+  it("a text removal is rejected in createQueue and accepted in setQueue", () => {
+    const isAccepted = (["create", "set"] as const).map((op) => {
       const command = { op, queue: 1, attributes: {}, tags: new Map([["a", ""]]) };
       // Turn the last text into a removal: drop its empty value and clear its presence flag.
       const bytes = encodeCommand(command).slice(0, -1);
@@ -291,16 +297,18 @@ describe("validateCommand", () => {
       new DataView(bytes.buffer).setUint32(1, bytes.length - 5, true);
       return validateCommand(bytes).ok;
     });
-    expect(isTaken).toEqual([false, true]);
+    expect(isAccepted).toEqual([false, true]);
   });
 
-  it("takes records from the smallest to 4 MiB", () => {
+  it("validation accepts body records from the minimum size up to 4 MiB", () => {
     const most = 4 * 1024 * 1024 - 8;
-    const taken = [24, 25, most, most + 1].map((rest) => validateCommand(sendOfRecord(rest)).ok);
-    expect(taken).toEqual([false, true, true, false]);
+    const isAccepted = [24, 25, most, most + 1].map(
+      (rest) => validateCommand(sendOfRecord(rest)).ok,
+    );
+    expect(isAccepted).toEqual([false, true, true, false]);
   });
 
-  it("reads a command among others", () => {
+  it("validation reads one command at a given offset among several", () => {
     const [first, second] = [COMMANDS[0], COMMANDS[1]].map((each) =>
       each === undefined ? new Uint8Array() : encodeCommand(each),
     );
@@ -312,10 +320,10 @@ describe("validateCommand", () => {
   });
 });
 
-describe("an entry", () => {
+describe("entries", () => {
   const stamp = { clusterTimeMs: clusterTime(7), wallTimeMs: wallTime(8) };
 
-  it("takes 4,096 message operations and not one more", () => {
+  it("an entry holds at most 4,096 message operations", () => {
     const builder = new EntryBuilder();
     const bytes = encodeCommand({ op: "receive", queue: 1, limit: 1_000 });
     for (let i = 0; i < 4; i++) expect(builder.append(bytes, 1_000)).toBe(i);
@@ -328,7 +336,7 @@ describe("an entry", () => {
     expect(readMatchVector(data)).toBeUndefined();
   });
 
-  it("carries a match vector behind its commands", () => {
+  it("an entry carries a match vector after its commands", () => {
     const matchVector = [
       { node: nodeId(1), incarnation: incarnation(2), boot: 3, match: logIndex(4) },
       {
@@ -346,7 +354,7 @@ describe("an entry", () => {
     }
   });
 
-  it("says whether a match vector follows, and how many request ids are remembered", () => {
+  it("the entry flags indicate a match vector and the wide deduplication window", () => {
     const member = { node: nodeId(1), incarnation: incarnation(1), boot: 1, match: logIndex(1) };
     const flags = [undefined, [member]].flatMap((matchVector) =>
       [{ isNarrow: true }, { isNarrow: false }, {}].map(
@@ -358,7 +366,7 @@ describe("an entry", () => {
     expect(flags).toEqual([0, wide, wide, FLAG_MATCH_VECTOR, both, both]);
   });
 
-  it("takes 4,096 commands, and 8 MiB with the largest match vector, and nothing more", () => {
+  it("an entry holds at most 4,096 commands and 8 MiB, including the largest match vector", () => {
     const builder = new EntryBuilder();
     const command = encodeCommand({ op: "purge", queue: 1 });
     for (let i = 0; i < 4_096; i++) expect(builder.append(command, 0)).toBe(i);
@@ -369,14 +377,14 @@ describe("an entry", () => {
 
     const member = { incarnation: incarnation(1), boot: 1, match: logIndex(1) };
     const matchVector = Array.from({ length: 64 }, (_, i) => ({ node: nodeId(i + 1), ...member }));
-    const room = 8 * 1024 * 1024 - 16 - 1 - 64 * 18;
-    builder.append(new Uint8Array(room - 1), 1);
+    const capacity = 8 * 1024 * 1024 - 16 - 1 - 64 * 18;
+    builder.append(new Uint8Array(capacity - 1), 1);
     expect(builder.append(new Uint8Array(2), 1)).toBeUndefined();
     expect(builder.append(new Uint8Array(1), 1)).toBe(1);
     expect(builder.finish({ ...stamp, matchVector }).length).toBe(8 * 1024 * 1024);
   });
 
-  it("has no match vector of more than 64 members", () => {
+  it("a match vector of more than 64 members is rejected", () => {
     const member = { incarnation: incarnation(1), boot: 1, match: logIndex(1) };
     const matchVector = Array.from({ length: 64 }, (_, i) => ({ node: nodeId(i + 1), ...member }));
     const data = encodeEntry([], 5, matchVector);
@@ -387,7 +395,7 @@ describe("an entry", () => {
     expect(readMatchVector(longer)).toBeUndefined();
   });
 
-  it("holds no more memory than a third above its bytes", () => {
+  it("a finished entry retains at most a third more memory than its size", () => {
     const builder = new EntryBuilder();
     for (const size of [0, 9_000, 13_000, 16_000, 40_000]) {
       builder.append(encodeCommand({ op: "send", queue: 1, messages: [{ size }] }), 1);
@@ -399,33 +407,37 @@ describe("an entry", () => {
   it.each<[string, TestCommand, number]>([
     ["a send", { op: "send", queue: 1, messages: [{ size: 1 }] }, 1],
     ["a receive", { op: "receive", queue: 1, limit: 1 }, 1],
-    ["an extension", { op: "extend", queue: 1, leases: [[1, 1, HOURS]] }, 1],
-    ["a standard queue", { op: "create", queue: 1, attributes: { delayMs: 5 } }, 1],
-    ["a change", { op: "set", queue: 1, attributes: { delayMs: 5 } }, 1],
-    ["a name", { op: "reserve", name: "orders" }, 1],
+    ["an extension", { op: "extend", queue: 1, leases: [[1, 1, TWELVE_HOURS]] }, 1],
+    ["the creation of a standard queue", { op: "create", queue: 1, attributes: { delayMs: 5 } }, 1],
+    ["an attribute update", { op: "set", queue: 1, attributes: { delayMs: 5 } }, 1],
+    ["a name reservation", { op: "reserve", name: "orders" }, 1],
     [
       "a send to a FIFO queue",
       { op: "sendFifo", queue: 1, messages: [{ size: 1, group: "g", deduplicationId: "d" }] },
       2,
     ],
-    ["a send with a group", { op: "send", queue: 1, messages: [{ size: 1, group: "g" }] }, 2],
-    ["a receive with an attempt id", { op: "receive", queue: 1, limit: 1, attempt: "a" }, 2],
-    ["a receive with a bound", { op: "receive", queue: 1, limit: 1, inFlightMax: 1 }, 2],
-    ["an extension that revives", revived(5), 2],
-    ["a FIFO queue", { op: "create", queue: 1, attributes: { fifo } }, 2],
-    ["a change of a FIFO queue", { op: "set", queue: 1, attributes: { fifo } }, 2],
     [
-      "a change on a condition",
+      "a send with a message group",
+      { op: "send", queue: 1, messages: [{ size: 1, group: "g" }] },
+      2,
+    ],
+    ["a receive with an attempt id", { op: "receive", queue: 1, limit: 1, attempt: "a" }, 2],
+    ["a receive with an in-flight limit", { op: "receive", queue: 1, limit: 1, inFlightMax: 1 }, 2],
+    ["a reviving extension", revived(5), 2],
+    ["the creation of a FIFO queue", { op: "create", queue: 1, attributes: { fifo } }, 2],
+    ["an update of FIFO attributes", { op: "set", queue: 1, attributes: { fifo } }, 2],
+    [
+      "a conditional update",
       { op: "set", queue: 1, attributes: {}, expected: new Map([["Policy", undefined]]) },
       2,
     ],
     ["a purge with an interval", { op: "purge", queue: 1, intervalMs: 60_000 }, 2],
     ["a move task", { op: "startMove", queue: 1, task: 1 }, 2],
     ["an accepted message", accepted(1), 1],
-    ["an accepted message of a group", { ...accepted(1), group: "g" }, 2],
-    ["a failure", { op: "fail", queue: 1, leases: [[1, 1]] }, 3],
-    ["the second level", { op: "raise", level: 2 }, 3],
-  ])("with %s is of the version that it needs", (_, command, version) => {
+    ["an accepted message with a message group", { ...accepted(1), group: "g" }, 2],
+    ["a fail command", { op: "fail", queue: 1, leases: [[1, 1]] }, 3],
+    ["a raise to feature level 2", { op: "raise", level: 2 }, 3],
+  ])("an entry with %s gets the version that the command requires", (_, command, version) => {
     for (const id of [undefined, "request", { session: 1, count: 1 }]) {
       const purge: TestCommand = { op: "purge", queue: 1 };
       for (const commands of [
@@ -437,7 +449,7 @@ describe("an entry", () => {
     }
   });
 
-  it("says where its bodies are, and their checksums", () => {
+  it("bodyRecordsOf and bodyRecordCrc find the records of an entry and their checksums", () => {
     const data = encodeEntry(COMMANDS, 1_000);
     const records = bodyRecordsOf(data) ?? [];
     const sizes = records.map((at) => {
@@ -450,7 +462,7 @@ describe("an entry", () => {
     expect(bodyRecordsOf(data.subarray(0, data.length - 1))).toBeUndefined();
   });
 
-  it("keeps its bytes when the builder goes on", () => {
+  it("a finished entry is unchanged when the builder is reused", () => {
     const builder = new EntryBuilder();
     const big = encodeCommand({ op: "send", queue: 1, messages: [{ size: 15_000 }] });
     builder.append(big, 1);
@@ -462,37 +474,37 @@ describe("an entry", () => {
   });
 });
 
-describe("a receive's attempt id", () => {
+describe("attemptKeyBytes", () => {
   const receive = { op: "receive", queue: 1, limit: 3 } as const;
 
   it.each<[string, Extract<TestCommand, { readonly op: "receive" }>]>([
     ["alone", receive],
-    ["behind a request id", { ...receive, id: "request" }],
-    ["behind a session's count", { ...receive, id: { session: 1, count: 2 } }],
-    ["behind a bound", { ...receive, inFlightMax: 5 }],
-    ["behind both", { ...receive, inFlightMax: 5, id: "request" }],
-  ])("is found %s", (_, command) => {
-    const tried = encodeCommand({ ...command, attempt: "again" });
-    expect(attemptKeyBytes(tried)).toEqual(keyOf("again"));
+    ["after a hashed request id", { ...receive, id: "request" }],
+    ["after a session request id", { ...receive, id: { session: 1, count: 2 } }],
+    ["after an in-flight limit", { ...receive, inFlightMax: 5 }],
+    ["after a request id and an in-flight limit", { ...receive, inFlightMax: 5, id: "request" }],
+  ])("the attempt id of a receive is found %s", (_, command) => {
+    const withAttempt = encodeCommand({ ...command, attempt: "again" });
+    expect(attemptKeyBytes(withAttempt)).toEqual(keyOf("again"));
     expect(attemptKeyBytes(encodeCommand(command))).toBeUndefined();
   });
 });
 
-describe("promptMessages", () => {
+describe("countUndelayedMessages", () => {
   const messages = [{ size: 0 }, { size: 100, delayMs: 5 }, { size: 7, delayMs: 0 }];
 
-  it("counts the messages of a send that are not delayed, by themselves or by their queue", () => {
+  it("only messages without their own delay or a queue delay count as undelayed", () => {
     const send = encodeCommand({ op: "send", queue: 1, messages, id: "request" });
     expect(promptMessages(send, 0)).toBe(2);
     expect(promptMessages(send, 1_000)).toBe(1);
   });
 
-  it("passes over the groups' keys", () => {
+  it("counting undelayed messages skips message group keys", () => {
     const grouped = messages.map((message) => ({ ...message, group: "g" }));
     expect(promptMessages(encodeCommand({ op: "send", queue: 1, messages: grouped }), 0)).toBe(2);
   });
 
-  it("knows nothing of what a FIFO send makes available, and of other commands", () => {
+  it("FIFO sends and other commands count 0 undelayed messages", () => {
     const fifo = [{ size: 3, group: "g", deduplicationId: "d" }];
     const commands: readonly TestCommand[] = [
       { op: "sendFifo", queue: 1, messages: fifo },

@@ -63,18 +63,18 @@ const NAMES: ReadonlyMap<number, CommandKind> = new Map(
  * bytes.
  */
 export function validateCommand(bytes: Uint8Array, start = 0): ValidateResult {
-  if (start + COMMAND_HEADER_BYTES > bytes.length) return wrong("command cut short");
+  if (start + COMMAND_HEADER_BYTES > bytes.length) return invalid("command header is truncated");
   const head = new ByteReader(bytes, start);
   const kind = NAMES.get(head.u8());
   const length = head.u32();
-  if (kind === undefined) return wrong("unknown command kind");
-  if (length > head.remaining) return wrong("command longer than its bytes");
+  if (kind === undefined) return invalid("unknown command kind");
+  if (length > head.remaining) return invalid("command length exceeds the available bytes");
   const reader = new ByteReader(bytes, head.position, head.position + length);
-  if (!walkRequestId(reader)) return wrong("malformed request id");
+  if (!walkRequestId(reader)) return invalid("malformed request id");
   const queueId = reader.u48();
-  if ((queueId === 0) !== WITHOUT_QUEUE.has(kind)) return wrong("malformed queue id");
+  if ((queueId === 0) !== WITHOUT_QUEUE.has(kind)) return invalid("malformed queue id");
   const operations = walkFields(kind, reader);
-  if (!reader.ok || reader.remaining !== 0) return wrong(`malformed ${kind}`);
+  if (!reader.ok || reader.remaining !== 0) return invalid(`malformed ${kind}`);
   return {
     ok: true,
     kind,
@@ -84,7 +84,7 @@ export function validateCommand(bytes: Uint8Array, start = 0): ValidateResult {
   };
 }
 
-function wrong(error: string): ValidateResult {
+function invalid(error: string): ValidateResult {
   return { ok: false, error };
 }
 
@@ -257,15 +257,15 @@ export function promptMessages(command: Uint8Array, queueDelayMs: number): numbe
   walkRequestId(reader);
   reader.u48();
   const count = walkCount(reader);
-  let prompt = 0;
+  let undelayed = 0;
   for (let i = 0; i < count && reader.ok; i++) {
     const delay = reader.u32();
     const delayMs = delay === QUEUE_DEFAULT ? queueDelayMs : durationMs(delay);
-    if (delayMs === 0) prompt += 1;
+    if (delayMs === 0) undelayed += 1;
     if (kind === "sendGrouped") reader.skip(KEY_BYTES);
     walkRecord(reader);
   }
-  return prompt;
+  return undelayed;
 }
 
 function walkSendFifo(reader: ByteReader): number {
@@ -280,8 +280,8 @@ function walkSendFifo(reader: ByteReader): number {
 function walkRecord(reader: ByteReader): void {
   const rest = reader.u32();
   reader.skip(4);
-  const most = BODY_RECORD_BYTES_MAX - BODY_RECORD_PREFIX_BYTES;
-  if (rest < BODY_RECORD_REST_MIN || rest > most) reader.fail();
+  const restMax = BODY_RECORD_BYTES_MAX - BODY_RECORD_PREFIX_BYTES;
+  if (rest < BODY_RECORD_REST_MIN || rest > restMax) reader.fail();
   reader.skip(rest);
 }
 

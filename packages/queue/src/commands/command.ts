@@ -274,7 +274,7 @@ function begin(writer: ByteWriter, kind: number, requestId: RequestId, queueId: 
       writer.u8(REQUEST_NONE);
       break;
     case "hash":
-      assert(requestId.hash.length === 16, "a request id's hash has 16 bytes");
+      assert(requestId.hash.length === 16, "a request id hash must have 16 bytes");
       writer.u8(REQUEST_HASH);
       writer.raw(requestId.hash);
       break;
@@ -337,7 +337,7 @@ export function encodeSendFifo(writer: ByteWriter, command: SendFifoCommand, crc
 }
 
 function writeKey(writer: ByteWriter, key: Uint8Array): void {
-  assert(key.length === KEY_BYTES, "a key has 16 bytes");
+  assert(key.length === KEY_BYTES, "a group, deduplication or attempt key must have 16 bytes");
   writer.raw(key);
 }
 
@@ -555,7 +555,7 @@ export function encodeInitCluster(
   writer: ByteWriter,
   command: { readonly requestId: RequestId; readonly secret: Uint8Array },
 ): void {
-  assert(command.secret.length === 32, "a cluster secret has 32 bytes");
+  assert(command.secret.length === 32, "the cluster secret must have 32 bytes");
   const start = begin(writer, COMMAND.initCluster, command.requestId, 0);
   writer.raw(command.secret);
   end(writer, start);
@@ -587,7 +587,7 @@ export function encodeDropOutbox(writer: ByteWriter, command: DropOutboxCommand)
 /** Appends a `startMove`. */
 export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): void {
   const start = begin(writer, COMMAND.startMove, command.requestId, command.queueId);
-  assert(command.taskId.length === TASK_ID_BYTES, "a task id has 16 bytes");
+  assert(command.taskId.length === TASK_ID_BYTES, "a move task id must have 16 bytes");
   writer.raw(command.taskId);
   writer.u48(command.destination ?? 0);
   writer.u32(command.perSecond ?? 0);
@@ -597,7 +597,7 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
 /** Appends a `cancelMove`. */
 export function encodeCancelMove(writer: ByteWriter, command: CancelMoveCommand): void {
   const start = begin(writer, COMMAND.cancelMove, command.requestId, command.queueId);
-  assert(command.taskId.length === TASK_ID_BYTES, "a task id has 16 bytes");
+  assert(command.taskId.length === TASK_ID_BYTES, "a move task id must have 16 bytes");
   writer.raw(command.taskId);
   end(writer, start);
 }

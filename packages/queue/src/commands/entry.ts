@@ -91,8 +91,8 @@ export class EntryBuilder {
    * entry.
    */
   append(command: Uint8Array, operations: number): number | undefined {
-    const room = ENTRY_BYTES_MAX - (1 + MATCH_VECTOR_MAX * MATCH_BYTES);
-    if (this.#commands === ENTRY_COMMANDS_MAX || this.#length + command.length > room)
+    const bytesMax = ENTRY_BYTES_MAX - (1 + MATCH_VECTOR_MAX * MATCH_BYTES);
+    if (this.#commands === ENTRY_COMMANDS_MAX || this.#length + command.length > bytesMax)
       return undefined;
     if (this.#operations + operations > ENTRY_OPERATIONS_MAX) return undefined;
     this.#reserve(command.length);

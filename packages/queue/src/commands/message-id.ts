@@ -104,7 +104,7 @@ function mix(key: Uint8Array, queue: number, sequence: number): void {
 
 /** Fills the key cache. Keys are never mutated, so the identity of the array identifies the key. */
 function readKey(key: Uint8Array): void {
-  assert(key.length >= 16, "a message id's key has 16 bytes or more");
+  assert(key.length >= 16, "the key for message ids must have at least 16 bytes");
   for (let w = 0; w < 4; w++) {
     const at = w * 4;
     keyWords[w] =

@@ -8,18 +8,18 @@ import { messageIdBytes, sequenceOfId } from "./message-place.ts";
 const key = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const id48 = fc.integer({ min: 1, max: 2 ** 48 - 1 });
 
-test("an id tells the sequence that it was made of", () => {
+test("sequenceOfId recovers the sequence number from which an id was derived", () => {
   fc.assert(
     fc.property(key, id48, fc.integer({ min: 1, max: 2 ** 34 }), (secret, queue, number) => {
       const id = messageIdBytes(messageId(secret, queueId(queue), sequence(number)));
-      const among = { queue: queueId(queue), end: number + 1 };
-      expect(id && sequenceOfId(secret, id, among)).toBe(number);
+      const range = { queue: queueId(queue), end: number + 1 };
+      expect(id && sequenceOfId(secret, id, range)).toBe(number);
     }),
     { numRuns: 300 },
   );
 });
 
-test("the id of another queue, or of a message that is still to come, tells none", () => {
+test("sequenceOfId finds nothing for an id of another queue or of a future message", () => {
   const secret = new Uint8Array(32).fill(7);
   const id = messageIdBytes(messageId(secret, queueId(3), sequence(50))) ?? new Uint8Array(16);
   expect(sequenceOfId(secret, id, { queue: queueId(3), end: 51 })).toBe(50);
@@ -27,7 +27,7 @@ test("the id of another queue, or of a message that is still to come, tells none
   expect(sequenceOfId(secret, id, { queue: queueId(4), end: 1_000 })).toBeUndefined();
 });
 
-test("only a UUID is an id", () => {
+test("messageIdBytes rejects text that is not a UUID", () => {
   for (const text of ["", "12", "00000000-0000-8000-8000-00000000000g", `${"0".repeat(32)}`]) {
     expect(messageIdBytes(text)).toBeUndefined();
   }

@@ -44,37 +44,37 @@ export function sequenceOfId(
     end,
   }: { readonly queue: QueueId; readonly from?: number; readonly end: number },
 ): Sequence | undefined {
-  const before = begin(key);
+  const before = initialLanes(key);
   absorb(before, queue);
   absorb(before, Math.floor(queue / HIGH));
-  const made = new Uint8Array(MESSAGE_ID_BYTES);
+  const candidate = new Uint8Array(MESSAGE_ID_BYTES);
   for (let high = from / HIGH; high * HIGH < end; high++) {
     // Try all values of the six bits that the UUID version and variant replaced.
     for (let lost = 0; lost < 64; lost++) {
       const after = wordsOf(id);
       after.b = (after.b & ~0xf000) | ((lost & 15) << 12);
       after.c = (after.c & 0x3fff_ffff) | ((lost >>> 4) << 30);
-      release(after, END_WORD, 8);
-      release(after, high, 2);
+      unabsorb(after, END_WORD, 8);
+      unabsorb(after, high, 2);
       for (const low of wordsBetween(before, after)) {
         const sequence = high * HIGH + low;
         if (sequence === 0 || sequence >= end) continue;
-        writeMessageId(key, queue, { sequence, bytes: made, at: 0 });
-        if (made.every((byte, at) => byte === id[at])) return sequence as Sequence;
+        writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
+        if (candidate.every((byte, at) => byte === id[at])) return sequence as Sequence;
       }
     }
   }
   return undefined;
 }
 
-function begin(key: Uint8Array): Lanes {
+function initialLanes(key: Uint8Array): Lanes {
   const { a, b, c, d } = wordsOf(key, true);
   return { a: a ^ 0x736f6d65, b: b ^ 0x646f7261, c: c ^ 0x6c796765, d: d ^ 0x74656462 };
 }
 
-function wordsOf(bytes: Uint8Array, isLittle = false): Lanes {
+function wordsOf(bytes: Uint8Array, isLittleEndian = false): Lanes {
   const view = new DataView(bytes.buffer, bytes.byteOffset, MESSAGE_ID_BYTES);
-  const word = (at: number): number => view.getInt32(at * 4, isLittle);
+  const word = (at: number): number => view.getInt32(at * 4, isLittleEndian);
   return { a: word(0), b: word(1), c: word(2), d: word(3) };
 }
 
@@ -83,48 +83,48 @@ function absorb(lanes: Lanes, word: number): void {
   lanes.d ^= word;
   for (let round = 0; round < 2; round++) {
     lanes.a = (lanes.a + lanes.b) | 0;
-    lanes.b = left(lanes.b, 5) ^ lanes.a;
-    lanes.a = left(lanes.a, 16);
+    lanes.b = rotateLeft(lanes.b, 5) ^ lanes.a;
+    lanes.a = rotateLeft(lanes.a, 16);
     lanes.c = (lanes.c + lanes.d) | 0;
-    lanes.d = left(lanes.d, 8) ^ lanes.c;
+    lanes.d = rotateLeft(lanes.d, 8) ^ lanes.c;
     lanes.a = (lanes.a + lanes.d) | 0;
-    lanes.d = left(lanes.d, 7) ^ lanes.a;
+    lanes.d = rotateLeft(lanes.d, 7) ^ lanes.a;
     lanes.c = (lanes.c + lanes.b) | 0;
-    lanes.b = left(lanes.b, 13) ^ lanes.c;
-    lanes.c = left(lanes.c, 16);
+    lanes.b = rotateLeft(lanes.b, 13) ^ lanes.c;
+    lanes.c = rotateLeft(lanes.c, 16);
   }
   lanes.a ^= word;
 }
 
 /** The inverse of `absorb`, for a known word. */
-function release(lanes: Lanes, word: number, rounds: number): void {
+function unabsorb(lanes: Lanes, word: number, rounds: number): void {
   lanes.a ^= word;
   for (let round = 0; round < rounds; round++) {
-    lanes.c = left(lanes.c, 16);
-    lanes.b = left(lanes.b ^ lanes.c, 19);
+    lanes.c = rotateLeft(lanes.c, 16);
+    lanes.b = rotateLeft(lanes.b ^ lanes.c, 19);
     lanes.c = (lanes.c - lanes.b) | 0;
-    lanes.d = left(lanes.d ^ lanes.a, 25);
+    lanes.d = rotateLeft(lanes.d ^ lanes.a, 25);
     lanes.a = (lanes.a - lanes.d) | 0;
-    lanes.d = left(lanes.d ^ lanes.c, 24);
+    lanes.d = rotateLeft(lanes.d ^ lanes.c, 24);
     lanes.c = (lanes.c - lanes.d) | 0;
-    lanes.a = left(lanes.a, 16);
-    lanes.b = left(lanes.b ^ lanes.a, 27);
+    lanes.a = rotateLeft(lanes.a, 16);
+    lanes.b = rotateLeft(lanes.b ^ lanes.a, 27);
     lanes.a = (lanes.a - lanes.b) | 0;
   }
   lanes.d ^= word;
 }
 
-function left(word: number, bits: number): number {
+function rotateLeft(word: number, bits: number): number {
   return (word << bits) | (word >>> (32 - bits));
 }
 
 /** Returns the candidate words that lead from `before` to `after`. The caller must discard false positives. */
 function wordsBetween(before: Lanes, after: Lanes): number[] {
   // x is the word xor `before.d`. Lane c after the first addition of the second round is known without x.
-  const last = left(after.c, 16);
-  const c = (last - left(after.b ^ last, 19)) | 0;
-  const m = (before.c + (left(before.b, 5) ^ (before.a + before.b))) | 0;
-  const k = left(left(after.d ^ after.a ^ before.d, 25) ^ c, 24);
+  const last = rotateLeft(after.c, 16);
+  const c = (last - rotateLeft(after.b ^ last, 19)) | 0;
+  const m = (before.c + (rotateLeft(before.b, 5) ^ (before.a + before.b))) | 0;
+  const k = rotateLeft(rotateLeft(after.d ^ after.a ^ before.d, 25) ^ c, 24);
   const words: number[] = [];
   for (let guess = 0; guess < 4; guess++) {
     const x = solve({ c, m, k }, guess);

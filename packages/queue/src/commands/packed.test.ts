@@ -26,17 +26,17 @@ const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), {
 });
 const sender = fc.constantFrom("", "anonymous", "ünïcode");
 
-function written(write: (writer: ByteWriter) => void): string {
+function encodedHex(write: (writer: ByteWriter) => void): string {
   const writer = new ByteWriter();
   write(writer);
   return hex(writer.view());
 }
 
 describe("packed sends", () => {
-  it("are the same command as the messages one by one", () => {
+  it("a packed send encodes to the same bytes as a send of individual messages", () => {
     fc.assert(
       fc.property(bodies, sender, (all, from) => {
-        const about = { requestId, queueId: queueId(3) };
+        const common = { requestId, queueId: queueId(3) };
         const sentAtMs = wallTime(1_700_000_000_123);
         const packed = {
           bodies: Uint8Array.from(all.flatMap((body) => [...body])),
@@ -52,15 +52,15 @@ describe("packed sends", () => {
           traceHeader: undefined,
           attributes: [],
         }));
-        expect(written((w) => encodePackedSend(w, { ...about, ...packed }, crc32))).toBe(
-          written((w) => encodeSend(w, { ...about, messages }, crc32)),
+        expect(encodedHex((w) => encodePackedSend(w, { ...common, ...packed }, crc32))).toBe(
+          encodedHex((w) => encodeSend(w, { ...common, messages }, crc32)),
         );
       }),
     );
   });
 });
 
-describe("a plain record", () => {
+describe("plain records", () => {
   const record = {
     body: encodeUtf8("hello"),
     sentAtMs: wallTime(1_700_000_000_123),
@@ -75,7 +75,7 @@ describe("a plain record", () => {
     return writer.take();
   };
 
-  it("is read without being decoded", () => {
+  it("readPlainRecord locates the fields of a plain record without decoding it", () => {
     const bytes = bytesOf({});
     const into = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
     expect(readPlainRecord(bytes, into)).toBe(true);
@@ -86,18 +86,18 @@ describe("a plain record", () => {
   });
 
   it.each([
-    ["a digest", { bodyMd5: new Uint8Array(16).fill(1) }],
-    ["a trace header", { traceHeader: "t" }],
-    ["an attribute", { attributes: [{ name: "a", type: "String", value: encodeUtf8("v") }] }],
-    ["a long sender", { sender: "s".repeat(200) }],
-  ])("has no %s", (_, change) => {
+    ["digest", { bodyMd5: new Uint8Array(16).fill(1) }],
+    ["trace header", { traceHeader: "t" }],
+    ["message attribute", { attributes: [{ name: "a", type: "String", value: encodeUtf8("v") }] }],
+    ["long sender", { sender: "s".repeat(200) }],
+  ])("a record with a %s is not a plain record", (_, change) => {
     const into = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
     expect(readPlainRecord(bytesOf(change), into)).toBe(false);
   });
 });
 
 describe("packed ids", () => {
-  it("are the bytes of the texts", () => {
+  it("packed message ids are the bytes of the textual ids", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 2 ** 47 }),
@@ -129,7 +129,7 @@ describe("packed receipts", () => {
   };
   const run = { ...packReceipts(grant, columns), tail: grantMac(grant, mac) };
 
-  it("make the same handles", () => {
+  it("packed receipts assemble into the same receipt handles", () => {
     const handles = encodeGrantReceipts(grant, columns, { mac16: run.tail });
     handles.forEach((handle, i) => {
       const part = run.parts.subarray(i * RECEIPT_PART_BYTES, (i + 1) * RECEIPT_PART_BYTES);
@@ -139,20 +139,20 @@ describe("packed receipts", () => {
     });
   });
 
-  it("are the same tombstone as the leases one by one", () => {
+  it("a packed tombstone encodes to the same bytes as a tombstone of individual leases", () => {
     expect(decodeReceiptRun(run, mac)).toEqual({ ok: true, grant });
-    const about = { requestId, queueId: queueId(5) };
+    const common = { requestId, queueId: queueId(5) };
     const leases = Array.from({ length: 300 }, (_, i) => ({
       sequence: sequence(columns.sequences[i] ?? 0),
       token: fencingToken(columns.tokens[i] ?? 0),
     }));
     const runs = [{ grantFirst: grant.grantFirst, parts: run.parts }];
-    expect(written((w) => encodePackedTombstone(w, { ...about, runs }))).toBe(
-      written((w) => encodeTombstone(w, { ...about, leases })),
+    expect(encodedHex((w) => encodePackedTombstone(w, { ...common, runs }))).toBe(
+      encodedHex((w) => encodeTombstone(w, { ...common, leases })),
     );
   });
 
-  it("are refused when a byte of the head or the tail is another", () => {
+  it("packed receipts are rejected if any byte of the head or the MAC is changed", () => {
     for (const part of ["head", "tail"] as const) {
       for (let at = 0; at < run[part].length; at++) {
         const changed = run[part].slice();
@@ -163,14 +163,14 @@ describe("packed receipts", () => {
   });
 
   it.each([
-    ["a part that is not whole", new Uint8Array(7)],
-    ["a token past the grant", Uint8Array.of(1, 0, 0, 0, 0, 0, 0x2c, 1)],
-    ["a message without a sequence", new Uint8Array(8)],
-  ])("are refused with %s", (_, parts) => {
+    ["a truncated part", new Uint8Array(7)],
+    ["a token outside the grant", Uint8Array.of(1, 0, 0, 0, 0, 0, 0x2c, 1)],
+    ["sequence number 0", new Uint8Array(8)],
+  ])("packed receipts with %s are rejected", (_, parts) => {
     expect(decodeReceiptRun({ ...run, parts }, mac).ok).toBe(false);
   });
 
-  it("never throw on garbage", () => {
+  it("decoding packed receipts rejects random bytes without throwing", () => {
     const bytes = fc.uint8Array({ maxLength: 40 });
     fc.assert(
       fc.property(bytes, bytes, bytes, (head, parts, tail) => {

@@ -27,17 +27,17 @@ const receipts: fc.Arbitrary<Receipt> = fc
     count: fc.integer({ min: 1, max: 1_000 }),
     place: fc.nat(999),
   })
-  .map(({ group, queue, number, first, count, place }) => ({
+  .map(({ group, queue, number, first, count, place: index }) => ({
     group: groupId(group),
     queueId: queueId(queue),
     sequence: sequence(number),
-    token: fencingToken(first + (place % count)),
+    token: fencingToken(first + (index % count)),
     grantFirst: fencingToken(first),
     grantCount: count,
   }));
 
-describe("a receipt handle", () => {
-  it("tells its lease again", () => {
+describe("receipt handles", () => {
+  it("a receipt handle decodes to the lease that it was made from", () => {
     fc.assert(
       fc.property(receipts, (receipt) => {
         const text = encodeReceipt(receipt, grantMac(receipt, mac));
@@ -48,7 +48,7 @@ describe("a receipt handle", () => {
     );
   });
 
-  it("with one character changed in what the MAC covers, or under another key, is refused", () => {
+  it("a receipt handle is rejected if an authenticated character is changed or the key differs", () => {
     fc.assert(
       fc.property(receipts, fc.nat(21), (receipt, at) => {
         const text = encodeReceipt(receipt, grantMac(receipt, mac));
@@ -62,7 +62,7 @@ describe("a receipt handle", () => {
     );
   });
 
-  it("is never made of garbage, and garbage never throws", () => {
+  it("decodeReceipt rejects random text without throwing", () => {
     const garbage = fc.oneof(
       fc.string({ maxLength: 300 }),
       fc.base64String(),
@@ -76,7 +76,7 @@ describe("a receipt handle", () => {
   });
 });
 
-describe("a receipt handle of an earlier version", () => {
+describe("the receipt handle format", () => {
   const leased: Receipt = {
     group: groupId(0x0102),
     queueId: queueId(0x0304_0506_0708),
@@ -86,14 +86,14 @@ describe("a receipt handle of an earlier version", () => {
     grantCount: 300,
   };
 
-  it("is still taken", () => {
+  it("a receipt handle issued by an earlier version is still accepted", () => {
     const text = "AQIBCAcGBQQDFBMSERAPLAEODQwLCgkBAanWUyCz3NXNwHoSooRZA_w";
     expect(encodeReceipt(leased, grantMac(leased, mac))).toBe(text);
     expect(decodeReceipt(text, mac)).toEqual({ ok: true, receipt: leased });
   });
 
   /** Builds a handle with some bytes changed and a valid MAC. */
-  function made(changes: readonly (readonly [at: number, value: number])[]): string {
+  function withChangedBytes(changes: readonly (readonly [at: number, value: number])[]): string {
     const bytes = Buffer.from(encodeReceipt(leased, grantMac(leased, mac)), "base64url");
     for (const [at, value] of changes) bytes[at] = value;
     bytes.set(mac(bytes.subarray(0, 17)).subarray(0, 16), 25);
@@ -102,31 +102,31 @@ describe("a receipt handle of an earlier version", () => {
 
   const zeroes = (from: number) => Array.from({ length: 6 }, (_, i) => [from + i, 0] as const);
   it.each([
-    ["of another version", [[0, 2]]],
-    ["of no queue", zeroes(3)],
-    ["of no lease", zeroes(9)],
-    ["of leases past 48 bits", Array.from({ length: 6 }, (_, i) => [9 + i, 255] as const)],
-    ["of no message", zeroes(17)],
-    ["of a lease past its grant", [[23, 300 - 256]]],
-  ] as const)("is refused when it is %s", (_, changes) => {
-    expect(decodeReceipt(made([]), mac).ok).toBe(true);
-    expect(decodeReceipt(made(changes), mac).ok).toBe(false);
+    ["an unknown version", [[0, 2]]],
+    ["queue id 0", zeroes(3)],
+    ["first token 0", zeroes(9)],
+    ["tokens over 48 bits", Array.from({ length: 6 }, (_, i) => [9 + i, 255] as const)],
+    ["sequence number 0", zeroes(17)],
+    ["a token outside its grant", [[23, 300 - 256]]],
+  ] as const)("a receipt handle with a valid MAC and %s is rejected", (_, changes) => {
+    expect(decodeReceipt(withChangedBytes([]), mac).ok).toBe(true);
+    expect(decodeReceipt(withChangedBytes(changes), mac).ok).toBe(false);
   });
 
-  it("is not looked at when it is as long as none", () => {
+  it("a receipt handle over 200 characters is rejected without being decoded", () => {
     const base64 = {
       encode: (): string => "",
       decode: (): Uint8Array => {
-        throw new Error("looked at");
+        throw new Error("decode was called");
       },
     };
-    expect(() => decodeReceipt("A".repeat(200), mac, base64)).toThrow("looked at");
+    expect(() => decodeReceipt("A".repeat(200), mac, base64)).toThrow("decode was called");
     expect(decodeReceipt("A".repeat(201), mac, base64).ok).toBe(false);
   });
 });
 
-describe("a message id", () => {
-  it("is a UUID that queue and sequence determine, and the key", () => {
+describe("message ids", () => {
+  it("a message id is a UUID determined by the key, the queue and the sequence number", () => {
     const id = messageId(key, queueId(1), sequence(1));
     expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
     expect(messageId(key, queueId(1), sequence(1))).toBe(id);
@@ -139,7 +139,7 @@ describe("a message id", () => {
     );
   });
 
-  it("differs between neighbours in most of its bits", () => {
+  it("the ids of consecutive messages differ in most digits", () => {
     const seen = new Set<string>();
     let equal = 0;
     for (let queue = 1; queue <= 20; queue++) {

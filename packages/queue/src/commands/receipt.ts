@@ -132,13 +132,13 @@ export function decodeReceiptRun(
   mac: Mac,
 ): ReceiptRunDecode {
   const { head, parts, tail } = run;
-  if (head.length !== GRANT_BYTES || tail.length !== MAC_BYTES) return NOT_OURS;
-  if (parts.length % RECEIPT_PART_BYTES !== 0) return NOT_OURS;
+  if (head.length !== GRANT_BYTES || tail.length !== MAC_BYTES) return INVALID;
+  if (parts.length % RECEIPT_PART_BYTES !== 0) return INVALID;
   const grant = readGrant(head, tail, mac);
-  if (grant === undefined) return NOT_OURS;
+  if (grant === undefined) return INVALID;
   for (let at = 0; at < parts.length; at += RECEIPT_PART_BYTES) {
-    if (readNumber(parts, at, 6) === 0) return NOT_OURS;
-    if (readNumber(parts, at + 6, 2) >= grant.grantCount) return NOT_OURS;
+    if (readNumber(parts, at, 6) === 0) return INVALID;
+    if (readNumber(parts, at + 6, 2) >= grant.grantCount) return INVALID;
   }
   return { ok: true, grant };
 }
@@ -168,12 +168,12 @@ export function decodeReceipt(
   base64: Base64Url = BASE64_URL,
 ): ReceiptDecode {
   const bytes = text.length > RECEIPT_TEXT_MAX ? undefined : base64.decode(text);
-  if (bytes === undefined || bytes.length !== RECEIPT_BYTES) return NOT_OURS;
+  if (bytes === undefined || bytes.length !== RECEIPT_BYTES) return INVALID;
   const tail = bytes.subarray(GRANT_BYTES + 8);
   const grant = readGrant(bytes.subarray(0, GRANT_BYTES), tail, mac);
   const sequenceNumber = readNumber(bytes, GRANT_BYTES, 6);
   const offset = readNumber(bytes, GRANT_BYTES + 6, 2);
-  if (grant === undefined || sequenceNumber === 0 || offset >= grant.grantCount) return NOT_OURS;
+  if (grant === undefined || sequenceNumber === 0 || offset >= grant.grantCount) return INVALID;
   return {
     ok: true,
     receipt: {
@@ -184,7 +184,7 @@ export function decodeReceipt(
   };
 }
 
-const NOT_OURS: { readonly ok: false } = { ok: false };
+const INVALID: { readonly ok: false } = { ok: false };
 
 function writeGrant(bytes: Uint8Array, grant: Grant): void {
   bytes[0] = VERSION;
