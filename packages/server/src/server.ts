@@ -30,10 +30,10 @@ import { StartReserve } from "./host/start-reserve.ts";
 import { measureSyncMode, type SyncMeasurement } from "./host/sync-mode.ts";
 import { ClientPort } from "./lifecycle/client-port.ts";
 import { Driver } from "./lifecycle/driver.ts";
-import { Encryption } from "./lifecycle/encryption.ts";
-import { NodeWatch } from "./lifecycle/node-watch.ts";
+import { NodeTls } from "./lifecycle/encryption.ts";
+import { NodeMonitor } from "./lifecycle/node-watch.ts";
 import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
-import { type Leaving, leave } from "./lifecycle/shutdown.ts";
+import { drainNode, type ShutdownSteps } from "./lifecycle/shutdown.ts";
 import { forgetOldNodes } from "./members/after-restore.ts";
 import { Draining } from "./members/draining.ts";
 import { SelfPortrait } from "./members/node-info.ts";
@@ -102,7 +102,7 @@ class ServerNode implements RunningServer {
   });
   readonly #conditions: Conditions;
   readonly #access: NodeAccess;
-  readonly #encryption: Encryption;
+  readonly #encryption: NodeTls;
   readonly #spare: SpareDescriptors;
   readonly #startReserve: StartReserve;
   readonly #driver: Driver;
@@ -112,7 +112,7 @@ class ServerNode implements RunningServer {
   readonly #peers: Transport;
   readonly #clients: ClientPort;
   readonly #disk: NodeDisk;
-  readonly #monitor: NodeWatch;
+  readonly #monitor: NodeMonitor;
   #end: (reason: string | undefined) => void = () => undefined;
   #openError: KQueueyError | undefined;
   #releaseLock: (() => Promise<void>) | undefined;
@@ -133,7 +133,7 @@ class ServerNode implements RunningServer {
     this.#conditions = new Conditions(logger, () => nodeClock.monotonicMs());
     const all = config.logLevel === "debug";
     this.#callLog = new CallLog({ logger, all, monotonicMs: () => nodeClock.monotonicMs() });
-    this.#encryption = new Encryption(config, { conditions: this.#conditions, logger });
+    this.#encryption = new NodeTls(config, { conditions: this.#conditions, logger });
     this.#spare = new SpareDescriptors((code) => {
       this.#conditions.meet("descriptors.short", { code, advice: MORE_DESCRIPTORS });
     });
@@ -162,7 +162,7 @@ class ServerNode implements RunningServer {
     });
     this.#clients = this.#makeClientPort();
     this.#encryption.onRenewed = (certificate) => this.#clients.renew(certificate);
-    this.#monitor = new NodeWatch({
+    this.#monitor = new NodeMonitor({
       engine: this.#engine,
       driver: this.#driver,
       conditions: this.#conditions,
@@ -231,7 +231,7 @@ class ServerNode implements RunningServer {
   reload(): void {
     this.#logger.info("node.reload", {});
     this.#access.reload();
-    this.#encryption.look();
+    this.#encryption.reload();
   }
 
   stop(): Promise<void> {
@@ -248,7 +248,7 @@ class ServerNode implements RunningServer {
   #makeEngine(): NodeEngine {
     const reporter = new SelfPortrait(this.#config.storageDirectory, () => ({
       version: this.#version,
-      certificateEndsAtMs: this.#encryption.endsAtMs,
+      certificateEndsAtMs: this.#encryption.expiresAtMs,
     }));
     return new NodeEngine(
       engineConfig(this.#config, {
@@ -302,7 +302,7 @@ class ServerNode implements RunningServer {
       callLog: this.#callLog,
       health: {
         unreadyReason: () => this.#unreadyReason(),
-        longestTurn: () => this.#driver.longestTurn,
+        longestTurn: () => this.#driver.longestIteration,
         log: () => engine.log,
         conditions: () => this.#conditionNames(),
       },
@@ -421,7 +421,7 @@ class ServerNode implements RunningServer {
     this.#monitor.stop();
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
-      await leave(this.#shutdownSteps(), { noticeMs, drainMs });
+      await drainNode(this.#shutdownSteps(), { noticeMs, drainMs });
     }
     await this.#peers.close();
     await new Promise<void>((resolve) => this.#engine.stop(resolve));
@@ -432,7 +432,7 @@ class ServerNode implements RunningServer {
     this.#end(undefined);
   }
 
-  #shutdownSteps(): Leaving {
+  #shutdownSteps(): ShutdownSteps {
     const engine = this.#engine;
     const others = engine.members.filter(({ id }) => id !== this.#config.nodeId);
     const reachablePeers = (): number => others.filter(({ id }) => this.#peers.isUp(id)).length;
@@ -445,7 +445,7 @@ class ServerNode implements RunningServer {
         const role = engine.replica(CATALOGUE)?.role;
         return role === undefined || role.role !== "leader" || reachablePeers() === 0;
       },
-      hasMajority: () => (reachablePeers() + 1) * 2 > others.length + 1,
+      hasQuorum: () => (reachablePeers() + 1) * 2 > others.length + 1,
       close: (graceMs) => this.#clients.close(graceMs),
     };
   }

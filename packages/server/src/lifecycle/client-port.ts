@@ -62,7 +62,7 @@ import { exposeNode, type NodeFacts } from "../observe/metrics/node-metrics.ts";
 type HealthSources = Parameters<typeof createHealthHandlers>[0];
 
 /** Dependencies of `ClientPort`. */
-export interface ClientPortParts {
+export interface ClientPortDeps {
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
@@ -86,7 +86,7 @@ export interface ClientPortParts {
 /** Wires the broker, authentication and API handlers to one HTTP listener. */
 export class ClientPort {
   readonly #config: ServerConfig;
-  readonly #deps: ClientPortParts;
+  readonly #deps: ClientPortDeps;
   readonly #calls: CallMetrics;
   readonly #stopping = new AbortController();
   /** The broker without authorization checks, for the node's own calls. */
@@ -97,7 +97,7 @@ export class ClientPort {
   readonly #listener: Listener;
   #streamStopped: Promise<void> | undefined;
 
-  constructor(config: ServerConfig, deps: ClientPortParts) {
+  constructor(config: ServerConfig, deps: ClientPortDeps) {
     this.#config = config;
     this.#deps = deps;
     this.#calls = new CallMetrics(() => nodeClock.monotonicMs(), deps.callLog);

@@ -18,13 +18,13 @@ const ITERATION_MIN_MS = 2;
 const ITERATION_WINDOW_MS = 60_000;
 
 /** How long one engine iteration blocked the event loop. */
-export interface LongestTurn {
+export interface LongestIteration {
   readonly wallMs: number;
   /** Upper bound on this thread's CPU time during the iteration. The rest was spent waiting for a processor. */
   readonly cpuMs: number;
 }
 
-const NO_ITERATION: LongestTurn = { wallMs: 0, cpuMs: 0 };
+const NO_ITERATION: LongestIteration = { wallMs: 0, cpuMs: 0 };
 
 /** The engine, as the driver sees it. */
 export interface Driven {
@@ -43,8 +43,8 @@ export class Driver {
   #lastTickMs = 0;
   #longestGapMs = 0;
   /** The longest iterations of the current and the previous window. */
-  #longest: LongestTurn = NO_ITERATION;
-  #previousLongest: LongestTurn = NO_ITERATION;
+  #longest: LongestIteration = NO_ITERATION;
+  #previousLongest: LongestIteration = NO_ITERATION;
   #windowEndsMs = 0;
   readonly #threadTime: () => number = threadTime();
   #threadMsBefore = 0;
@@ -93,7 +93,7 @@ export class Driver {
   }
 
   /** The longest engine iteration of the last one to two minutes. */
-  get longestTurn(): LongestTurn {
+  get longestIteration(): LongestIteration {
     return {
       wallMs: Math.max(this.#longest.wallMs, this.#previousLongest.wallMs),
       cpuMs: Math.max(this.#longest.cpuMs, this.#previousLongest.cpuMs),

@@ -12,7 +12,7 @@ const EXPIRY_WARNING_MS = 14 * 86_400_000;
 const RELOAD_INTERVAL_MS = 60_000;
 
 /** Holds the current certificates, polls their directories and raises a condition before they expire. */
-export class Encryption {
+export class NodeTls {
   readonly #conditions: Conditions;
   readonly #folders: CertificateFolder[] = [];
   readonly #clients: CertificateFolder | undefined;
@@ -68,7 +68,7 @@ export class Encryption {
   }
 
   /** The wall-clock time at which the first certificate expires, or undefined without TLS. */
-  get endsAtMs(): number | undefined {
+  get expiresAtMs(): number | undefined {
     const ends = this.#folders.map(({ credentials }) => credentials.endsAtMs);
     return ends.length === 0 ? undefined : Math.min(...ends);
   }
@@ -78,13 +78,13 @@ export class Encryption {
     const nowMs = nodeClock.monotonicMs();
     if (nowMs < this.#nextReloadMs) return;
     this.#nextReloadMs = nowMs + RELOAD_INTERVAL_MS;
-    this.look();
+    this.reload();
   }
 
   /** Reloads the certificates from disk and updates the expiry condition. */
-  look(): void {
+  reload(): void {
     for (const folder of this.#folders) folder.look();
-    const { endsAtMs: expiresAtMs } = this;
+    const { expiresAtMs } = this;
     const expiresSoon =
       expiresAtMs !== undefined && expiresAtMs - nodeClock.nowMs() < EXPIRY_WARNING_MS;
     const fields = expiresAtMs === undefined ? {} : { endsAt: dateOf({ endsAtMs: expiresAtMs }) };

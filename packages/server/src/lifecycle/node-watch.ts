@@ -12,7 +12,7 @@ import type { OwnZone } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";
-import type { Encryption } from "./encryption.ts";
+import type { NodeTls } from "./encryption.ts";
 
 const CHECK_INTERVAL_MS = 1_000;
 /**
@@ -25,25 +25,25 @@ const LOST_MESSAGES_ADVICE =
   "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
 
 /** Dependencies of `NodeMonitor`. */
-export interface Watched {
+export interface NodeMonitorDeps {
   readonly engine: NodeEngine;
   readonly driver: Driver;
   readonly conditions: Conditions;
   readonly draining: Draining;
   readonly zone: OwnZone;
   readonly startReserve: StartReserve;
-  readonly encryption: Encryption;
+  readonly encryption: NodeTls;
   readonly access: NodeAccess;
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
 }
 
 /** Owns the timer of the periodic checks. */
-export class NodeWatch {
-  readonly #deps: Watched;
+export class NodeMonitor {
+  readonly #deps: NodeMonitorDeps;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(deps: Watched) {
+  constructor(deps: NodeMonitorDeps) {
     this.#deps = deps;
   }
 

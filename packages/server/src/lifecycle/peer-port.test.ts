@@ -4,7 +4,7 @@ import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { CATALOGUE } from "../broker/directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { judge } from "./peer-port.ts";
+import { admitPeer } from "./peer-port.ts";
 
 test("a node is told that it was removed only after the removal is committed", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
@@ -25,8 +25,8 @@ test("a node is told that it was removed only after the removal is committed", a
   });
   cluster.advance(20);
   expect(leader.engine.roster.judge(id, incarnation(1))).toBe("removed-node");
-  expect(judge(leader.engine, id, incarnation(1))).toBe("welcome");
+  expect(admitPeer(leader.engine, id, incarnation(1))).toBe("welcome");
   cluster.restart(other);
   cluster.advance(5_000);
-  expect(judge(leader.engine, id, incarnation(1))).toBe("removed-node");
+  expect(admitPeer(leader.engine, id, incarnation(1))).toBe("removed-node");
 });

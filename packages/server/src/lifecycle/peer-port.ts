@@ -25,7 +25,7 @@ const PATIENT_BYTES_MAX = 32 * MIB;
 const SILENT_MIN_MS = 2_000;
 
 /** Dependencies of `createPeerPort`. */
-export interface PeerPortParts {
+export interface PeerPortDeps {
   /** Defaults to plaintext TCP. */
   readonly sockets?: PeerSockets | undefined;
   readonly engine: NodeEngine;
@@ -48,7 +48,7 @@ export function peersOf(members: readonly MemberAddress[], self: number): readon
  * Decides whether to admit a connecting node. A node that is told it was removed stops permanently, so that verdict is
  * given only once the removal is committed. An entry that exists only in this node's log could still be truncated.
  */
-export function judge(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
+export function admitPeer(engine: NodeEngine, from: NodeId, admission: Incarnation): Admission {
   const verdict = engine.roster.judge(from, admission);
   const raft = engine.replica(CATALOGUE)?.raft;
   if (verdict !== "removed-node" || raft === undefined) return verdict;
@@ -57,7 +57,7 @@ export function judge(engine: NodeEngine, from: NodeId, admission: Incarnation):
 }
 
 /** Creates the transport for peer connections. The caller opens it. */
-export function createPeerPort(config: ServerConfig, deps: PeerPortParts): Transport {
+export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transport {
   const { engine, onAcceptError } = deps;
   const log = new PeerLog(
     deps.logger,
@@ -77,7 +77,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortParts): Trans
       silentAfterMs: Math.max(SILENT_MIN_MS, 3 * config.electionTimeoutMs),
       nonce: nodeRandom.nextU32() * 0x1_0000 + (nodeRandom.nextU32() & 0xffff),
       incarnation: () => engine.incarnation,
-      judge: (from, incarnation) => judge(engine, from, incarnation),
+      judge: (from, incarnation) => admitPeer(engine, from, incarnation),
     },
     {
       onFrame: (from, channel, frame) => engine.onFrame(from, channel, frame),

@@ -6,7 +6,7 @@
  */
 
 /** The timeouts of a graceful shutdown. */
-export interface StoppingTimes {
+export interface ShutdownOptions {
   /** How long the port stays open for clients and load balancers that have not yet noticed the shutdown. */
   readonly noticeMs: number;
   /** The time limit of the whole shutdown. */
@@ -14,7 +14,7 @@ export interface StoppingTimes {
 }
 
 /** The operations on the node that the shutdown sequence uses. */
-export interface Leaving {
+export interface ShutdownSteps {
   /** Tells stream clients to reconnect to another node. */
   goAway(): void;
   /** Starts transferring leadership. */
@@ -26,7 +26,7 @@ export interface Leaving {
   /** True if another node is the leader, or no other node is reachable. */
   hasSuccessor(): boolean;
   /** True if a quorum is reachable, so that calls can still complete. */
-  hasMajority(): boolean;
+  hasQuorum(): boolean;
   /**
    * Stops accepting connections and aborts unfinished requests after `graceMs`. A later call may shorten the grace
    * period.
@@ -43,14 +43,14 @@ const FINAL_RESPONSES_MS = 500;
 const POLL_INTERVAL_MS = 10;
 
 /** Runs the shutdown sequence. Resolves when the client port is closed. */
-export async function leave(node: Leaving, times: StoppingTimes): Promise<void> {
+export async function drainNode(node: ShutdownSteps, times: ShutdownOptions): Promise<void> {
   const beganMs = performance.now();
   const leftMs = (): number => Math.max(0, beganMs + times.drainMs - performance.now());
   node.goAway();
   node.resign();
   await until(() => node.hasSuccessor(), Math.min(SUCCESSOR_WAIT_MS, leftMs()));
   const noticeLeftMs = beganMs + times.noticeMs - performance.now();
-  await until(() => !node.hasMajority(), Math.min(noticeLeftMs, leftMs()));
+  await until(() => !node.hasQuorum(), Math.min(noticeLeftMs, leftMs()));
   let isClosed = false;
   const closed = node.close(leftMs()).then(() => {
     isClosed = true;
@@ -60,7 +60,7 @@ export async function leave(node: Leaving, times: StoppingTimes): Promise<void> 
     // Repeated, because a request that was still being read may have become a long poll since.
     node.endPolls();
     const nowMs = performance.now();
-    if (node.hasMajority()) quorumAtMs = nowMs;
+    if (node.hasQuorum()) quorumAtMs = nowMs;
     return isClosed || nowMs - quorumAtMs >= NO_QUORUM_TIMEOUT_MS;
   }, leftMs());
   if (!isClosed) {

@@ -101,7 +101,7 @@ class Link implements StreamEnd {
     const pong = (): void => this.#whileOpen(() => this.#owners.client.ponged());
     this.#toNode(() =>
       this.#whileOpen(() => {
-        this.#connection.onHeard();
+        this.#connection.onActivity();
         this.#toClient(pong);
       }),
     );

@@ -26,7 +26,7 @@ import {
   toReceivedMessage,
   toSendResults,
 } from "./translate.ts";
-import { watched } from "./watching.ts";
+import { watchResults } from "./watching.ts";
 
 /** Takes over a delivery whose response is about to be written, and reports the outcome of the write to it. */
 export type DeliveryTracker = (delivery: Delivery) => void;
@@ -79,7 +79,12 @@ export function registerServices(
     context: HandlerContext,
     call: (caller: Caller) => Promise<MessageInitShape<Schema>>,
   ): AsyncIterable<MessageShape<Schema>> =>
-    watched({ schema, look: () => run(context, call), gone: context.signal, stopping });
+    watchResults({
+      schema,
+      poll: () => run(context, call),
+      disconnected: context.signal,
+      stopping,
+    });
   const administration = createAdministration(broker);
   router.service(QueueService, {
     ...administrativeMethods(administration, run),

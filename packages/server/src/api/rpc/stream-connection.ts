@@ -154,7 +154,7 @@ export class StreamConnection {
 
   /** Handles an incoming WebSocket message. */
   onMessage(bytes: Uint8Array, isBinary: boolean): void {
-    this.onHeard();
+    this.onActivity();
     if (this.#state === "closed") return;
     if (!isBinary) {
       this.#closeWithError(
@@ -171,7 +171,7 @@ export class StreamConnection {
   }
 
   /** Records activity from the client, which resets the idle timer. */
-  onHeard(): void {
+  onActivity(): void {
     this.#lastActivityMs = this.#context.monotonicMs();
   }
 

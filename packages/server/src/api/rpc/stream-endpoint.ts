@@ -113,8 +113,8 @@ export class StreamEndpoint {
     webSocket.on("message", (data: unknown, isBinary: boolean) => {
       if (data instanceof Uint8Array) connection.onMessage(data, isBinary);
     });
-    webSocket.on("ping", () => connection.onHeard());
-    webSocket.on("pong", () => connection.onHeard());
+    webSocket.on("ping", () => connection.onActivity());
+    webSocket.on("pong", () => connection.onActivity());
     // After an invalid frame or a reset, the library closes the socket itself and then emits "close".
     webSocket.on("error", () => undefined);
     webSocket.on("close", () => {

@@ -1,20 +1,20 @@
 /** Tests the polling loop behind the watch methods. */
 import { StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { watched } from "./watching.ts";
+import { watchResults } from "./watching.ts";
 
 function start() {
   const [gone, stopping] = [new AbortController(), new AbortController()];
   const cluster = { leader: 1, polls: 0 };
-  const results = watched({
+  const results = watchResults({
     schema: StatusResponseSchema,
-    look: () => {
+    poll: () => {
       cluster.polls += 1;
       return Promise.resolve({ leader: cluster.leader });
     },
-    gone: gone.signal,
+    disconnected: gone.signal,
     stopping: stopping.signal,
-    everyMs: 1,
+    intervalMs: 1,
   });
   return { cluster, results, gone, stopping };
 }

@@ -16,27 +16,27 @@ const HEARTBEAT_INTERVAL_MS = 10_000;
 /** Options for `watchResults`. */
 export interface WatchOptions<Schema extends DescMessage> {
   readonly schema: Schema;
-  readonly look: () => Promise<MessageInitShape<Schema>>;
+  readonly poll: () => Promise<MessageInitShape<Schema>>;
   /** Aborted when the client disconnects. */
-  readonly gone: AbortSignal;
+  readonly disconnected: AbortSignal;
   /** Aborted when the node stops, which ends the stream. */
   readonly stopping: AbortSignal;
-  readonly everyMs?: number;
+  readonly intervalMs?: number;
 }
 
 /** Yields the result of `poll` immediately, then on every change and at least every `HEARTBEAT_INTERVAL_MS`. */
-export async function* watched<Schema extends DescMessage>({
+export async function* watchResults<Schema extends DescMessage>({
   schema,
-  look,
-  gone,
+  poll,
+  disconnected,
   stopping,
-  everyMs = POLL_INTERVAL_MS,
+  intervalMs = POLL_INTERVAL_MS,
 }: WatchOptions<Schema>): AsyncGenerator<MessageShape<Schema>> {
-  const signal = AbortSignal.any([gone, stopping]);
+  const signal = AbortSignal.any([disconnected, stopping]);
   let lastSent: Uint8Array | undefined;
   let lastSentMs = 0;
   do {
-    const value = create(schema, await look());
+    const value = create(schema, await poll());
     const bytes = toBinary(schema, value);
     const nowMs = performance.now();
     if (
@@ -49,6 +49,6 @@ export async function* watched<Schema extends DescMessage>({
       lastSentMs = nowMs;
     }
     // The timer rejects when the signal is aborted.
-    await pause(everyMs, undefined, { signal }).catch(() => undefined);
+    await pause(intervalMs, undefined, { signal }).catch(() => undefined);
   } while (!signal.aborted);
 }

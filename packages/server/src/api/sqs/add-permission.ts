@@ -13,7 +13,7 @@ import {
 } from "../../auth/policy.ts";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { invalidParameter, missingParameter } from "./errors.ts";
-import { type Members, requiredText, textList } from "./input.ts";
+import { type Members, requiredString, stringList } from "./input.ts";
 import { queueArn, queueNameOf } from "./queue-url.ts";
 
 /** The actions that a queue's owner may grant to other accounts. */
@@ -71,7 +71,7 @@ export const addPermission: SqsAction = async (call, input) => {
 
 /** Reads `Label`: up to 80 letters, digits, hyphens and underscores. */
 export function readLabel(input: Members): string {
-  const label = requiredText(input, "Label");
+  const label = requiredString(input, "Label");
   if (/^[A-Za-z0-9_-]{1,80}$/.test(label)) return label;
   throw invalidParameter(
     "Label",
@@ -84,13 +84,13 @@ function readStatement(
   input: Members,
   target: { readonly arn: string; readonly label: string },
 ): Members {
-  const accounts = textList(input, "AWSAccountIds");
+  const accounts = stringList(input, "AWSAccountIds");
   if (accounts.length === 0) throw missingParameter("AWSAccountIds");
   if (!accounts.every((account) => /^\d{12}$/.test(account))) {
     const shown = `[${accounts.join(", ")}]`;
     throw invalidParameter("PrincipalId", shown, "Unable to verify.");
   }
-  const actions = textList(input, "Actions");
+  const actions = stringList(input, "Actions");
   if (actions.length === 0) throw missingParameter("Actions");
   checkCount("Actions", actions.length, ACTIONS_MAX);
   for (const action of actions) {

@@ -1,14 +1,14 @@
 /** Parses which attributes a ReceiveMessage request selects: by name, by prefix, or all. */
 import type { MessageAttribute } from "../../broker/broker.ts";
-import { type Members, textList } from "./input.ts";
+import { type Members, stringList } from "./input.ts";
 
 /** Returns whether the system attribute `name` is selected. */
 export type SystemSelection = (name: string) => boolean;
 
 /** Reads `MessageSystemAttributeNames`, falling back to the older `AttributeNames`. Unknown names match nothing. */
 export function readSystemSelection(input: Members): SystemSelection {
-  const newer = textList(input, "MessageSystemAttributeNames");
-  const names = newer.length > 0 ? newer : textList(input, "AttributeNames");
+  const newer = stringList(input, "MessageSystemAttributeNames");
+  const names = newer.length > 0 ? newer : stringList(input, "AttributeNames");
   if (names.length === 0) return () => false;
   if (names.includes("All")) return () => true;
   return (name) => names.includes(name);
@@ -24,7 +24,7 @@ export type AttributeSelection = (
  * "prefix"; the dot is part of the wildcard.
  */
 export function readAttributeSelection(input: Members): AttributeSelection {
-  const names = textList(input, "MessageAttributeNames");
+  const names = stringList(input, "MessageAttributeNames");
   if (names.length === 0) return () => [];
   if (names.some((name) => name === "All" || name === ".*" || name === "*")) {
     return (attributes) => attributes;

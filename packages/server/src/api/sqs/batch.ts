@@ -4,9 +4,9 @@
  */
 import { must } from "@kqueuey/base";
 import type { ReceiptResult } from "../../broker/broker.ts";
-import type { SqsAnswer, SqsCall } from "./call.ts";
+import type { SqsCall, SqsResult } from "./call.ts";
 import { echo, missingParameter, SqsError } from "./errors.ts";
-import { type Members, optionalStructures, optionalText } from "./input.ts";
+import { type Members, optionalString, optionalStructures } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
 
 /** One entry of a batch request. */
@@ -39,7 +39,7 @@ export function readEntries(
   }
   const seen = new Set<string>();
   return structures.map((entry, at) => {
-    const id = optionalText(entry, "Id");
+    const id = optionalString(entry, "Id");
     if (id === undefined) throw missingParameter(`${shape}.${at + 1}.Id`);
     if (!/^[A-Za-z0-9_-]{1,80}$/.test(id)) {
       throw new SqsError(
@@ -105,10 +105,10 @@ export function receiptOutcomes<T>(
 }
 
 /** Builds a batch response. `Successful` and `Failed` are omitted when they are empty. */
-export function batchAnswer(
+export function batchResult(
   entries: readonly BatchEntry[],
   outcomes: readonly EntryOutcome[],
-): SqsAnswer {
+): SqsResult {
   const successful: Members[] = [];
   const failed: Members[] = [];
   entries.forEach(({ id }, at) => {

@@ -36,7 +36,7 @@ export interface SqsCall {
 }
 
 /** The result of an action, before the protocol serializes it. */
-export interface SqsAnswer {
+export interface SqsResult {
   /** Undefined for an action without output. */
   readonly output: Members | undefined;
   /** The complete, already serialized JSON response. Hot-path actions set it instead of `output`. */
@@ -46,7 +46,7 @@ export interface SqsAnswer {
 }
 
 /** An SQS action: it reads and validates its input, then calls the broker. Throws `SqsError` or `KQueueyError`. */
-export type SqsAction = (call: SqsCall, input: Members) => Promise<SqsAnswer>;
+export type SqsAction = (call: SqsCall, input: Members) => Promise<SqsResult>;
 
 /** The result of an action that has no output. */
-export const NO_OUTPUT: SqsAnswer = { output: undefined };
+export const NO_OUTPUT: SqsResult = { output: undefined };

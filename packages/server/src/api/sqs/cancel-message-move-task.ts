@@ -1,7 +1,7 @@
 /** The SQS CancelMessageMoveTask action. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { SqsAction } from "./call.ts";
-import { noResource, readTaskHandle } from "./message-move-tasks.ts";
+import { readTaskHandle, resourceNotFound } from "./message-move-tasks.ts";
 
 /** Cancels a running move task. Messages that were already moved stay at their destination. */
 export const cancelMessageMoveTask: SqsAction = async (call, input) => {
@@ -15,5 +15,5 @@ export const cancelMessageMoveTask: SqsAction = async (call, input) => {
 /** Reports a missing queue as a missing `SourceArn`, because the task handle identifies the queue by its ARN. */
 function rethrowAsMissingSource(error: unknown): never {
   if (!KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
-  throw noResource("SourceArn");
+  throw resourceNotFound("SourceArn");
 }

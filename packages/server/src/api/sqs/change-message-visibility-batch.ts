@@ -1,5 +1,5 @@
 /** The SQS ChangeMessageVisibilityBatch action. */
-import { batchAnswer, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
+import { batchResult, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 import type { SqsAction } from "./call.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { REVIVES, readVisibilityChange, visibilityRefusal } from "./visibility-timeout.ts";
@@ -15,5 +15,5 @@ export const changeMessageVisibilityBatch: SqsAction = async (call, input) => {
       visibilityRefusal(call.limits, change, result),
     );
   });
-  return batchAnswer(entries, outcomes);
+  return batchResult(entries, outcomes);
 };

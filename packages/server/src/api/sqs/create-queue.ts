@@ -1,9 +1,9 @@
 /** The SQS CreateQueue action. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { SqsAction, SqsAnswer, SqsCall } from "./call.ts";
+import type { SqsAction, SqsCall, SqsResult } from "./call.ts";
 import { SqsError } from "./errors.ts";
 import { isFifo } from "./fifo-attributes.ts";
-import { type Members, requiredText, textMap } from "./input.ts";
+import { type Members, requiredString, stringMap } from "./input.ts";
 import {
   type AttributeChanges,
   asNewFifo,
@@ -17,8 +17,8 @@ import { checkAllTags, checkTags } from "./tags.ts";
 
 /** Creates a queue and returns its URL. It also succeeds if the queue already exists with the requested attributes. */
 export const createQueue: SqsAction = async (call, input) => {
-  const name = requiredText(input, "QueueName");
-  const texts = textMap(input, "Attributes");
+  const name = requiredString(input, "QueueName");
+  const texts = stringMap(input, "Attributes");
   checkName(name, texts);
   const changes = isFifo(texts)
     ? asNewFifo(readAttributeChanges(call.limits, texts, "fifo"))
@@ -39,14 +39,14 @@ export const createQueue: SqsAction = async (call, input) => {
 };
 
 function readTags(queue: string, input: Members): Record<string, string> {
-  const given = textMap(input, "tags");
+  const given = stringMap(input, "tags");
   checkTags(given);
   const tags = Object.fromEntries(given);
   checkAllTags(queue, tags);
   return tags;
 }
 
-function urlOf(call: SqsCall, name: string): SqsAnswer {
+function urlOf(call: SqsCall, name: string): SqsResult {
   return { output: { QueueUrl: queueUrl(call, name) } };
 }
 

@@ -1,18 +1,18 @@
 /** The SQS DeleteMessageBatch action. */
-import { batchAnswer, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
+import { batchResult, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 import type { SqsAction } from "./call.ts";
-import { deletionRefusal } from "./delete-message.ts";
-import { requiredText } from "./input.ts";
+import { deletionErrorMapper } from "./delete-message.ts";
+import { requiredString } from "./input.ts";
 import { queueNameOf } from "./queue-url.ts";
 
 /** Deletes several messages, with one result per entry. */
 export const deleteMessageBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "DeleteMessageBatchRequestEntry", call.limits);
-  const items = readEach(entries, (entry) => requiredText(entry, "ReceiptHandle"));
+  const items = readEach(entries, (entry) => requiredString(entry, "ReceiptHandle"));
   const outcomes = await performEach({ call, queue }, items, async (handles) => {
     const results = await call.broker.tombstone(call.context, queue, handles);
-    return receiptOutcomes(handles, results, deletionRefusal(queue));
+    return receiptOutcomes(handles, results, deletionErrorMapper(queue));
   });
-  return batchAnswer(entries, outcomes);
+  return batchResult(entries, outcomes);
 };

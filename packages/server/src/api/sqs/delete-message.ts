@@ -4,7 +4,7 @@ import type { ReceiptResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { invalidParameter, receiptHandleIsInvalid, type SqsError } from "./errors.ts";
-import { requiredText } from "./input.ts";
+import { requiredString } from "./input.ts";
 import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
 
 /**
@@ -13,9 +13,9 @@ import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
  */
 export const deleteMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
-  const handle = requiredText(input, "ReceiptHandle");
+  const handle = requiredString(input, "ReceiptHandle");
   const results = await call.broker.tombstone(call.context, queue, [handle]);
-  const error = deletionRefusal(queue)(handle, must(results[0], "a receipt has a result"));
+  const error = deletionErrorMapper(queue)(handle, must(results[0], "a receipt has a result"));
   if (error !== undefined) throw error;
   return NO_OUTPUT;
 };
@@ -24,7 +24,7 @@ export const deleteMessage: SqsAction = async (call, input) => {
  * Returns a function that maps a delete result to its SQS error, or to undefined if SQS treats it as a success. Only
  * FIFO queues report an expired receipt handle, because the message group may have advanced without that consumer.
  */
-export function deletionRefusal(
+export function deletionErrorMapper(
   queue: string,
 ): (handle: string, result: ReceiptResult) => SqsError | undefined {
   const isFifo = isFifoQueueName(queue);

@@ -25,15 +25,15 @@ function wrongType(name: string, expected: string): SqsError {
 }
 
 /** Reads an optional string. */
-export function optionalText(input: Members, name: string): string | undefined {
+export function optionalString(input: Members, name: string): string | undefined {
   const value = member(input, name);
   if (value === undefined || typeof value === "string") return value;
   throw wrongType(name, "a string");
 }
 
 /** Reads a required, non-empty string. */
-export function requiredText(input: Members, name: string): string {
-  const value = optionalText(input, name);
+export function requiredString(input: Members, name: string): string {
+  const value = optionalString(input, name);
   if (value === undefined || value === "") throw missingParameter(name);
   return value;
 }
@@ -56,7 +56,7 @@ export function optionalStructures(input: Members, name: string): readonly Membe
 }
 
 /** Reads a list of strings. An absent member yields an empty list. */
-export function textList(input: Members, name: string): readonly string[] {
+export function stringList(input: Members, name: string): readonly string[] {
   const value = member(input, name);
   if (value === undefined) return [];
   if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value;
@@ -67,7 +67,7 @@ export function textList(input: Members, name: string): readonly string[] {
  * Reads a map of strings in request order. Numbers and booleans, which hand-written clients send, are converted to
  * strings.
  */
-export function textMap(input: Members, name: string): ReadonlyMap<string, string> {
+export function stringMap(input: Members, name: string): ReadonlyMap<string, string> {
   const texts = new Map<string, string>();
   const value = member(input, name);
   if (value === undefined) return texts;

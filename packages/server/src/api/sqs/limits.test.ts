@@ -32,21 +32,21 @@ describe.each(PROFILES)("SQS limits in the %s profile", (profile) => {
     ["ReceiveMessage", {}, "VisibilityTimeout", visibilitySeconds],
   ] as const)(
     "%s %o accepts %s within its range and rejects it outside",
-    async (action, input, name, { least, most }) => {
+    async (action, input, name, { min, max }) => {
       const sqs = await callerOf(limits);
-      const retention = { MessageRetentionPeriod: String(limits.retentionSeconds.most) };
+      const retention = { MessageRetentionPeriod: String(limits.retentionSeconds.max) };
       await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes: retention });
-      for (const value of [least, most]) {
+      for (const value of [min, max]) {
         const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
         expect([value, codeOf(reply)]).toEqual([value, "200"]);
       }
-      for (const value of [least - 1, most + 1]) {
+      for (const value of [min - 1, max + 1]) {
         const reply = await sqs.call(action, { ...input, QueueUrl: "q", [name]: value });
         expect(codeOf(reply)).toBe("InvalidParameterValue");
         expect(reply.output["message"]).toContain(
           `Value ${value} for parameter ${name} is invalid.`,
         );
-        expect(reply.output["message"]).toContain(String(most));
+        expect(reply.output["message"]).toContain(String(max));
       }
     },
   );
@@ -54,9 +54,9 @@ describe.each(PROFILES)("SQS limits in the %s profile", (profile) => {
   test("WaitTimeSeconds is accepted at its maximum and rejected above it", async () => {
     const sqs = await callerOf(limits);
     await sqs.sendMessage("q", "a");
-    for (const WaitTimeSeconds of [waitSeconds.most, waitSeconds.most + 1]) {
+    for (const WaitTimeSeconds of [waitSeconds.max, waitSeconds.max + 1]) {
       const reply = await sqs.call("ReceiveMessage", { QueueUrl: "q", WaitTimeSeconds });
-      const isWithin = WaitTimeSeconds <= waitSeconds.most;
+      const isWithin = WaitTimeSeconds <= waitSeconds.max;
       expect(codeOf(reply)).toBe(isWithin ? "200" : "InvalidParameterValue");
     }
   });
@@ -69,16 +69,16 @@ describe.each(PROFILES)("SQS limits in the %s profile", (profile) => {
     ["VisibilityTimeout", visibilitySeconds],
   ])(
     "the queue attribute %s is accepted within its range and rejected outside",
-    async (name, { least, most }) => {
+    async (name, { min, max }) => {
       const sqs = await callerOf(limits);
       const set = async (value: number): Promise<string> => {
         const Attributes = { [name]: String(value) };
         return codeOf(await sqs.call("SetQueueAttributes", { QueueUrl: "q", Attributes }));
       };
-      expect(await set(least)).toBe("200");
-      expect(await set(most)).toBe("200");
-      expect(await set(least - 1)).toBe("InvalidAttributeValue");
-      expect(await set(most + 1)).toBe("InvalidAttributeValue");
+      expect(await set(min)).toBe("200");
+      expect(await set(max)).toBe("200");
+      expect(await set(min - 1)).toBe("InvalidAttributeValue");
+      expect(await set(max + 1)).toBe("InvalidAttributeValue");
     },
   );
 

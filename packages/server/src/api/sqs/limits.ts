@@ -9,8 +9,8 @@ export type SqsLimitsProfile = "aws" | "relaxed";
 
 /** An inclusive range of integers. */
 export interface SqsRange {
-  readonly least: number;
-  readonly most: number;
+  readonly min: number;
+  readonly max: number;
 }
 
 /** The limits of one profile. */
@@ -38,12 +38,12 @@ export interface SqsLimits {
 const AWS: SqsLimits = {
   batchEntriesMax: 10,
   batchBytesMax: 1_048_576,
-  receiveMessages: { least: 1, most: 10 },
-  waitSeconds: { least: 0, most: 20 },
-  visibilitySeconds: { least: 0, most: 43_200 },
-  delaySeconds: { least: 0, most: 900 },
-  retentionSeconds: { least: 60, most: 1_209_600 },
-  messageBytes: { least: 1_024, most: 1_048_576 },
+  receiveMessages: { min: 1, max: 10 },
+  waitSeconds: { min: 0, max: 20 },
+  visibilitySeconds: { min: 0, max: 43_200 },
+  delaySeconds: { min: 0, max: 900 },
+  retentionSeconds: { min: 60, max: 1_209_600 },
+  messageBytes: { min: 1_024, max: 1_048_576 },
   inFlightMax: 120_000,
 };
 
@@ -51,11 +51,11 @@ const RELAXED: SqsLimits = {
   ...AWS,
   batchEntriesMax: 1_000,
   batchBytesMax: 4_194_304,
-  receiveMessages: { least: 1, most: 1_000 },
+  receiveMessages: { min: 1, max: 1_000 },
   // A delay of up to a year needs a longer retention, because retention counts from the send and also expires delayed
   // messages.
-  delaySeconds: { least: 0, most: 31_536_000 },
-  retentionSeconds: { least: 60, most: 63_072_000 },
+  delaySeconds: { min: 0, max: 31_536_000 },
+  retentionSeconds: { min: 60, max: 63_072_000 },
   inFlightMax: undefined,
 };
 
@@ -66,6 +66,6 @@ export const SQS_LIMITS: Readonly<Record<SqsLimitsProfile, SqsLimits>> = {
 };
 
 /** Whether `value` is in the range. */
-export function isWithinRange({ least, most }: SqsRange, value: number): boolean {
-  return value >= least && value <= most;
+export function isWithinRange({ min, max }: SqsRange, value: number): boolean {
+  return value >= min && value <= max;
 }

@@ -1,6 +1,6 @@
 /** The SQS ListDeadLetterSourceQueues action. */
 import type { SqsAction, SqsCall } from "./call.ts";
-import { cutPage, readPage } from "./paging.ts";
+import { readPage, toPage } from "./paging.ts";
 import { findQueue } from "./queue-attributes.ts";
 import { queueNameOf, queueUrl } from "./queue-url.ts";
 
@@ -17,7 +17,7 @@ export const listDeadLetterSourceQueues: SqsAction = async (call, input) => {
   await call.broker.describeQueue(call.context, target);
   const { limit, after } = page;
   const found = await sourcesOf(call, target, { after, limit: limit + 1 });
-  const { names, token } = cutPage(found, page);
+  const { names, token } = toPage(found, page);
   return {
     output: {
       ...(names.length === 0 ? {} : { queueUrls: names.map((name) => queueUrl(call, name)) }),

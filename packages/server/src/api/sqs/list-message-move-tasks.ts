@@ -1,7 +1,7 @@
 /** The SQS ListMessageMoveTasks action. */
 import type { SqsAction } from "./call.ts";
 import { optionalInteger } from "./input.ts";
-import { numberOutOfRange, readQueueArn, showTask } from "./message-move-tasks.ts";
+import { formatTask, numberOutOfRange, readQueueArn } from "./message-move-tasks.ts";
 
 const RESULTS_MAX = 10;
 
@@ -15,6 +15,6 @@ export const listMessageMoveTasks: SqsAction = async (call, input) => {
   const tasks = await call.broker.listMoveTasks(call.context, name);
   const results = tasks
     .slice(0, maxResults ?? 1)
-    .map((task) => showTask(call.identity, name, task));
+    .map((task) => formatTask(call.identity, name, task));
   return { output: { Results: results } };
 };

@@ -1,16 +1,16 @@
 /** The SQS ListQueues action. */
 import type { SqsAction } from "./call.ts";
-import { optionalText } from "./input.ts";
-import { cutPage, readPage } from "./paging.ts";
+import { optionalString } from "./input.ts";
+import { readPage, toPage } from "./paging.ts";
 import { queueUrl } from "./queue-url.ts";
 
 /** Lists queue URLs ordered by name. The result is paginated if `MaxResults` is given. */
 export const listQueues: SqsAction = async (call, input) => {
-  const prefix = optionalText(input, "QueueNamePrefix") ?? "";
+  const prefix = optionalString(input, "QueueNamePrefix") ?? "";
   const page = readPage(input);
   const { limit, after } = page;
   const found = await call.broker.listQueues(call.context, { prefix, after, limit: limit + 1 });
-  const { names, token } = cutPage(found, page);
+  const { names, token } = toPage(found, page);
   return {
     output: {
       ...(names.length === 0 ? {} : { QueueUrls: names.map((name) => queueUrl(call, name)) }),

@@ -4,7 +4,7 @@ import type { MessageAttribute } from "../../broker/broker.ts";
 import { decodeBase64, encodeBase64 } from "./base64.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
 import { echo, SqsError } from "./errors.ts";
-import { hasItems, type Members, optionalText, structureMap } from "./input.ts";
+import { hasItems, type Members, optionalString, structureMap } from "./input.ts";
 import { isBinary } from "./message-digest.ts";
 
 const ATTRIBUTES_MAX = 10;
@@ -87,7 +87,7 @@ function readAttribute(name: string, input: Members): MessageAttribute {
   if (hasItems(input, "StringListValues") || hasItems(input, "BinaryListValues")) {
     throw new SqsError("UnsupportedOperation", "Message attribute list values are not supported.");
   }
-  const type = optionalText(input, "DataType") ?? "";
+  const type = optionalString(input, "DataType") ?? "";
   if (type === "") {
     throw invalid(`The message attribute '${name}' must contain non-empty message attribute type.`);
   }
@@ -113,7 +113,7 @@ function emptyValue(name: string, type: string): SqsError {
 }
 
 function readBinary(name: string, type: string, input: Members): Uint8Array {
-  const text = optionalText(input, "BinaryValue") ?? "";
+  const text = optionalString(input, "BinaryValue") ?? "";
   if (text === "") throw emptyValue(name, type);
   const bytes = decodeBase64(text);
   if (bytes === undefined) {
@@ -123,7 +123,7 @@ function readBinary(name: string, type: string, input: Members): Uint8Array {
 }
 
 function readText(name: string, type: string, input: Members): Uint8Array {
-  const text = optionalText(input, "StringValue") ?? "";
+  const text = optionalString(input, "StringValue") ?? "";
   if (text === "") throw emptyValue(name, type);
   if (!hasAllowedCharacters(text)) {
     throw invalid(

@@ -7,7 +7,7 @@ import type { MoveTask, QueueDescription } from "../../broker/broker.ts";
 import { decodeBase64 } from "./base64.ts";
 import type { SqsCall, SqsIdentity } from "./call.ts";
 import { SqsError } from "./errors.ts";
-import { isMembers, type Members, optionalInteger, requiredText } from "./input.ts";
+import { isMembers, type Members, optionalInteger, requiredString } from "./input.ts";
 import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 import { findQueue } from "./queue-attributes.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "./queue-url.ts";
@@ -20,7 +20,7 @@ export async function readQueueArn(
   input: Members,
   member: "SourceArn" | "DestinationArn",
 ): Promise<QueueDescription> {
-  const name = queueNameOfArn(requiredText(input, member));
+  const name = queueNameOfArn(requiredString(input, member));
   if (name === undefined) {
     throw new SqsError(
       "InvalidParameterValue",
@@ -29,11 +29,11 @@ export async function readQueueArn(
   }
   const queue = await findQueue(call, name);
   if (queue !== undefined) return queue;
-  throw noResource(member);
+  throw resourceNotFound(member);
 }
 
 /** Creates the error for an ARN whose queue does not exist. */
-export function noResource(member: "SourceArn" | "DestinationArn"): SqsError {
+export function resourceNotFound(member: "SourceArn" | "DestinationArn"): SqsError {
   return new SqsError(
     "ResourceNotFound",
     `The resource that you specified for the ${member} parameter doesn't exist.`,
@@ -102,7 +102,7 @@ const FAILURES = {
 } as const;
 
 /** Formats a task as an entry of the ListMessageMoveTasks response. */
-export function showTask(identity: SqsIdentity, source: string, task: MoveTask): Members {
+export function formatTask(identity: SqsIdentity, source: string, task: MoveTask): Members {
   const sourceArn = queueArn(identity, source);
   const { status, failure, destination, messagesPerSecond, taskId } = task;
   return {
@@ -120,7 +120,7 @@ export function showTask(identity: SqsIdentity, source: string, task: MoveTask):
 
 /** Reads and decodes `TaskHandle`. Throws InvalidParameterValue if it is malformed. */
 export function readTaskHandle(input: Members): TaskHandle {
-  const bytes = decodeBase64(requiredText(input, "TaskHandle"));
+  const bytes = decodeBase64(requiredString(input, "TaskHandle"));
   const text = bytes === undefined ? undefined : decodeUtf8(bytes);
   const handle = text === undefined ? undefined : parseHandle(text);
   if (handle !== undefined) return handle;

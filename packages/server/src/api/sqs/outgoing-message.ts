@@ -7,7 +7,7 @@ import type { SqsCall } from "./call.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
 import { invalidParameter, missingParameter, SqsError } from "./errors.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "./fifo-attributes.ts";
-import { type Members, optionalInteger, optionalText, requiredText } from "./input.ts";
+import { type Members, optionalInteger, optionalString, requiredString } from "./input.ts";
 import { isWithinRange } from "./limits.ts";
 import {
   attributesBytes,
@@ -35,7 +35,7 @@ export type MessageDigests = {
 
 /** Reads MessageBody, DelaySeconds, the FIFO ids, MessageAttributes and MessageSystemAttributes. Throws `SqsError`. */
 export function readOutgoingMessage(call: SqsCall, input: Members, queue: string): OutgoingMessage {
-  const text = requiredText(input, "MessageBody");
+  const text = requiredString(input, "MessageBody");
   const grouping = readGrouping(input, queue);
   const delaySeconds = optionalInteger(input, "DelaySeconds");
   const { delaySeconds: range } = call.limits;
@@ -43,7 +43,7 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
     throw invalidParameter(
       "DelaySeconds",
       delaySeconds,
-      `DelaySeconds must be >= ${range.least} and <= ${range.most}.`,
+      `DelaySeconds must be >= ${range.min} and <= ${range.max}.`,
     );
   }
   if (!hasAllowedCharacters(text)) {
@@ -96,8 +96,8 @@ function readGrouping(
   input: Members,
   queue: string,
 ): Pick<NewMessage, "groupId" | "deduplicationId"> | undefined {
-  const deduplicationId = optionalText(input, "MessageDeduplicationId");
-  const groupId = optionalText(input, "MessageGroupId");
+  const deduplicationId = optionalString(input, "MessageDeduplicationId");
+  const groupId = optionalString(input, "MessageGroupId");
   if (isFifoQueueName(queue)) {
     const delay = optionalInteger(input, "DelaySeconds") ?? 0;
     if (delay > 0) {
@@ -138,7 +138,7 @@ export function sentMessage(
 }
 
 /** Creates the SQS error for a rejected message. A size error states the queue's own limit. */
-export async function refusedMessage(
+export async function rejectedMessageError(
   call: SqsCall,
   queue: string,
   rejection: { readonly error: KQueueyError | "too-large"; readonly inBatch: boolean },

@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { decodeBase64, encodeBase64 } from "./base64.ts";
 import { SqsError } from "./errors.ts";
-import { type Members, optionalInteger, optionalText } from "./input.ts";
+import { type Members, optionalInteger, optionalString } from "./input.ts";
 import { isFifoQueueName, isQueueName } from "./queue-url.ts";
 
 const PAGE_MAX = 1_000;
@@ -36,7 +36,7 @@ export function readPage(input: Members): PageRequest {
 /**
  * Truncates `names` to the page and adds a token if there are more. The caller must fetch one name beyond the limit.
  */
-export function cutPage(
+export function toPage(
   names: readonly string[],
   page: PageRequest,
 ): { readonly names: readonly string[]; readonly token: Members } {
@@ -47,7 +47,7 @@ export function cutPage(
 }
 
 function readToken(input: Members): string {
-  const token = optionalText(input, "NextToken") ?? "";
+  const token = optionalString(input, "NextToken") ?? "";
   if (token === "") return "";
   const bytes = decodeBase64(token);
   const name = bytes === undefined ? undefined : decodeUtf8(bytes);

@@ -158,7 +158,7 @@ function readTextAttribute(name: string, text: string): string {
       return value;
     }
     case "KmsDataKeyReusePeriodSeconds":
-      return String(readNumber(name, text, { least: 60, most: 86_400 }));
+      return String(readNumber(name, text, { min: 60, max: 86_400 }));
     case "RedriveAllowPolicy":
       if (text !== "") checkRedriveAllowPolicy(text);
       return text;

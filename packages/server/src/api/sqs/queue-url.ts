@@ -4,7 +4,7 @@
  */
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
-import { type Members, requiredText } from "./input.ts";
+import { type Members, requiredString } from "./input.ts";
 
 /** 1 to 80 letters, digits, hyphens and underscores. */
 export function isQueueName(name: string): boolean {
@@ -22,7 +22,7 @@ export function isFifoQueueName(name: string): boolean {
  * ("/queue/region/account/name"). The last segment is the name.
  */
 export function queueNameOf(input: Members): string {
-  const name = lastSegment(requiredText(input, "QueueUrl"));
+  const name = lastSegment(requiredString(input, "QueueUrl"));
   if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();
   return name;
 }

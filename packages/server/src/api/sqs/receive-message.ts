@@ -16,7 +16,7 @@ import type { SqsAction, SqsCall } from "./call.ts";
 import { hasAllowedCharacters } from "./characters.ts";
 import { invalidParameter } from "./errors.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "./fifo-attributes.ts";
-import { type Members, optionalInteger, optionalText } from "./input.ts";
+import { type Members, optionalInteger, optionalString } from "./input.ts";
 import { isWithinRange, type SqsLimits } from "./limits.ts";
 import { writeMessageAttributes } from "./message-attributes.ts";
 import { attributesDigest, hexOf, isBinary } from "./message-digest.ts";
@@ -68,7 +68,7 @@ function readOptions(input: Members, queue: string, limits: SqsLimits): ReceiveO
     throw invalidParameter(
       "MaxNumberOfMessages",
       maxMessages,
-      `Must be between ${receiveMessages.least} and ${receiveMessages.most}, if provided.`,
+      `Must be between ${receiveMessages.min} and ${receiveMessages.max}, if provided.`,
     );
   }
   const waitSeconds = optionalInteger(input, "WaitTimeSeconds");
@@ -76,12 +76,12 @@ function readOptions(input: Members, queue: string, limits: SqsLimits): ReceiveO
     throw invalidParameter(
       "WaitTimeSeconds",
       waitSeconds,
-      `Must be >= ${waits.least} and <= ${waits.most}, if provided.`,
+      `Must be >= ${waits.min} and <= ${waits.max}, if provided.`,
     );
   }
   const visibilitySeconds = optionalInteger(input, "VisibilityTimeout");
   if (visibilitySeconds !== undefined) checkVisibilityTimeout(limits, visibilitySeconds);
-  const attempt = optionalText(input, "ReceiveRequestAttemptId");
+  const attempt = optionalString(input, "ReceiveRequestAttemptId");
   if (attempt !== undefined) {
     if (!isFifoQueueName(queue)) {
       throw invalidParameter("ReceiveRequestAttemptId", attempt, NOT_FOR_THIS_TYPE);

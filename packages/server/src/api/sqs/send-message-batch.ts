@@ -2,7 +2,7 @@ import { encodeUtf8, must } from "@kqueuey/base";
 import { NO_DEDUPLICATION_ID, type SendResult } from "../../broker/broker.ts";
 import {
   type BatchEntry,
-  batchAnswer,
+  batchResult,
   type EntryOutcome,
   performEach,
   readEach,
@@ -10,12 +10,12 @@ import {
 } from "./batch.ts";
 import type { SqsAction, SqsCall } from "./call.ts";
 import { SqsError } from "./errors.ts";
-import { optionalText } from "./input.ts";
+import { optionalString } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
 import {
   type OutgoingMessage,
   readOutgoingMessage,
-  refusedMessage,
+  rejectedMessageError,
   sentMessage,
 } from "./outgoing-message.ts";
 import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
@@ -27,7 +27,7 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
   const isFifo = isFifoQueueName(queue);
   if (isFifo) checkGroups(entries);
   const items = readEach(entries, (entry, at) => {
-    if ((optionalText(entry, "MessageBody") ?? "") === "") throw noBody(at);
+    if ((optionalString(entry, "MessageBody") ?? "") === "") throw noBody(at);
     return readOutgoingMessage(call, entry, queue);
   });
   const tooLong = findTooLong(call.limits, entries, items);
@@ -42,7 +42,7 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
   });
   const json = call.protocol === "json" ? plainAnswer(entries, items, results) : undefined;
   if (json !== undefined) return { output: undefined, json };
-  return batchAnswer(entries, await outcomesOf({ call, queue }, items, results));
+  return batchResult(entries, await outcomesOf({ call, queue }, items, results));
 };
 
 /** Said otherwise than of a message alone. */
@@ -53,7 +53,7 @@ function noBody(at: number): SqsError {
 
 /** One entry without a group refuses the whole batch of a FIFO queue. */
 function checkGroups(entries: readonly BatchEntry[]): void {
-  if (entries.every(({ input }) => optionalText(input, "MessageGroupId") !== undefined)) return;
+  if (entries.every(({ input }) => optionalString(input, "MessageGroupId") !== undefined)) return;
   throw new SqsError(
     "InvalidParameterValue",
     "The request must contain the parameter MessageGroupId.",
@@ -67,7 +67,7 @@ async function checkDeduplicationIds(
   entries: readonly BatchEntry[],
 ): Promise<void> {
   const hasAll = entries.every(
-    ({ input }) => optionalText(input, "MessageDeduplicationId") !== undefined,
+    ({ input }) => optionalString(input, "MessageDeduplicationId") !== undefined,
   );
   if (hasAll) return;
   const { attributes } = await call.broker.describeQueue(call.context, queue);
@@ -137,7 +137,7 @@ async function outcomesOf(
     else if (result.ok) outcomes.push(sentMessage(result, item.digests));
     else {
       const refusal = { error: result.error, inBatch: true };
-      outcomes.push(await refusedMessage(target.call, target.queue, refusal));
+      outcomes.push(await rejectedMessageError(target.call, target.queue, refusal));
     }
   }
   return outcomes;

@@ -1,6 +1,6 @@
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "./call.ts";
 import { missingParameter } from "./errors.ts";
-import { textMap } from "./input.ts";
+import { stringMap } from "./input.ts";
 import {
   type AttributeChanges,
   asFifoChange,
@@ -12,7 +12,7 @@ import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
 /** SetQueueAttributes: takes effect at once. */
 export const setQueueAttributes: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
-  const texts = textMap(input, "Attributes");
+  const texts = stringMap(input, "Attributes");
   if (texts.size === 0) throw missingParameter("Attribute.Name");
   const changes = await readChanges(call, name, texts);
   await checkDeadLetterTarget(call, name, changes);

@@ -17,10 +17,10 @@ import type {
 } from "../../http/exchange.ts";
 import { findAction } from "./actions.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
-import type { SqsAnswer, SqsCall, SqsSettings } from "./call.ts";
+import type { SqsCall, SqsResult, SqsSettings } from "./call.ts";
 import { createQueue } from "./create-queue.ts";
 import { SqsError } from "./errors.ts";
-import { type Members, optionalText } from "./input.ts";
+import { type Members, optionalString } from "./input.ts";
 import { SQS_LIMITS } from "./limits.ts";
 import { usableTraceHeader } from "./outgoing-message.ts";
 import type { AnswerTo, Protocol } from "./protocol.ts";
@@ -123,7 +123,7 @@ async function answer(
 }
 
 /** The answer, with its handover when it carries leases. */
-function writeAnswer(protocol: Protocol, to: AnswerTo, answer: SqsAnswer): PlainResponse {
+function writeAnswer(protocol: Protocol, to: AnswerTo, answer: SqsResult): PlainResponse {
   const { output, json, delivery } = answer;
   const response = json === undefined ? protocol.writeAnswer(to, output) : jsonAnswer(to, json);
   if (delivery === undefined) return response;
@@ -153,7 +153,7 @@ async function createsMissing(
   { input, error }: { readonly input: Members; readonly error: unknown },
 ): Promise<boolean> {
   if (!FIRST_USES.includes(action) || sqsErrorOf(error).kind !== "QueueDoesNotExist") return false;
-  const name = action === "GetQueueUrl" ? optionalText(input, "QueueName") : queueNameOf(input);
+  const name = action === "GetQueueUrl" ? optionalString(input, "QueueName") : queueNameOf(input);
   if (name === undefined) return false;
   const isFifo = isFifoQueueName(name);
   if (!isFifo && !isQueueName(name)) return false;

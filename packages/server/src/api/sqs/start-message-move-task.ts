@@ -1,5 +1,5 @@
 import type { SqsAction } from "./call.ts";
-import { optionalText, requiredText } from "./input.ts";
+import { optionalString, requiredString } from "./input.ts";
 import {
   checkDestination,
   checkIsDeadLetterQueue,
@@ -11,11 +11,11 @@ import { queueArn } from "./queue-url.ts";
 
 /** StartMessageMoveTask: moves the messages that are in a dead-letter queue now, in the background. */
 export const startMessageMoveTask: SqsAction = async (call, input) => {
-  requiredText(input, "SourceArn");
+  requiredString(input, "SourceArn");
   const messagesPerSecond = readMessagesPerSecond(input);
   const source = await readQueueArn(call, input, "SourceArn");
   const destination =
-    optionalText(input, "DestinationArn") === undefined
+    optionalString(input, "DestinationArn") === undefined
       ? undefined
       : await readQueueArn(call, input, "DestinationArn");
   await checkIsDeadLetterQueue(call, source.name);

@@ -1,13 +1,13 @@
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter, SqsError } from "./errors.ts";
-import { hasMember, textList } from "./input.ts";
+import { hasMember, stringList } from "./input.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { checkTagKey, NO_TAG_KEY } from "./tags.ts";
 
 /** UntagQueue: keys that the queue has not are ignored. */
 export const untagQueue: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
-  const keys = textList(input, "TagKeys");
+  const keys = stringList(input, "TagKeys");
   if (keys.length === 0) {
     // A list without keys is one with a wrong key: so is it written in a form.
     throw hasMember(input, "TagKeys")

@@ -7,7 +7,7 @@ import {
   receiptHandleIsInvalid,
   type SqsError,
 } from "./errors.ts";
-import { type Members, optionalInteger, requiredText } from "./input.ts";
+import { type Members, optionalInteger, requiredString } from "./input.ts";
 import { isWithinRange, type SqsLimits } from "./limits.ts";
 
 /** SQS hides a message again whose time is over, unless somebody else was given it. */
@@ -19,7 +19,7 @@ export function checkVisibilityTimeout({ visibilitySeconds }: SqsLimits, seconds
   throw invalidParameter(
     "VisibilityTimeout",
     seconds,
-    `Must be >= ${visibilitySeconds.least} and <= ${visibilitySeconds.most}, if provided.`,
+    `Must be >= ${visibilitySeconds.min} and <= ${visibilitySeconds.max}, if provided.`,
   );
 }
 
@@ -30,12 +30,12 @@ export interface VisibilityChange {
 }
 
 export function readVisibilityChange(limits: SqsLimits, input: Members): VisibilityChange {
-  const receiptHandle = requiredText(input, "ReceiptHandle");
+  const receiptHandle = requiredString(input, "ReceiptHandle");
   const seconds = optionalInteger(input, "VisibilityTimeout");
   if (seconds === undefined) throw missingParameter("VisibilityTimeout");
   const { visibilitySeconds: range } = limits;
   if (!isWithinRange(range, seconds)) {
-    const reason = `VisibilityTimeout must be an integer between ${range.least} and ${range.most}.`;
+    const reason = `VisibilityTimeout must be an integer between ${range.min} and ${range.max}.`;
     throw invalidParameter("VisibilityTimeout", seconds, reason);
   }
   return { receiptHandle, visibilityTimeoutMs: seconds * 1_000 };
@@ -56,7 +56,7 @@ export function visibilityRefusal(
       return invalidParameter(
         "VisibilityTimeout",
         visibilityTimeoutMs / 1_000,
-        `Total VisibilityTimeout for the message is beyond the limit [${limits.visibilitySeconds.most} seconds]`,
+        `Total VisibilityTimeout for the message is beyond the limit [${limits.visibilitySeconds.max} seconds]`,
       );
     }
     if (error.code !== "RECEIPT_STALE") return sqsErrorOf(error);
