@@ -5,7 +5,7 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { METHOD, type MethodName } from "@kqueuey/contract";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ACTION_NAMES } from "../api/sqs/actions.ts";
+import { ACTION_NAMES } from "../api/sqs/actions/registry.ts";
 import {
   askStream,
   connect,

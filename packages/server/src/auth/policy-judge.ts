@@ -3,8 +3,8 @@
  * adds to them. What is not understood never allows, and denies where it stands in a Deny.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
-import { isMembers, type Members } from "../api/sqs/input.ts";
 import { queueNameOfArn } from "../api/sqs/queue-url.ts";
+import { isMembers, type Members } from "../api/sqs/validation/input.ts";
 import { parseRanges } from "../config/parse.ts";
 import { parsePolicy } from "./policy.ts";
 import { isStatement } from "./policy-statements.ts";

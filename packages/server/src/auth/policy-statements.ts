@@ -1,5 +1,5 @@
 /** What an access policy must be for the service to take it, and when two of them say the same. */
-import { isMembers, type Members } from "../api/sqs/input.ts";
+import { isMembers, type Members } from "../api/sqs/validation/input.ts";
 import type { Policy } from "./policy.ts";
 
 const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];

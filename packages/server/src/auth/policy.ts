@@ -5,7 +5,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import type { SqsCall } from "../api/sqs/call.ts";
 import { SqsError } from "../api/sqs/errors.ts";
-import { isMembers, type Members } from "../api/sqs/input.ts";
+import { isMembers, type Members } from "../api/sqs/validation/input.ts";
 
 const BYTES_MAX = 8_192;
 export const STATEMENTS_MAX = 20;

@@ -45,7 +45,7 @@ import {
   toDescribeQueueResponse,
   toMoveTask,
   toStatusResponse,
-} from "./translate.ts";
+} from "./proto-conversion.ts";
 
 /** One function per RPC method, from the protobuf request to the initializer of the protobuf response. */
 export interface Administration {

@@ -25,8 +25,8 @@ import {
   toReceiptResults,
   toReceivedMessage,
   toSendResults,
-} from "./translate.ts";
-import { watchResults } from "./watching.ts";
+} from "./proto-conversion.ts";
+import { watchResults } from "./watch.ts";
 
 /** Takes over a delivery whose response is about to be written, and reports the outcome of the write to it. */
 export type DeliveryTracker = (delivery: Delivery) => void;

@@ -18,7 +18,7 @@ import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import type { PeekedMessage, PeekedState, QueueFigures } from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
-import { toAttribute } from "./translate.ts";
+import { toAttribute } from "./proto-conversion.ts";
 
 const STATES: readonly PeekedState[] = [
   "next",

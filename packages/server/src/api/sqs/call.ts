@@ -1,8 +1,8 @@
 /** The types that all SQS actions share: their context, settings and result. */
 import type { Broker, CallContext, Delivery } from "../../broker/broker.ts";
 import type { Digests } from "../../host/digest-port.ts";
-import type { Members } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
+import type { Members } from "./validation/input.ts";
 
 /** How this cluster appears in ARNs and queue URLs. */
 export interface SqsIdentity {

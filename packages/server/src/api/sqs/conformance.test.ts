@@ -5,7 +5,7 @@
 import { describe, expect, test } from "vitest";
 import { SqsCaller } from "../../testing/sqs-caller.ts";
 import { BEHAVIOURS } from "../../testing/sqs-conformance/index.ts";
-import { ACTION_NAMES } from "./actions.ts";
+import { ACTION_NAMES } from "./actions/registry.ts";
 
 const ROWS = BEHAVIOURS.map((row) => [row.action, row.behaviour, row] as const);
 

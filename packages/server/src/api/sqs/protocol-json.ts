@@ -2,9 +2,9 @@
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
-import { isMembers, type Members } from "./input.ts";
-import { hasTooManyValues } from "./json-size.ts";
+import { hasTooManyValues } from "./protocol/json-size.ts";
 import type { AnswerTo, Protocol } from "./protocol.ts";
+import { isMembers, type Members } from "./validation/input.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";
 const TARGET_PREFIX = "AmazonSQS.";

@@ -1,11 +1,11 @@
 /** SQS's older Query protocol (2012-11-05): parameters of a form or a query string in, XML out. */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { echo, SqsError } from "./errors.ts";
-import type { Members } from "./input.ts";
 import type { AnswerTo, Protocol, ProtocolRequest } from "./protocol.ts";
 import { asJsonResult } from "./query-json.ts";
 import { readMembers, writeMembers } from "./query-members.ts";
 import { parameter, readParameters } from "./query-parameters.ts";
+import type { Members } from "./validation/input.ts";
 import { element, escapeText } from "./xml.ts";
 
 const DECLARATION = '<?xml version="1.0"?>';

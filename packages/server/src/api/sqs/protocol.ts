@@ -1,7 +1,7 @@
 /** What SQS's two protocols have in common: a request becomes an action's name and members, members an answer. */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import type { SqsError } from "./errors.ts";
-import type { Members } from "./input.ts";
+import type { Members } from "./validation/input.ts";
 
 /** A request, read as far as its protocol goes. */
 export interface ProtocolRequest {

@@ -2,8 +2,9 @@
  * Answers of the Query protocol in JSON, for who asks for it by `Accept`: gateways and small clients do. It is a form of
  * its own. Maps are lists of names and values, as in XML; what a client may look for is there, and null when it is not.
  */
-import { isMembers, type Members } from "./input.ts";
+
 import { flattenedMap } from "./query-members.ts";
+import { isMembers, type Members } from "./validation/input.ts";
 
 /** Members that are there in any case. */
 const ALWAYS: Readonly<Record<string, readonly string[]>> = {

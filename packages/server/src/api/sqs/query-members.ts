@@ -4,8 +4,8 @@
  * here, where they are flattened: "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
  */
 import { SqsError } from "./errors.ts";
-import { isMembers, type Members } from "./input.ts";
 import type { ParameterNode } from "./query-parameters.ts";
+import { isMembers, type Members } from "./validation/input.ts";
 import { element, escapeText } from "./xml.ts";
 
 /** How a list or a map is written. */

@@ -8,15 +8,7 @@ import type {
   QueueDescription,
 } from "../../broker/broker.ts";
 import type { SqsCall, SqsIdentity } from "./call.ts";
-import { reusePeriodText, withOneEncryption } from "./encryption-attributes.ts";
 import { invalidAttributeValue, invalidParameter, unknownAttribute } from "./errors.ts";
-import {
-  checkThroughputLimit,
-  FIFO_ATTRIBUTES,
-  fifoOnly,
-  fifoTexts,
-  readFifoAttribute,
-} from "./fifo-attributes.ts";
 import { isWithinRange, type SqsLimits, type SqsRange } from "./limits.ts";
 import { isFifoQueueName, queueArn } from "./queue-url.ts";
 import {
@@ -25,6 +17,14 @@ import {
   parseRedrivePolicy,
   redrivePolicyText,
 } from "./redrive-policy.ts";
+import { reusePeriodText, withOneEncryption } from "./validation/encryption-attributes.ts";
+import {
+  checkThroughputLimit,
+  FIFO_ATTRIBUTES,
+  fifoOnly,
+  fifoTexts,
+  readFifoAttribute,
+} from "./validation/fifo-attributes.ts";
 
 interface NumberAttribute {
   readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness">;

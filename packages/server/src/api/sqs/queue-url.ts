@@ -4,7 +4,7 @@
  */
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
-import { type Members, requiredString } from "./input.ts";
+import { type Members, requiredString } from "./validation/input.ts";
 
 /** 1 to 80 letters, digits, hyphens and underscores. */
 export function isQueueName(name: string): boolean {

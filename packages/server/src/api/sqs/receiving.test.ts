@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { nodeDigests } from "../../host/digests.ts";
 import { queryForm } from "../../testing/query-form.ts";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
-import { attributesDigest } from "./message-digest.ts";
+import { attributesDigest } from "./protocol/message-digest.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 

@@ -2,8 +2,8 @@
 import type { QueueAttributes } from "../../broker/broker.ts";
 import type { SqsIdentity } from "./call.ts";
 import { invalidParameter, SqsError } from "./errors.ts";
-import { isMembers, type Members } from "./input.ts";
 import { queueArn, queueNameOfArn } from "./queue-url.ts";
+import { isMembers, type Members } from "./validation/input.ts";
 
 type DeadLetter = NonNullable<QueueAttributes["deadLetter"]>;
 

@@ -1,5 +1,5 @@
 import { editPolicy, hasLabel, mayBeRetry, parsePolicy, policyText } from "../../auth/policy.ts";
-import { readLabel } from "./add-permission.ts";
+import { readLabel } from "./actions/add-permission.ts";
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { invalidParameter } from "./errors.ts";
 import { queueNameOf } from "./queue-url.ts";

@@ -7,18 +7,18 @@ import {
   performEach,
   readEach,
   readEntries,
-} from "./batch.ts";
+} from "./actions/batch.ts";
 import type { SqsAction, SqsCall } from "./call.ts";
 import { SqsError } from "./errors.ts";
-import { optionalString } from "./input.ts";
 import type { SqsLimits } from "./limits.ts";
+import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
+import { optionalString } from "./validation/input.ts";
 import {
   type OutgoingMessage,
   readOutgoingMessage,
   rejectedMessageError,
   sentMessage,
-} from "./outgoing-message.ts";
-import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
+} from "./validation/outgoing-message.ts";
 
 /** SendMessageBatch: what is well-formed is stored by one command, in the order of the entries. */
 export const sendMessageBatch: SqsAction = async (call, input) => {

@@ -1,7 +1,11 @@
 import { must } from "@kqueuey/base";
 import type { SqsAction } from "./call.ts";
-import { readOutgoingMessage, rejectedMessageError, sentMessage } from "./outgoing-message.ts";
 import { queueNameOf } from "./queue-url.ts";
+import {
+  readOutgoingMessage,
+  rejectedMessageError,
+  sentMessage,
+} from "./validation/outgoing-message.ts";
 
 /** SendMessage. */
 export const sendMessage: SqsAction = async (call, input) => {

@@ -1,6 +1,5 @@
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "./call.ts";
 import { missingParameter } from "./errors.ts";
-import { stringMap } from "./input.ts";
 import {
   type AttributeChanges,
   asFifoChange,
@@ -8,6 +7,7 @@ import {
   readAttributeChanges,
 } from "./queue-attributes.ts";
 import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
+import { stringMap } from "./validation/input.ts";
 
 /** SetQueueAttributes: takes effect at once. */
 export const setQueueAttributes: SqsAction = async (call, input) => {

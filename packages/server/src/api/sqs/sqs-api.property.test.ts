@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { SqsCaller } from "../../testing/sqs-caller.ts";
-import { hasAllowedCharacters } from "./characters.ts";
+import { hasAllowedCharacters } from "./validation/characters.ts";
 
 const ACTIONS = [
   "AddPermission",

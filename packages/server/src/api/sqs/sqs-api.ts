@@ -15,19 +15,19 @@ import type {
   Refusal,
   RequestHead,
 } from "../../http/exchange.ts";
-import { findAction } from "./actions.ts";
+import { createQueue } from "./actions/create-queue.ts";
+import { findAction } from "./actions/registry.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import type { SqsCall, SqsResult, SqsSettings } from "./call.ts";
-import { createQueue } from "./create-queue.ts";
 import { SqsError } from "./errors.ts";
-import { type Members, optionalString } from "./input.ts";
 import { SQS_LIMITS } from "./limits.ts";
-import { usableTraceHeader } from "./outgoing-message.ts";
 import type { AnswerTo, Protocol } from "./protocol.ts";
 import { isJsonProtocol, jsonAnswer, jsonProtocol } from "./protocol-json.ts";
 import { isQueryProtocol, queryProtocol } from "./protocol-query.ts";
 import { findQueue } from "./queue-attributes.ts";
 import { isFifoQueueName, isQueueName, queueNameOf } from "./queue-url.ts";
+import { type Members, optionalString } from "./validation/input.ts";
+import { usableTraceHeader } from "./validation/outgoing-message.ts";
 
 /** Everything outside that this API uses. */
 export interface SqsPorts {

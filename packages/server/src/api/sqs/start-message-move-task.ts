@@ -1,13 +1,13 @@
-import type { SqsAction } from "./call.ts";
-import { optionalString, requiredString } from "./input.ts";
 import {
   checkDestination,
   checkIsDeadLetterQueue,
   readMessagesPerSecond,
   readQueueArn,
   writeTaskHandle,
-} from "./message-move-tasks.ts";
+} from "./actions/message-move-tasks.ts";
+import type { SqsAction } from "./call.ts";
 import { queueArn } from "./queue-url.ts";
+import { optionalString, requiredString } from "./validation/input.ts";
 
 /** StartMessageMoveTask: moves the messages that are in a dead-letter queue now, in the background. */
 export const startMessageMoveTask: SqsAction = async (call, input) => {

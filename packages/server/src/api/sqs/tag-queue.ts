@@ -1,8 +1,8 @@
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter } from "./errors.ts";
-import { stringMap } from "./input.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { checkAllTags, checkTags } from "./tags.ts";
+import { stringMap } from "./validation/input.ts";
 
 /** TagQueue: adds tags, and overwrites those of the same keys. */
 export const tagQueue: SqsAction = async (call, input) => {

@@ -1,7 +1,7 @@
 /** The rules of tags: keys and values of a queue's owner, for its own use. */
 import { encodeUtf8 } from "@kqueuey/base";
-import { hasAllowedCharacters } from "./characters.ts";
 import { SqsError } from "./errors.ts";
+import { hasAllowedCharacters } from "./validation/characters.ts";
 
 /** The most that one queue may have, and the most of one tag. */
 export const TAG_LIMITS = {

@@ -1,8 +1,8 @@
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter, SqsError } from "./errors.ts";
-import { hasMember, stringList } from "./input.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { checkTagKey, NO_TAG_KEY } from "./tags.ts";
+import { hasMember, stringList } from "./validation/input.ts";
 
 /** UntagQueue: keys that the queue has not are ignored. */
 export const untagQueue: SqsAction = async (call, input) => {

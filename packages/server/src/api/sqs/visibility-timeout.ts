@@ -7,8 +7,8 @@ import {
   receiptHandleIsInvalid,
   type SqsError,
 } from "./errors.ts";
-import { type Members, optionalInteger, requiredString } from "./input.ts";
 import { isWithinRange, type SqsLimits } from "./limits.ts";
+import { type Members, optionalInteger, requiredString } from "./validation/input.ts";
 
 /** SQS hides a message again whose time is over, unless somebody else was given it. */
 export const REVIVES = { revives: true } as const;

@@ -1,0 +1,90 @@
+/** The SQS CreateQueue action. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { SqsAction, SqsCall, SqsResult } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import {
+  type AttributeChanges,
+  asNewFifo,
+  checkDeadLetterTarget,
+  differingAttribute,
+  findQueue,
+  readAttributeChanges,
+} from "../queue-attributes.ts";
+import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
+import { checkAllTags, checkTags } from "../tags.ts";
+import { isFifo } from "../validation/fifo-attributes.ts";
+import { type Members, requiredString, stringMap } from "../validation/input.ts";
+
+/** Creates a queue and returns its URL. It also succeeds if the queue already exists with the requested attributes. */
+export const createQueue: SqsAction = async (call, input) => {
+  const name = requiredString(input, "QueueName");
+  const texts = stringMap(input, "Attributes");
+  checkName(name, texts);
+  const changes = isFifo(texts)
+    ? asNewFifo(readAttributeChanges(call.limits, texts, "fifo"))
+    : readAttributeChanges(call.limits, texts);
+  const tags = readTags(name, input);
+  await checkDeadLetterTarget(call, name, changes);
+  try {
+    await call.broker.createQueue(call.context, name, {
+      attributes: changes.attributes,
+      extra: changes.extra,
+      tags,
+    });
+  } catch (error) {
+    if (!KQueueyError.is(error) || error.code !== "QUEUE_EXISTS") throw error;
+    await checkExisting(call, name, { names: texts.keys(), changes });
+  }
+  return urlOf(call, name);
+};
+
+function readTags(queue: string, input: Members): Record<string, string> {
+  const given = stringMap(input, "tags");
+  checkTags(given);
+  const tags = Object.fromEntries(given);
+  checkAllTags(queue, tags);
+  return tags;
+}
+
+function urlOf(call: SqsCall, name: string): SqsResult {
+  return { output: { QueueUrl: queueUrl(call, name) } };
+}
+
+function checkName(name: string, attributes: ReadonlyMap<string, string>): void {
+  if (!isFifo(attributes) && !isQueueName(name)) {
+    throw new SqsError(
+      "InvalidParameterValue",
+      "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length",
+    );
+  }
+  if (isFifo(attributes) && !isFifoQueueName(name)) {
+    throw new SqsError(
+      "InvalidParameterValue",
+      "The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length",
+    );
+  }
+}
+
+/**
+ * Called when the broker reports an existing queue with different attributes. By the SQS rules, only a difference in
+ * meaning is an error.
+ */
+async function checkExisting(
+  call: SqsCall,
+  name: string,
+  wanted: { readonly names: Iterable<string>; readonly changes: AttributeChanges },
+): Promise<void> {
+  const queue = await findQueue(call, name);
+  if (queue === undefined) {
+    throw new SqsError(
+      "ServiceUnavailable",
+      "The queue was deleted concurrently. Retry the request.",
+    );
+  }
+  const attribute = differingAttribute(queue, wanted, call.identity);
+  if (attribute === undefined) return;
+  throw new SqsError(
+    "QueueNameExists",
+    `A queue already exists with the same name and a different value for attribute ${attribute}`,
+  );
+}

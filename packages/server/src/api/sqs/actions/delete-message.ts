@@ -1,0 +1,43 @@
+/** The SQS DeleteMessage action. */
+import { must } from "@kqueuey/base";
+import type { ReceiptResult } from "../../../broker/broker.ts";
+import { sqsErrorOf } from "../broker-errors.ts";
+import { NO_OUTPUT, type SqsAction } from "../call.ts";
+import { invalidParameter, receiptHandleIsInvalid, type SqsError } from "../errors.ts";
+import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
+import { requiredString } from "../validation/input.ts";
+
+/**
+ * Deletes a message. As in Amazon SQS, the call also succeeds, without effect, if the message is already deleted or has
+ * been redelivered to another consumer.
+ */
+export const deleteMessage: SqsAction = async (call, input) => {
+  const queue = queueNameOf(input);
+  const handle = requiredString(input, "ReceiptHandle");
+  const results = await call.broker.tombstone(call.context, queue, [handle]);
+  const error = deletionErrorMapper(queue)(handle, must(results[0], "a receipt has a result"));
+  if (error !== undefined) throw error;
+  return NO_OUTPUT;
+};
+
+/**
+ * Returns a function that maps a delete result to its SQS error, or to undefined if SQS treats it as a success. Only
+ * FIFO queues report an expired receipt handle, because the message group may have advanced without that consumer.
+ */
+export function deletionErrorMapper(
+  queue: string,
+): (handle: string, result: ReceiptResult) => SqsError | undefined {
+  const isFifo = isFifoQueueName(queue);
+  return (handle, result) => {
+    const isStale = result.ok
+      ? !result.effective && result.reason === "stale"
+      : result.error.code === "RECEIPT_STALE";
+    if (isStale && isFifo) {
+      return invalidParameter("ReceiptHandle", handle, "The receipt handle has expired.");
+    }
+    if (isStale || result.ok) return undefined;
+    return result.error.code === "RECEIPT_INVALID"
+      ? receiptHandleIsInvalid(handle)
+      : sqsErrorOf(result.error);
+  };
+}

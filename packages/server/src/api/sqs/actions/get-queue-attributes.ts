@@ -1,0 +1,14 @@
+/** The SQS GetQueueAttributes action. */
+import type { SqsAction } from "../call.ts";
+import { writeAttributes } from "../queue-attributes.ts";
+import { queueNameOf } from "../queue-url.ts";
+import { stringList } from "../validation/input.ts";
+
+/** Returns those of the requested attributes that are set. */
+export const getQueueAttributes: SqsAction = async (call, input) => {
+  const name = queueNameOf(input);
+  const names = stringList(input, "AttributeNames");
+  const queue = await call.broker.describeQueue(call.context, name);
+  const attributes = writeAttributes(queue, names, call.identity);
+  return { output: Object.keys(attributes).length === 0 ? {} : { Attributes: attributes } };
+};

@@ -1,0 +1,15 @@
+/** The SQS GetQueueUrl action. */
+import type { SqsAction } from "../call.ts";
+import { queueDoesNotExist } from "../errors.ts";
+import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
+import { requiredString } from "../validation/input.ts";
+
+/**
+ * Returns the URL of an existing queue. `QueueOwnerAWSAccountId` is ignored, because a cluster has a single account.
+ */
+export const getQueueUrl: SqsAction = async (call, input) => {
+  const name = requiredString(input, "QueueName");
+  if (!isQueueName(name) && !isFifoQueueName(name)) throw queueDoesNotExist();
+  await call.broker.describeQueue(call.context, name);
+  return { output: { QueueUrl: queueUrl(call, name) } };
+};

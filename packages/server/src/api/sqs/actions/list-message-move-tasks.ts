@@ -1,0 +1,20 @@
+/** The SQS ListMessageMoveTasks action. */
+import type { SqsAction } from "../call.ts";
+import { optionalInteger } from "../validation/input.ts";
+import { formatTask, numberOutOfRange, readQueueArn } from "./message-move-tasks.ts";
+
+const RESULTS_MAX = 10;
+
+/** Lists a queue's most recent move tasks, newest first. */
+export const listMessageMoveTasks: SqsAction = async (call, input) => {
+  const maxResults = optionalInteger(input, "MaxResults");
+  if (maxResults !== undefined && (maxResults < 1 || maxResults > RESULTS_MAX)) {
+    throw numberOutOfRange("MaxResults", RESULTS_MAX);
+  }
+  const { name } = await readQueueArn(call, input, "SourceArn");
+  const tasks = await call.broker.listMoveTasks(call.context, name);
+  const results = tasks
+    .slice(0, maxResults ?? 1)
+    .map((task) => formatTask(call.identity, name, task));
+  return { output: { Results: results } };
+};

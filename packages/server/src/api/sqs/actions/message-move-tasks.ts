@@ -1,0 +1,143 @@
+/**
+ * Shared logic of the message move task actions: resolving ARNs, validating parameters, encoding task handles and
+ * formatting tasks.
+ */
+import { decodeUtf8 } from "@kqueuey/base";
+import type { MoveTask, QueueDescription } from "../../../broker/broker.ts";
+import type { SqsCall, SqsIdentity } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import { decodeBase64 } from "../protocol/base64.ts";
+import { findQueue } from "../queue-attributes.ts";
+import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
+import { isMembers, type Members, optionalInteger, requiredString } from "../validation/input.ts";
+import { sourcesOf } from "./list-dead-letter-source-queues.ts";
+
+const MESSAGES_PER_SECOND_MAX = 500;
+
+/** Resolves the ARN in `member` to a queue. Throws InvalidParameterValue or ResourceNotFoundException. */
+export async function readQueueArn(
+  call: SqsCall,
+  input: Members,
+  member: "SourceArn" | "DestinationArn",
+): Promise<QueueDescription> {
+  const name = queueNameOfArn(requiredString(input, member));
+  if (name === undefined) {
+    throw new SqsError(
+      "InvalidParameterValue",
+      `You must use this format to specify the ${member}: arn:<partition>:<service>:<region>:<account-id>:<resource-id>`,
+    );
+  }
+  const queue = await findQueue(call, name);
+  if (queue !== undefined) return queue;
+  throw resourceNotFound(member);
+}
+
+/** Creates the error for an ARN whose queue does not exist. */
+export function resourceNotFound(member: "SourceArn" | "DestinationArn"): SqsError {
+  return new SqsError(
+    "ResourceNotFound",
+    `The resource that you specified for the ${member} parameter doesn't exist.`,
+  );
+}
+
+/** Reads `MaxNumberOfMessagesPerSecond` (1 to 500). Undefined means that the task chooses its own rate. */
+export function readMessagesPerSecond(input: Members): number | undefined {
+  const rate = optionalInteger(input, "MaxNumberOfMessagesPerSecond");
+  if (rate === undefined || (rate >= 1 && rate <= MESSAGES_PER_SECOND_MAX)) return rate;
+  throw numberOutOfRange("MaxNumberOfMessagesPerSecond", MESSAGES_PER_SECOND_MAX);
+}
+
+/** Creates the error that the move task actions of Amazon SQS return for a number outside 1 to `max`. */
+export function numberOutOfRange(name: string, max: number): SqsError {
+  return new SqsError(
+    "InvalidParameterValue",
+    `Value for parameter ${name} is invalid. Reason: You must enter a number that's between 1 and ${max}.`,
+  );
+}
+
+/** Throws InvalidParameterValue unless `queue` is the dead-letter queue of at least one queue. */
+export async function checkIsDeadLetterQueue(call: SqsCall, queue: string): Promise<void> {
+  const [source] = await sourcesOf(call, queue, { after: "", limit: 1 });
+  if (source !== undefined) return;
+  throw new SqsError(
+    "InvalidParameterValue",
+    "Source queue must be configured as a Dead Letter Queue.",
+  );
+}
+
+/** Throws InvalidParameterValue unless messages of `source` can be moved to `destination`. */
+export function checkDestination(source: QueueDescription, destination: QueueDescription): void {
+  if (source.name === destination.name) {
+    const text = "Source queue arn and destination queue arn cannot be the same.";
+    throw new SqsError("InvalidParameterValue", text);
+  }
+  if (isFifoQueueName(source.name) === isFifoQueueName(destination.name)) return;
+  const text = "The source queue and destination queue must be of the same queue type.";
+  throw new SqsError("InvalidParameterValue", text);
+}
+
+/** The decoded content of a task handle. */
+export interface TaskHandle {
+  readonly taskId: string;
+  /** The name of the queue that the task moves messages from. */
+  readonly source: string;
+}
+
+/** Encodes a task handle in the same format as Amazon SQS. */
+export function writeTaskHandle(taskId: string, sourceArn: string): string {
+  return Buffer.from(JSON.stringify({ taskId, sourceArn })).toString("base64");
+}
+
+const STATUSES = {
+  running: "RUNNING",
+  completed: "COMPLETED",
+  cancelled: "CANCELLED",
+  failed: "FAILED",
+} as const;
+
+const FAILURES = {
+  "no-source": "CouldNotDetermineMessageSource",
+  "queue-gone": "AWS.SimpleQueueService.NonExistentQueue",
+  "too-long": "TimedOut",
+} as const;
+
+/** Formats a task as an entry of the ListMessageMoveTasks response. */
+export function formatTask(identity: SqsIdentity, source: string, task: MoveTask): Members {
+  const sourceArn = queueArn(identity, source);
+  const { status, failure, destination, messagesPerSecond, taskId } = task;
+  return {
+    ...(status === "running" ? { TaskHandle: writeTaskHandle(taskId, sourceArn) } : {}),
+    Status: STATUSES[status],
+    SourceArn: sourceArn,
+    ...(destination === undefined ? {} : { DestinationArn: queueArn(identity, destination) }),
+    ...(messagesPerSecond === undefined ? {} : { MaxNumberOfMessagesPerSecond: messagesPerSecond }),
+    ApproximateNumberOfMessagesMoved: task.moved,
+    ApproximateNumberOfMessagesToMove: task.toMove,
+    ...(failure === undefined ? {} : { FailureReason: FAILURES[failure] }),
+    StartedTimestamp: task.startedAtMs,
+  };
+}
+
+/** Reads and decodes `TaskHandle`. Throws InvalidParameterValue if it is malformed. */
+export function readTaskHandle(input: Members): TaskHandle {
+  const bytes = decodeBase64(requiredString(input, "TaskHandle"));
+  const text = bytes === undefined ? undefined : decodeUtf8(bytes);
+  const handle = text === undefined ? undefined : parseHandle(text);
+  if (handle !== undefined) return handle;
+  throw new SqsError("InvalidParameterValue", "Value for parameter TaskHandle is invalid.");
+}
+
+function parseHandle(text: string): TaskHandle | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  if (!isMembers(value)) return undefined;
+  const { taskId, sourceArn } = value;
+  if (typeof taskId !== "string" || typeof sourceArn !== "string") return undefined;
+  const isUuid = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(taskId);
+  const source = queueNameOfArn(sourceArn);
+  return isUuid && source !== undefined ? { taskId, source } : undefined;
+}

@@ -1,0 +1,38 @@
+/** Parses which attributes a ReceiveMessage request selects: by name, by prefix, or all. */
+import type { MessageAttribute } from "../../../broker/broker.ts";
+import { type Members, stringList } from "./input.ts";
+
+/** Returns whether the system attribute `name` is selected. */
+export type SystemSelection = (name: string) => boolean;
+
+/** Reads `MessageSystemAttributeNames`, falling back to the older `AttributeNames`. Unknown names match nothing. */
+export function readSystemSelection(input: Members): SystemSelection {
+  const newer = stringList(input, "MessageSystemAttributeNames");
+  const names = newer.length > 0 ? newer : stringList(input, "AttributeNames");
+  if (names.length === 0) return () => false;
+  if (names.includes("All")) return () => true;
+  return (name) => names.includes(name);
+}
+
+/** Filters message attributes down to those that `MessageAttributeNames` selects. */
+export type AttributeSelection = (
+  attributes: readonly MessageAttribute[],
+) => readonly MessageAttribute[];
+
+/**
+ * Reads `MessageAttributeNames`. "All", ".*" and "*" select everything. "prefix.*" selects the names that begin with
+ * "prefix"; the dot is part of the wildcard.
+ */
+export function readAttributeSelection(input: Members): AttributeSelection {
+  const names = stringList(input, "MessageAttributeNames");
+  if (names.length === 0) return () => [];
+  if (names.some((name) => name === "All" || name === ".*" || name === "*")) {
+    return (attributes) => attributes;
+  }
+  const exact = new Set(names);
+  const prefixes = names.filter((name) => name.endsWith(".*")).map((name) => name.slice(0, -2));
+  return (attributes) =>
+    attributes.filter(
+      ({ name }) => exact.has(name) || prefixes.some((prefix) => name.startsWith(prefix)),
+    );
+}

@@ -1,0 +1,177 @@
+/** Reads message attributes from a request, validating them by the SQS rules, and formats them for a response. */
+import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import type { MessageAttribute } from "../../../broker/broker.ts";
+import { echo, SqsError } from "../errors.ts";
+import { decodeBase64, encodeBase64 } from "../protocol/base64.ts";
+import { isBinary } from "../protocol/message-digest.ts";
+import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "./characters.ts";
+import { hasItems, type Members, optionalString, structureMap } from "./input.ts";
+
+const ATTRIBUTES_MAX = 10;
+const NAME_CHARACTERS_MAX = 256;
+const TYPE_CHARACTERS_MAX = 256;
+/**
+ * A trace header does not count towards the message size, so it needs its own limit. A typical one has a few hundred
+ * bytes at most.
+ */
+const TRACE_HEADER_BYTES_MAX = 1_024;
+
+function invalid(message: string): SqsError {
+  return new SqsError("InvalidParameterValue", message);
+}
+
+/** Reads and validates `MessageAttributes`, keeping the order of the request. */
+export function readMessageAttributes(input: Members): readonly MessageAttribute[] {
+  const entries = structureMap(input, "MessageAttributes");
+  if (entries.length === 0) return NO_ATTRIBUTES;
+  if (entries.length > ATTRIBUTES_MAX) {
+    throw invalid(
+      `Number of message attributes [${entries.length}] exceeds the allowed maximum [${ATTRIBUTES_MAX}].`,
+    );
+  }
+  return entries.map(([name, value]) => {
+    checkName(name);
+    return readAttribute(name, value);
+  });
+}
+
+const NO_ATTRIBUTES: readonly MessageAttribute[] = [];
+
+/** Reads `AWSTraceHeader` from `MessageSystemAttributes`. It is the only system attribute that a sender may set. */
+export function readTraceAttribute(input: Members): MessageAttribute | undefined {
+  let trace: MessageAttribute | undefined;
+  for (const [name, value] of structureMap(input, "MessageSystemAttributes")) {
+    if (name !== "AWSTraceHeader") {
+      throw invalid(`Message system attribute name '${echo(name)}' is invalid.`);
+    }
+    trace = readAttribute(name, value);
+    if (trace.type !== "String" || !isTraceHeader(trace.value)) {
+      throw invalid(
+        `Message system attribute 'AWSTraceHeader' must be a String of at most ${TRACE_HEADER_BYTES_MAX} bytes.`,
+      );
+    }
+  }
+  return trace;
+}
+
+/** Whether `value` has a valid length for a trace header. */
+export function isTraceHeader(value: Uint8Array): boolean {
+  return value.length > 0 && value.length <= TRACE_HEADER_BYTES_MAX;
+}
+
+function checkName(name: string): void {
+  if (name.length === 0 || name.length > NAME_CHARACTERS_MAX) {
+    throw invalid(
+      `The message attribute name '${echo(name)}' must have 1 to ${NAME_CHARACTERS_MAX} characters.`,
+    );
+  }
+  // Amazon SQS also accepts non-ASCII Latin letters, although its guide does not say so.
+  if (!/^[A-Za-z0-9_.\-À-ÖØ-öø-ɏ]+$/.test(name)) {
+    throw invalid(
+      `The message attribute name '${name}' is invalid. Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters.`,
+    );
+  }
+  if (/^(aws|amazon)\./i.test(name)) {
+    throw invalid(
+      `The message attribute name '${name}' is invalid. Names that begin with 'AWS.' or 'Amazon.' are reserved.`,
+    );
+  }
+  if (name.startsWith(".") || name.endsWith(".") || name.includes("..")) {
+    throw invalid(
+      `The message attribute name '${name}' is invalid. It must not start or end with a period, or have periods in succession.`,
+    );
+  }
+}
+
+function readAttribute(name: string, input: Members): MessageAttribute {
+  if (hasItems(input, "StringListValues") || hasItems(input, "BinaryListValues")) {
+    throw new SqsError("UnsupportedOperation", "Message attribute list values are not supported.");
+  }
+  const type = optionalString(input, "DataType") ?? "";
+  if (type === "") {
+    throw invalid(`The message attribute '${name}' must contain non-empty message attribute type.`);
+  }
+  if (type.length > TYPE_CHARACTERS_MAX || !/^(String|Number|Binary)(\.|$)/.test(type)) {
+    throw invalid(
+      `The message attribute '${name}' has an invalid message attribute type, the set of supported type prefixes is Binary, Number, and String.`,
+    );
+  }
+  const value = isBinary(type) ? readBinary(name, type, input) : readText(name, type, input);
+  return { name, type, value };
+}
+
+/** The data type without its custom label: "Number" for "Number.float". */
+function baseType(type: string): string {
+  const dot = type.indexOf(".");
+  return dot < 0 ? type : type.slice(0, dot);
+}
+
+function emptyValue(name: string, type: string): SqsError {
+  return invalid(
+    `Message (user) attribute '${name}' must contain a non-empty value of type '${baseType(type)}'.`,
+  );
+}
+
+function readBinary(name: string, type: string, input: Members): Uint8Array {
+  const text = optionalString(input, "BinaryValue") ?? "";
+  if (text === "") throw emptyValue(name, type);
+  const bytes = decodeBase64(text);
+  if (bytes === undefined) {
+    throw new SqsError("MalformedInput", `The BinaryValue of '${name}' is not base64.`);
+  }
+  return bytes;
+}
+
+function readText(name: string, type: string, input: Members): Uint8Array {
+  const text = optionalString(input, "StringValue") ?? "";
+  if (text === "") throw emptyValue(name, type);
+  if (!hasAllowedCharacters(text)) {
+    throw invalid(
+      `Invalid characters found in message (user) attribute '${name}'. Valid unicode characters are ${ALLOWED_CHARACTERS}.`,
+    );
+  }
+  if (baseType(type) === "Number" && !isNumber(text)) {
+    throw invalid(`Can't cast the value of message (user) attribute '${name}' to a number.`);
+  }
+  return encodeUtf8(text);
+}
+
+/**
+ * Whether `text` is an SQS Number: at most 38 significant digits, and either 0 or of a magnitude from 1e-128 to 1e126.
+ * The input can be a mebibyte long, so every pattern is unambiguous and cannot backtrack excessively.
+ */
+function isNumber(text: string): boolean {
+  const match = /^[+-]?(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d{1,6}))?$/.exec(text);
+  if (match === null) return false;
+  const [, whole = "", fraction = "", exponent = "0"] = match;
+  const digits = whole + fraction;
+  if (digits === "") return false;
+  const significant = digits.replace(/^0+/, "");
+  if (significant === "") return true;
+  if (/[1-9]/.test(significant.slice(38))) return false;
+  // The power of ten of the first significant digit.
+  const magnitude = Number(exponent) + whole.length - (digits.length - significant.length) - 1;
+  const isPowerOfTen = /^10*$/.test(significant);
+  return magnitude >= -128 && (magnitude < 126 || (magnitude === 126 && isPowerOfTen));
+}
+
+/** The bytes that attributes add to a message's size: the name, type and value of each. */
+export function attributesBytes(attributes: readonly MessageAttribute[]): number {
+  let bytes = 0;
+  for (const { name, type, value } of attributes) {
+    bytes += encodeUtf8(name).length + encodeUtf8(type).length + value.length;
+  }
+  return bytes;
+}
+
+/** Formats the `MessageAttributes` of a received message. */
+export function writeMessageAttributes(attributes: readonly MessageAttribute[]): Members {
+  return Object.fromEntries(
+    attributes.map(({ name, type, value }) => [
+      name,
+      isBinary(type)
+        ? { BinaryValue: encodeBase64(value), DataType: type }
+        : { StringValue: decodeUtf8(value) ?? "", DataType: type },
+    ]),
+  );
+}

@@ -1,0 +1,91 @@
+/**
+ * Runs a node's periodic checks once a second: event-loop delay, clock anomalies, disk space and lost messages. It also
+ * ticks the components that need periodic work.
+ */
+import type { NodeEngine } from "@kqueuey/replica";
+import type { NodeAccess } from "../auth/node-access.ts";
+import { CATALOGUE } from "../broker/directory.ts";
+import { nodeClock } from "../host/clock.ts";
+import type { StartReserve } from "../host/start-reserve.ts";
+import type { Draining } from "../members/draining.ts";
+import type { OwnZone } from "../members/zones.ts";
+import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
+import type { Logger } from "../observe/log.ts";
+import type { Driver } from "./driver.ts";
+import type { NodeTls } from "./node-tls.ts";
+
+const CHECK_INTERVAL_MS = 1_000;
+/**
+ * A wall clock outside these years is considered wrong. For example, a machine without a clock battery starts in 1970.
+ */
+const WALL_MIN_MS = Date.UTC(2025, 0);
+const WALL_MAX_MS = Date.UTC(2100, 0);
+
+const LOST_MESSAGES_ADVICE =
+  "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
+
+/** Dependencies of `NodeMonitor`. */
+export interface NodeMonitorDeps {
+  readonly engine: NodeEngine;
+  readonly driver: Driver;
+  readonly conditions: Conditions;
+  readonly draining: Draining;
+  readonly zone: OwnZone;
+  readonly startReserve: StartReserve;
+  readonly encryption: NodeTls;
+  readonly access: NodeAccess;
+  readonly logger: Logger;
+  readonly electionTimeoutMs: number;
+}
+
+/** Owns the timer of the periodic checks. */
+export class NodeMonitor {
+  readonly #deps: NodeMonitorDeps;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(deps: NodeMonitorDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #check(): void {
+    const { access, conditions, draining, encryption, engine, startReserve, zone } = this.#deps;
+    this.#checkLoopDelay();
+    this.#checkClock();
+    conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
+    const count = engine.replica(CATALOGUE)?.lost.count ?? 0;
+    conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
+    draining.look();
+    zone.look();
+    encryption.tick();
+    access.tick();
+    conditions.tick();
+    void startReserve.keep(nodeClock.monotonicMs());
+  }
+
+  #checkLoopDelay(): void {
+    const { driver, electionTimeoutMs, engine, logger } = this.#deps;
+    const delayMs = driver.takeLoopDelayMs();
+    if (delayMs <= electionTimeoutMs / 2) return;
+    logger.warn("loop.delayed", { delayMs: Math.round(delayMs) });
+    engine.handOver("loop-delay");
+  }
+
+  #checkClock(): void {
+    const { conditions, logger } = this.#deps;
+    const wallMs = nodeClock.nowMs();
+    const { suspendedMs, steppedMs } = nodeClock.takeNews();
+    if (suspendedMs > 0) logger.warn("clock.suspended", { suspendedMs });
+    if (steppedMs !== 0) conditions.meet("clock.set", { steppedMs });
+    const isWrong = wallMs < WALL_MIN_MS || wallMs > WALL_MAX_MS;
+    conditions.set("clock.wrong", isWrong, { now: new Date(wallMs).toISOString() });
+  }
+}
