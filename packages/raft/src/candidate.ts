@@ -1,9 +1,9 @@
-/** What a node that (pre-)campaigns does with messages of its term. */
+/** Message handlers for the pre-candidate and candidate roles. */
 import { campaign, takeVote } from "./election.ts";
 import type { PreVoteResponse, VoteResponse } from "./message.ts";
 import type { Core } from "./state.ts";
 
-/** Granted pre-votes carry the term that was asked about, refusals the refuser's. */
+/** Counts a pre-vote. A granted pre-vote carries the requested term; a rejection carries the voter's own term. */
 export function takePreVoteResponse(core: Core, message: PreVoteResponse): void {
   const { role } = core;
   if (role.kind !== "pre-candidate") return;
@@ -11,13 +11,16 @@ export function takePreVoteResponse(core: Core, message: PreVoteResponse): void 
   takeVote(core, role.votes, message);
 }
 
+/** Counts a vote if this node is still a candidate in the term of the response. */
 export function takeVoteResponse(core: Core, message: VoteResponse): void {
   const { role } = core;
   if (role.kind !== "candidate" || message.term !== core.term) return;
   takeVote(core, role.votes, message);
 }
 
-/** The leader hands over: no pre-vote, and voters need not wait until the leader is silent. */
+/**
+ * Starts the election of a leadership transfer. It skips the pre-vote, and voters ignore the leader's recent activity.
+ */
 export function takeTimeoutNow(core: Core): void {
   campaign(core, true);
 }

@@ -1,3 +1,4 @@
+/** Tests the validation of the Raft configuration. */
 import { nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type RaftConfig, raftConfig } from "./config.ts";

@@ -1,39 +1,40 @@
-/** Limits and timeouts of one Raft group, each with its unit, its default and the relations between them. */
+/** The limits and timeouts of a Raft group, with their defaults and validation. */
 import { assert, type NodeId } from "@kqueuey/base";
 
+/** The settings of one node in a Raft group. */
 export interface RaftConfig {
-  /** This node. */
+  /** The id of this node. */
   readonly id: NodeId;
-  /** A follower that heard nothing for a random time between these two starts a pre-vote. */
+  /** A follower starts a pre-vote after a random time in this range without hearing from the leader. */
   readonly electionTimeoutMinMs: number;
   readonly electionTimeoutMaxMs: number;
-  /** An idle leader's interval between signs of life. */
+  /** The interval between the leader's heartbeats. */
   readonly heartbeatMs: number;
-  /** Entry bytes in one append; one entry may be larger and then travels alone. */
+  /** Maximum entry bytes in one append. An entry that is larger is sent in an append of its own. */
   readonly frameBytesMax: number;
-  /** Entry bytes sent to one follower and not yet acknowledged. */
+  /** Maximum unacknowledged entry bytes in flight to one follower. */
   readonly windowBytesMax: number;
-  /** Entries sent to one follower and not yet acknowledged. */
+  /** Maximum unacknowledged entries in flight to one follower. */
   readonly windowEntriesMax: number;
-  /** Entry bytes proposed and not yet committed; past it `propose` answers `full`. */
+  /** Maximum bytes of uncommitted proposals. Beyond it, `propose` returns `full`. */
   readonly uncommittedBytesMax: number;
-  /** Entry bytes kept in memory although durable and applied, for followers a little behind. */
+  /** Maximum bytes of durable, applied entries that stay cached for slightly lagging followers. */
   readonly tailBytesMax: number;
-  /** Entry bytes that a follower holds not yet durable or not yet applied before it drops appends. */
+  /** A follower with entries left to write or apply drops appends while it holds more than this in memory. */
   readonly backlogBytesMax: number;
-  /** Entry bytes of one read for a follower that is behind the tail. */
+  /** Maximum entry bytes in one storage read for a follower that is behind the cached tail. */
   readonly readBytesMax: number;
-  /** Entry bytes of one `committed` range. */
+  /** Maximum entry bytes in one `committed` range. */
   readonly applyBytesMax: number;
-  /** Linearizable reads waiting for their round; past it `readIndex` answers `full`. */
+  /** Maximum pending linearizable reads. Beyond it, `readIndex` returns `full`. */
   readonly readsMax: number;
-  /** A `joining` member at most this many entries behind becomes a voter. */
+  /** A `joining` member is promoted to voter when it lags by at most this many entries. */
   readonly promotionLagEntriesMax: number;
 }
 
 const MIB = 1024 * 1024;
 
-/** The defaults for node `id`, with `overrides`. Asserts ranges and relations: a wrong one is a programmer's error. */
+/** Returns the defaults for node `id` with `overrides` applied. Invalid values fail an assertion. */
 export function raftConfig(
   id: NodeId,
   overrides: Partial<Omit<RaftConfig, "id">> = {},

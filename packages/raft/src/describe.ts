@@ -1,38 +1,40 @@
-/** One line of text for everything Raft says: scripts, logs and failure reports use the same words. */
+/** Formats Raft's entries, messages and state as text, for test scripts, log output and failure reports. */
 import type { RaftMessage } from "./message.ts";
 import type { Ready } from "./ready.ts";
 import type { Entry, HardState, Identity, Member, Membership, RecordedMatch } from "./types.ts";
 
-/** `3/7 commands 12 B`: term, index, kind, bytes. */
+/** Formats an entry's term, index, kind and size: `3/7 commands 12 B`. */
 export function describeEntry(entry: Entry): string {
   const size = entry.data.length > 0 ? ` ${entry.data.length} B` : "";
   return `${entry.term}/${entry.index} ${entry.kind}${size}`;
 }
 
-/** `[2/5, 2/6, 3/7]`, abbreviated when long. */
+/** Formats the positions of entries, abbreviating long lists: `[2/5, 2/6, 3/7]`. */
 export function describeEntries(entries: readonly Entry[]): string {
   const names = entries.map((entry) => `${entry.term}/${entry.index}`);
   if (names.length <= 6) return `[${names.join(", ")}]`;
   return `[${names.slice(0, 2).join(", ")}, … ${names.length} …, ${names.slice(-1).join("")}]`;
 }
 
+/** Formats a hard state on one line. */
 export function describeHardState(state: HardState): string {
   return `term ${state.term} vote ${state.vote} incarnation ${state.incarnation} commit ${state.commit}`;
 }
 
-/** `n3@1` voter, `n3@1 learner`, `n3@2 joining`. */
+/** Formats a member's id, incarnation and role: `n3@1` (a voter), `n3@1 learner` or `n3@2 joining`. */
 export function describeMember(member: Member): string {
   const role = member.role === "voter" ? "" : ` ${member.role}`;
   return `n${member.id}@${member.incarnation}${role}`;
 }
 
-/** `(n1@1, n2@1)`, and `leaving (…)` while joint. */
+/** Formats a membership as `(n1@1, n2@1)`, followed by `leaving (…)` during joint consensus. */
 export function describeMembership(membership: Membership): string {
   const list = (members: readonly Member[]): string => members.map(describeMember).join(", ");
   const outgoing = membership.outgoing.length > 0 ? ` leaving (${list(membership.outgoing)})` : "";
   return `(${list(membership.members)})${outgoing}`;
 }
 
+/** Formats one record of a match vector. */
 export function describeRecord(record: RecordedMatch): string {
   return `n${record.node}@${record.incarnation} boot ${record.boot} match ${record.match}`;
 }
@@ -41,6 +43,7 @@ function describeIdentity(identity: Identity): string {
   return identity.incarnation === 0 ? " probation" : "";
 }
 
+/** Formats a message on one line: sender, recipient, kind, term and fields. */
 export function describeMessage(message: RaftMessage): string {
   const route = `n${message.from}->n${message.to} ${message.kind} term ${message.term}`;
   return `${route}${describeBody(message)}`;
@@ -80,7 +83,7 @@ function describeBody(message: RaftMessage): string {
   }
 }
 
-/** A `Ready` in a line for each part that says something. */
+/** Formats a `Ready` with one line for each item of work. */
 export function describeReady(ready: Ready): string[] {
   const lines: string[] = [];
   if (ready.softState !== undefined) {

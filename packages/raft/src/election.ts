@@ -1,9 +1,9 @@
 /**
- * Who may ask for votes, who gives them, and when (paper §5.2, §5.4.1; dissertation §4.2.3, §9.6).
+ * Leader election: requesting, granting and counting votes (paper §5.2, §5.4.1; dissertation §4.2.3, §9.6).
  *
- * A campaign begins with a pre-vote, which changes nothing anywhere: a node that was cut off comes back
- * without having raised the term. Voters refuse while they hear from a leader. A vote leaves, and
- * a candidate counts its own, only once it is on disk.
+ * Every election starts with a pre-vote, which changes no state, so a partitioned node rejoins without having increased
+ * the term. A voter rejects requests while it hears from a leader. A vote is sent, and a candidate counts its own vote,
+ * only after the vote is durable.
  */
 import { type NodeId, type Term, term } from "@kqueuey/base";
 import { becomeLeader } from "./leadership.ts";
@@ -21,7 +21,7 @@ import {
 } from "./state.ts";
 import type { Identity, Member } from "./types.ts";
 
-/** No sign of life: asks whether a campaign could be won. */
+/** Starts a pre-vote, which checks whether this node could win an election. */
 export function startPreVote(core: Core): void {
   becomeFollower(core, core.term, 0);
   if (!isPromotable(core)) return;
@@ -39,11 +39,11 @@ export function startPreVote(core: Core): void {
       identity: core.identity,
     });
   }
-  // A single voter needs no answer.
+  // A single voter wins without any response.
   decide(core, votes);
 }
 
-/** Raises the term and asks for votes; `transfer`: because the leader said so. */
+/** Increments the term and requests votes. `transfer` is true if the leader requested this election. */
 export function campaign(core: Core, transfer: boolean): void {
   if (!isPromotable(core)) return;
   becomeFollower(core, term(core.term + 1), 0);
@@ -63,7 +63,7 @@ export function campaign(core: Core, transfer: boolean): void {
   }
 }
 
-/** The hard state reached the disk: a candidate now has its own vote. */
+/** Counts the candidate's own vote once it is durable. */
 export function countOwnVote(core: Core): void {
   const { role, unstable } = core;
   if (role.kind !== "candidate" || role.votes.has(core.config.id)) return;
@@ -73,6 +73,7 @@ export function countOwnVote(core: Core): void {
   decide(core, role.votes);
 }
 
+/** Responds to a pre-vote request without changing the term or the vote. */
 export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {
   if (inProbation(core)) return;
   const granted =
@@ -90,7 +91,7 @@ export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {
   });
 }
 
-/** A request in the current term; the caller has followed a higher one already. */
+/** Responds to a vote request. If the request had a higher term, the caller has already adopted it. */
 export function takeVoteRequest(core: Core, message: VoteRequest): void {
   if (inProbation(core)) return;
   const mayVote = core.vote === message.from || (core.vote === 0 && core.leader === 0);
@@ -101,7 +102,7 @@ export function takeVoteRequest(core: Core, message: VoteRequest): void {
     isTrusted(core, message.from, message.identity);
   if (granted) {
     core.vote = message.from;
-    // Whoever gave a vote waits for its outcome.
+    // Restart the election timer so that the candidate has time to win.
     drawElectionTimeout(core);
   }
   sendWhenDurable(core, {
@@ -114,12 +115,12 @@ export function takeVoteRequest(core: Core, message: VoteRequest): void {
   });
 }
 
-/** An answer to this node's (pre-)vote in the right role and term. */
+/** Records a vote or pre-vote response. The caller has checked the role and the term. */
 export function takeVote(core: Core, votes: Votes, message: PreVoteResponse | VoteResponse): void {
   const { identity } = message;
   if (!isTrusted(core, message.from, identity)) return;
   const before = votes.get(message.from);
-  // The first answer stands, unless it came under an admission that is not the one asked for any more.
+  // Keep a voter's first response unless the new one comes from a later incarnation.
   if (before !== undefined && before.incarnation >= identity.incarnation) return;
   votes.set(message.from, { granted: message.granted, incarnation: identity.incarnation });
   decide(core, votes);
@@ -139,7 +140,7 @@ function decide(core: Core, votes: Votes): void {
   }
 }
 
-/** A vote counts for the admission that gave it, so that of a wiped node's earlier life is void. */
+/** A vote counts only for the incarnation that cast it, which excludes votes cast before a disk was wiped. */
 function countVotes(core: Core, votes: Votes): VoteResult {
   const sets = voterSets(core.memberships.latest.membership);
   return jointVote(sets, (member: Member) => {
@@ -148,11 +149,11 @@ function countVotes(core: Core, votes: Votes): VoteResult {
   });
 }
 
-/** False when the sender has lost its memory as far as the log tells: neither its vote nor its candidacy counts. */
+/** Returns false if the log shows that the sender lost state. Such a node can neither vote nor be elected. */
 function isTrusted(core: Core, from: NodeId, identity: Identity): boolean {
   const { members } = core.memberships.latest.membership;
   const member = members.find((candidate) => candidate.id === from);
-  // An admission newer than the log knows is fine: this log is behind.
+  // A newer incarnation is acceptable: it means that this node's log is behind.
   if (member !== undefined && identity.incarnation < member.incarnation) return false;
   const verdict = core.records.judge(from, identity);
   if (verdict === "amnesiac") core.amnesiacs.add(from);

@@ -1,6 +1,6 @@
 /**
- * What a follower does with its leader's messages (paper §5.3). Nothing here trusts the sender beyond
- * what a leader of this term can truthfully say; whatever contradicts the log's own invariants is dropped.
+ * The follower's handlers for messages from the leader (paper §5.3). A message that no correct leader of this term
+ * could have sent, or that would violate the log's invariants, is dropped.
  */
 import { type LogIndex, logIndex, must, type Term } from "@kqueuey/base";
 import { decodeMembership } from "./confchange/codec.ts";
@@ -9,12 +9,13 @@ import { sendWhenDurable } from "./role.ts";
 import { type Core, noteLeaderAlive } from "./state.ts";
 import type { Entry, MembershipAt } from "./types.ts";
 
+/** Handles AppendEntries: runs the consistency check, appends new entries and advances the commit index. */
 export function takeAppend(core: Core, message: AppendRequest): void {
   noteLeaderAlive(core);
   if (core.installing !== undefined || !isWellFormed(message)) return;
   const { log } = core;
   const { prevIndex, entries } = message;
-  // What lies before the base is committed, so the leader has it too.
+  // Entries before the base are committed, so they match the leader's log without a check.
   if (prevIndex >= log.baseIndex && !log.matches(prevIndex, message.prevTerm)) {
     if (prevIndex > core.commit) reject(core, message);
     return;
@@ -23,10 +24,11 @@ export function takeAppend(core: Core, message: AppendRequest): void {
   if (news.length > 0 && (isTooMuch(core) || !takeEntries(core, news))) return;
   core.verified = Math.max(core.verified, prevIndex + entries.length);
   commitTo(core, message.commit);
-  // While a write is under way the answer waits for it.
+  // If a write is in flight, `acknowledgeDurable` responds when it completes.
   if (durableMatch(core) === core.verified) acknowledge(core, core.verified);
 }
 
+/** Handles a heartbeat: resets the election timer, advances the commit index and responds. */
 export function takeHeartbeat(core: Core, message: Heartbeat): void {
   noteLeaderAlive(core);
   commitTo(core, message.commit);
@@ -40,7 +42,7 @@ export function takeHeartbeat(core: Core, message: Heartbeat): void {
   });
 }
 
-/** The group admits this process under a new incarnation; it is on disk before anything is sent under it. */
+/** Adopts the incarnation that the leader assigned to this boot. It is persisted before any message carries it. */
 export function takeReadmit(core: Core, message: Readmit): void {
   noteLeaderAlive(core);
   if (message.boot !== core.boot || message.incarnation <= core.incarnation) return;
@@ -48,13 +50,13 @@ export function takeReadmit(core: Core, message: Readmit): void {
   core.identity = { ...core.identity, incarnation: message.incarnation };
 }
 
-/** More of the log reached the disk: tells the leader, once for each write however many appends it held. */
+/** Acknowledges newly durable entries, once per write regardless of how many appends the write contained. */
 export function acknowledgeDurable(core: Core): void {
   const match = durableMatch(core);
   if (match > core.acknowledged) acknowledge(core, match);
 }
 
-/** What is on this disk and equal to the leader's log. */
+/** Returns the highest index that is both durable and known to match the leader's log. */
 function durableMatch(core: Core): number {
   return Math.min(core.verified, core.unstable.durableTo);
 }
@@ -87,15 +89,16 @@ function reject(core: Core, message: AppendRequest): void {
 }
 
 /**
- * Past a bound of entries in memory this node lets the leader wait with more while there are some to write or to apply.
- * Others go only once they are committed or replaced, and the leader may need this node for that.
+ * Returns true if the follower should drop appends because it holds too many entries in memory. This applies only while
+ * it has entries to write or apply. Any other entries are released only after they are committed or replaced, and the
+ * leader may need this follower's acknowledgement for that.
  */
 function isTooMuch({ log, unstable, config, applied, commit }: Core): boolean {
   const isBehind = unstable.durableTo < log.lastIndex || applied < commit;
   return isBehind && log.tailBytes > config.backlogBytesMax;
 }
 
-/** How many of `entries`, from the first on, the log holds. */
+/** Returns the length of the prefix of `entries` that the log already contains. */
 function countKnown(core: Core, entries: readonly Entry[]): number {
   let at = 0;
   for (const entry of entries) {
@@ -105,7 +108,7 @@ function countKnown(core: Core, entries: readonly Entry[]): number {
   return at;
 }
 
-/** Appends `entries`, of which the log holds none, in place of what conflicts; false when that can't be right. */
+/** Appends new entries, truncating any conflicting suffix. Returns false if the entries are invalid. */
 function takeEntries(core: Core, entries: readonly Entry[]): boolean {
   const { log, unstable, memberships } = core;
   const from = must(entries[0], "the first new entry").index;
@@ -133,12 +136,12 @@ function readMemberships(entries: readonly Entry[]): MembershipAt[] | undefined 
   return found;
 }
 
-/** Commits as far as the log is known to be the leader's: an old suffix may still differ from it. */
+/** Advances the commit index, but only over verified entries, since an old suffix may differ from the leader's log. */
 function commitTo(core: Core, index: number): void {
   core.commit = Math.max(core.commit, Math.min(index, core.verified));
 }
 
-/** Consecutive indexes, terms that never fall and are not from the future. */
+/** Checks that indexes are consecutive and that terms neither decrease nor exceed the message's term. */
 function isWellFormed(message: AppendRequest): boolean {
   let index = message.prevIndex + 1;
   let term: number = message.prevTerm;

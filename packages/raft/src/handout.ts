@@ -1,4 +1,4 @@
-/** Turning what accumulated in the state into the parts of one `Ready`. */
+/** Builds the parts of a `Ready`, the next write and the next committed range, and trims the entry cache. */
 import { logIndex } from "@kqueuey/base";
 import type { CommittedRange, Ready } from "./ready.ts";
 import { type Core, hardStateOf } from "./state.ts";
@@ -8,13 +8,14 @@ import { sameHardState } from "./unstable.ts";
 const NO_ENTRIES: readonly Entry[] = [];
 const NOTHING_TO_WRITE = { writeId: undefined, hardState: undefined, entries: NO_ENTRIES } as const;
 
+/** Returns true if there are entries or a changed hard state to persist. */
 export function mustWrite(core: Core): boolean {
   return (
     hasEntriesToWrite(core) || !sameHardState(hardStateOf(core), core.unstable.handedHardState)
   );
 }
 
-/** The next write, if there is anything to write. */
+/** Returns the next write, if any, and marks it as in flight. */
 export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "entries"> {
   if (!mustWrite(core)) return NOTHING_TO_WRITE;
   const { unstable, log } = core;
@@ -24,7 +25,7 @@ export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "en
   const upTo = unstable.handedTo + entries.length;
   const current = savedAs(core, upTo);
   const before = unstable.handedHardState;
-  // The commit hint rides along with writes that happen anyway; one that damage left too high goes with the first.
+  // The commit hint is saved only with other writes. If corruption left it too high, the first write corrects it.
   const hasNews = !sameHardState(current, before) || current.commit !== before.commit;
   const hardState = hasNews ? current : undefined;
   const writeId = unstable.handOut(upTo, hardState ?? before, core.nowMs);
@@ -32,19 +33,21 @@ export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "en
 }
 
 /**
- * The hard state with a log that is written up to `upTo`. A restart applies up to the commit index whatever stands
- * there: while entries are held back, by a snapshot that is being installed, that may still be an old suffix.
+ * Returns the hard state to save with a log that is written up to `upTo`. The commit index is capped at `upTo` because
+ * a restart applies whatever the log contains up to that index. While a snapshot installation holds new entries back,
+ * the log on disk may still end in a stale suffix.
  */
 function savedAs(core: Core, upTo: number): HardState {
   const { term, vote, incarnation } = core;
   return { term, vote, incarnation, commit: logIndex(Math.min(core.commit, upTo)) };
 }
 
+/** Returns true if committed entries are ready to be passed to the driver. */
 export function mayApply(core: Core): boolean {
   return core.installing === undefined && core.handedToApply < core.commit;
 }
 
-/** The next committed range, if there is one: from memory, or for the driver to read. */
+/** Returns the next committed range, if any. Its entries are empty if the driver must read them from storage. */
 export function takeCommitted(core: Core): CommittedRange | undefined {
   if (!mayApply(core)) return undefined;
   const { log, config } = core;
@@ -60,12 +63,12 @@ export function takeCommitted(core: Core): CommittedRange | undefined {
   return { from, upTo, entries };
 }
 
-/** A follower keeps this part of what a leader may keep. */
+/** The fraction of `tailBytesMax` that a follower caches. */
 const FOLLOWER_TAIL_PART = 1 / 8;
 
 /**
- * Keeps in memory what is not durable or not applied yet, and a bounded rest. Only a leader sends it to others:
- * elsewhere most of it would just grow old.
+ * Evicts durable, applied entries from memory down to the cache limit. A follower uses a smaller limit because only a
+ * leader sends cached entries to other nodes.
  */
 export function trimLog(core: Core): void {
   const { tailBytesMax } = core.config;
@@ -73,7 +76,7 @@ export function trimLog(core: Core): void {
   core.log.trim(Math.min(core.unstable.durableTo, core.applied), restMax);
 }
 
-/** While a snapshot is being installed the log is about to be replaced: nothing is added to it. */
+/** Nothing is written to the log during a snapshot installation, which is about to replace it. */
 function hasEntriesToWrite(core: Core): boolean {
   return core.installing === undefined && core.unstable.handedTo < core.log.lastIndex;
 }

@@ -1,37 +1,38 @@
 /**
- * The Raft protocol as a pure state machine: one `Raft` is one node's part in one group. It reads no
- * clock, draws no randomness of its own and does no I/O; it is told what happens, and says in `Ready`
- * what is to be done.
+ * The Raft protocol as a pure state machine. A `Raft` instance is one node's state in one group. It reads no clock, has
+ * no randomness of its own and does no I/O: the driver reports events to it, and it returns the resulting work in a
+ * `Ready`.
  *
- * The driver's duties, in order:
+ * The driver must do the following, in this order:
  *
- * 1. **Start.** Recover the log and make durable what was read, then construct `Raft` with what was
- *    found (`RaftInitial`). An empty, damaged or provably old directory starts with `probation: true`.
- *    Raise `boot` by a random step and persist it before.
- * 2. **Tell.** `tick` every 10 to 50 ms, `step` for each message of a peer, `peerDisconnected` when a
- *    connection is refused or closes, `heardFrom` for a leader's bytes that are no message yet; `propose`,
- *    `readIndex` and the rest for clients. Then, if `hasReady()`, take `ready()` and work through it:
- * 3. **Send** `messages` now, in any order; losing, repeating or delaying them is harmless. A leader's appends
- *    leave while its own write runs. Nothing in `messages` depends on a write that is not durable.
- * 4. **Write** `hardState`, then `entries`, as one write after all earlier ones, and call
- *    `persisted(writeId)` when it is durable. An entry at or below the last written index voids the old suffix. Writes
- *    complete in order. A write that fails is never repeated: stop the process. When an entry that was written holds
- *    a match vector, call `noteVector`.
- * 5. **Apply** `committed` in order, each entry once, `commands` to the state machine and the other kinds to
- *    nobody; then call `applied`. When `entries` is empty the range is read from storage first. Entries may
- *    be applied before this node's own write of them is durable; a checkpoint must wait for it. When an
- *    applied entry holds a match vector, call `noteVector` again.
- * 6. **Answer** `readStates` once their index is applied; `readEntries` with `entriesRead`; `sendSnapshots` with
- *    `snapshotSent`, also when the transfer failed.
- * 7. **Snapshots.** When one has arrived complete, ask `beginSnapshotInstall`; if true, make it durable, load
- *    it and call `snapshotInstalled`, or else `snapshotAborted`. Until then take no part of a later `Ready` but
- *    its messages and hard state: there will be none.
- * 8. **Compact.** When storage drops the beginning of its log, call `compact`.
- * 9. **Lost leadership.** When `softState` says that this node no longer leads, fail its pending reads.
- *    Proposals are decided by what is applied at their index: the same term is success, another is failure.
+ * 1. **Start.** Recover the log, make what was read durable, and construct `Raft` from it (`RaftInitial`). Before that,
+ *    increase `boot` by a random step and persist it. A data directory that is empty, corrupt or provably stale starts
+ *    with `probation: true`.
+ * 2. **Report events.** Call `tick` every 10 to 50 ms, `step` for each message from a peer, `peerDisconnected` when a
+ *    connection is refused or closed, and `heardFrom` when bytes arrive that do not form a complete message yet. Call
+ *    `propose`, `readIndex` and the other methods on behalf of clients. Then, if `hasReady()` is true, call `ready()`
+ *    and process the result as follows.
+ * 3. **Send** `messages` immediately, in any order. Losing, duplicating or delaying them is safe. A leader sends its
+ *    appends in parallel with its own write. Nothing in `messages` depends on a write that is not yet durable.
+ * 4. **Write** `hardState`, then `entries`, as one write after all earlier ones, and call `persisted(writeId)` when it
+ *    is durable. An entry at or below the last written index truncates the old suffix. Writes complete in order. Never
+ *    retry a failed write: stop the process. If a written entry contains a match vector, call `recordMatchVector`.
+ * 5. **Apply** `committed` in order, each entry once, then call `applied`. Only `commands` entries go to the state
+ *    machine. If `entries` is empty, read the range from storage first. An entry may be applied before this node's own
+ *    write of it is durable, but a checkpoint must wait for that write. If an applied entry contains a match vector,
+ *    call `recordMatchVector` again.
+ * 6. **Respond** to `readStates` once their index is applied, to `readEntries` with `entriesRead`, and to
+ *    `sendSnapshots` with `snapshotSent`, even if the transfer failed.
+ * 7. **Install snapshots.** When a snapshot has been received completely, call `beginSnapshotInstall`. If it returns
+ *    true, make the snapshot durable, load it and call `snapshotInstalled`, or call `snapshotAborted` on failure. Until
+ *    then, each `Ready` contains only messages and hard state.
+ * 8. **Compact.** When storage drops a prefix of its log, call `compact`.
+ * 9. **Handle loss of leadership.** When `softState` shows that this node is no longer the leader, fail its pending
+ *    reads. The outcome of a proposal depends on the entry that is applied at its index: the same term means success,
+ *    and any other term means failure.
  *
- * Sources: the Raft paper (extended version; "paper"), Ongaro's dissertation ("dissertation"), and the
- * public design of etcd's library.
+ * Sources: the extended Raft paper (cited as "paper"), Ongaro's dissertation (cited as "dissertation"), and the public
+ * design of etcd's Raft library.
  */
 export { applyChange, bootstrapMembership, isJoint } from "./confchange/change.ts";
 export {

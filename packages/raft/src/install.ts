@@ -1,15 +1,17 @@
-/** A follower far behind gets a snapshot in place of its log (paper §7). */
+/** Snapshot installation on a follower that is too far behind to catch up from the log (paper §7). */
 import { assert } from "@kqueuey/base";
 import { becomeFollower, forgetMatch } from "./role.ts";
 import type { Core } from "./state.ts";
 import type { SnapshotMeta } from "./types.ts";
 
-/** Whether `meta` is worth installing; if so, appends, applying and campaigns wait for the outcome. */
+/**
+ * Returns true if the snapshot is needed. Appending, applying and campaigning then pause until the installation ends.
+ */
 export function beginInstall(core: Core, meta: SnapshotMeta): boolean {
   if (core.installing !== undefined || meta.index <= core.commit) return false;
   if (core.role.kind === "leader") return false;
   if (core.log.matches(meta.index, meta.term)) {
-    // The log holds all of it; a snapshot is of committed entries, so they only need applying.
+    // The log already contains the snapshot's entries. They are committed, so they only need to be applied.
     core.commit = meta.index;
     return false;
   }
@@ -18,7 +20,7 @@ export function beginInstall(core: Core, meta: SnapshotMeta): boolean {
   return true;
 }
 
-/** Replaces the log. Nothing is acknowledged: the leader asks again from the snapshot's index. */
+/** Replaces the log with the snapshot. No acknowledgement is sent: the leader probes from the snapshot's index. */
 export function finishInstall(core: Core): void {
   const meta = core.installing;
   assert(meta !== undefined, "no snapshot is being installed");

@@ -1,4 +1,4 @@
-/** What a leader does with answers, with time, and with what clients and operators ask of it. */
+/** The leader's handlers for follower responses, clock ticks, proposals, reads and administrative requests. */
 import { logIndex, type NodeId } from "@kqueuey/base";
 import { applyChange, findVoter, isJoint, leaveJoint } from "./confchange/change.ts";
 import {
@@ -33,6 +33,7 @@ import type { Core, Leadership } from "./state.ts";
 import { becomeProbe, type Progress } from "./tracker/progress.ts";
 import type { Member } from "./types.ts";
 
+/** Handles an acknowledged append, which may advance the commit index or complete a transfer. */
 export function takeAppendAccepted(core: Core, lead: Leadership, message: AppendAccepted): void {
   const progress = countedSender(core, lead, message);
   if (progress === undefined || message.match > core.log.lastIndex) return;
@@ -41,11 +42,13 @@ export function takeAppendAccepted(core: Core, lead: Leadership, message: Append
   if (core.role.kind === "leader") tryTransfer(core, lead);
 }
 
+/** Handles a rejected append by probing from an earlier index. */
 export function takeAppendRejected(core: Core, lead: Leadership, message: AppendRejected): void {
   const progress = countedSender(core, lead, message);
   if (progress !== undefined) takeRejected(core, { lead, progress }, message);
 }
 
+/** Handles a heartbeat response, which confirms a read round and resumes stalled replication. */
 export function takeHeartbeatResponse(
   core: Core,
   lead: Leadership,
@@ -60,15 +63,16 @@ export function takeHeartbeatResponse(
   takeSignOfLife(core, lead, progress);
 }
 
-/** Counts what is on disks, its own included, and does whatever waited for a commit. */
+/** Advances the commit index if possible, then continues any membership change that was waiting for it. */
 export function commitMore(core: Core, lead: Leadership): void {
   if (advanceCommit(core, lead)) settle(core, lead);
 }
 
+/** Runs the leader's timers: check-quorum, the transfer deadline, slow-disk detection and heartbeats. */
 export function tickLeader(core: Core, lead: Leadership): void {
   const { config } = core;
   if (!lead.tracker.quorumHolds((progress) => isActive(core, progress))) {
-    // Check-quorum: cut off from a majority, it would only hold clients up (dissertation §6.2).
+    // Check-quorum: a leader that cannot reach a majority would only block clients (dissertation §6.2).
     becomeFollower(core, core.term, 0);
     return;
   }
@@ -88,11 +92,12 @@ export function tickLeader(core: Core, lead: Leadership): void {
     lead.heartbeatDueMs = core.nowMs + config.heartbeatMs;
     broadcastHeartbeats(core, lead);
   }
-  // Whose answer a round waits for may have been removed, and then nobody may be left to answer.
+  // The peer that a read round waits for may have been removed, so no further response may arrive.
   finishReads(core, lead);
   settle(core, lead);
 }
 
+/** Appends one `commands` entry per item of `batch`, unless a transfer or the uncommitted limit prevents it. */
 export function propose(core: Core, lead: Leadership, batch: readonly Uint8Array[]): ProposeResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
   if (lead.uncommittedBytes >= core.config.uncommittedBytesMax)
@@ -102,11 +107,12 @@ export function propose(core: Core, lead: Leadership, batch: readonly Uint8Array
   return { ok: true, firstIndex, term: core.term };
 }
 
+/** Queues a linearizable read for the next heartbeat round. */
 export function readIndex(lead: Leadership, context: number): ReadIndexResult {
   return lead.reads.add(context) ? { ok: true } : { ok: false, reason: "full" };
 }
 
-/** Begins the round that waiting reads need, once this term has committed something. */
+/** Starts a heartbeat round for the queued reads, provided that an entry of this term is committed. */
 export function beginReads(core: Core, lead: Leadership): void {
   if (!lead.reads.roundDue || core.commit < lead.firstIndex) return;
   lead.reads.beginRound(core.commit);
@@ -114,11 +120,12 @@ export function beginReads(core: Core, lead: Leadership): void {
   finishReads(core, lead);
 }
 
-/** True when `beginReads` would begin one. */
+/** Returns true if `beginReads` would start a round. */
 export function readsAreDue(core: Core, lead: Leadership): boolean {
   return lead.reads.roundDue && core.commit >= lead.firstIndex;
 }
 
+/** Starts a leadership transfer to voter `to` (dissertation §3.10). */
 export function transferLeadership(core: Core, lead: Leadership, to: NodeId): TransferResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
   if (to === core.config.id) return { ok: true, to };
@@ -128,10 +135,10 @@ export function transferLeadership(core: Core, lead: Leadership, to: NodeId): Tr
   return { ok: true, to };
 }
 
-/** Hands over to the best successor; a leader unfit to lead steps down even if that one does not take over. */
+/** Transfers leadership to the best successor. Except on shutdown, the leader steps down even if the transfer fails. */
 export function handOver(core: Core, lead: Leadership, reason: StepDownReason): TransferResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
-  // The others' disks are as slow unless they hold committed entries that this one has not.
+  // Unless the followers have committed entries that are not yet durable here, their disks are just as slow.
   if (reason === "slow-disk" && core.commit <= core.unstable.durableTo)
     return { ok: false, reason: "no-target" };
   const best = bestSuccessor(core, lead);
@@ -140,6 +147,7 @@ export function handOver(core: Core, lead: Leadership, reason: StepDownReason): 
   return { ok: true, to: best.id };
 }
 
+/** Validates a membership change and appends its entry. Only one change may be in progress. */
 export function changeMembership(
   core: Core,
   lead: Leadership,
@@ -151,7 +159,7 @@ export function changeMembership(
   ): MembershipChangeResult => ({ ok: false, reason, detail });
   if (lead.transfer !== undefined) return refuse("transferring", "leadership is being handed over");
   const { membership } = core.memberships.latest;
-  // The second condition was missing from the first description of Raft, which made it unsafe.
+  // The dissertation's original algorithm lacked this check, which made single-server changes unsafe.
   if (core.commit < lead.firstIndex)
     return refuse("not-ready", "nothing of this term is committed");
   if (!membershipIsSettled(core) || isJoint(membership)) {
@@ -173,7 +181,7 @@ export function changeMembership(
   return { ok: true, index, term, joint: isJoint(outcome.membership) };
 }
 
-/** The connection to a follower broke: what was in flight is lost. */
+/** Handles a closed connection to a follower. Appends in flight are lost, so the leader goes back to probing. */
 export function peerLost(lead: Leadership, id: NodeId): void {
   const progress = lead.tracker.get(id);
   if (progress === undefined) return;
@@ -183,7 +191,10 @@ export function peerLost(lead: Leadership, id: NodeId): void {
   progress.state = { kind: "probe", paused: true };
 }
 
-/** The one place where a leader changes the membership by itself, one step at a time. */
+/**
+ * Performs the leader's automatic membership steps, one at a time: leaving joint consensus, stepping down after its own
+ * removal, readmitting a node and promoting a joining member.
+ */
 function settle(core: Core, lead: Leadership): void {
   if (core.commit < lead.firstIndex || !membershipIsSettled(core)) return;
   lead.tracker.forgetLeaving();
@@ -215,18 +226,18 @@ function promoteJoining(core: Core, lead: Leadership): void {
 function hasCaughtUp(core: Core, lead: Leadership, id: NodeId): boolean {
   const progress = lead.tracker.get(id);
   if (progress?.state.kind !== "replicate" || !isActive(core, progress)) return false;
-  // Its answers count no more: as a voter it would be one that is missing.
+  // Its responses no longer count, so as a voter it would only raise the quorum size.
   if (progress.suspicion !== undefined) return false;
   if (progress.match < lead.firstIndex) return false;
   return progress.match + core.config.promotionLagEntriesMax >= core.log.lastIndex;
 }
 
-/** Steps down for good, or for a while: removed, or a disk too slow to lead with. */
+/** Steps down after this node was removed or became unfit to lead, and asks the best successor to campaign. */
 function giveUpLeadership(core: Core, lead: Leadership): void {
   const best = bestSuccessor(core, lead);
   if (best !== undefined) sendTimeoutNow(core, best.id);
   becomeFollower(core, core.term, 0);
-  // Others first.
+  // Delay this node's own candidacy so that another node wins.
   core.electionDueMs += core.config.electionTimeoutMaxMs;
 }
 
@@ -247,7 +258,7 @@ function finishReads(core: Core, lead: Leadership): void {
   lead.reads.finishRound(core.outbox.readStates);
 }
 
-/** The sender's progress if its answer counts: a member, under its admission, with its memory. */
+/** Returns the sender's progress if its response counts: it is a member with the right incarnation and intact state. */
 function countedSender(
   core: Core,
   lead: Leadership,

@@ -1,4 +1,4 @@
-/** Becoming a leader, and the membership changes that only a leader makes. */
+/** The transition to leader, and the building blocks of the leader's heartbeats, transfers and membership changes. */
 import type { LogIndex, NodeId, Term } from "@kqueuey/base";
 import { encodeMembership } from "./confchange/codec.ts";
 import { jointHolds, voterSets } from "./quorum/joint.ts";
@@ -12,7 +12,7 @@ import type { Membership } from "./types.ts";
 
 const NO_DATA = new Uint8Array(0);
 
-/** Takes office: an empty entry opens the term, since only its commit tells what is committed (paper §8). */
+/** Becomes leader and appends a no-op entry, whose commit establishes the commit index for this term (paper §8). */
 export function becomeLeader(core: Core): Leadership {
   const tracker = new Tracker({
     id: core.config.id,
@@ -35,7 +35,7 @@ export function becomeLeader(core: Core): Leadership {
   return lead;
 }
 
-/** Appends a membership, which is in force at once (paper §6). */
+/** Appends a membership entry, which takes effect immediately (paper §6). */
 export function appendMembership(
   core: Core,
   lead: Leadership,
@@ -51,12 +51,12 @@ export function appendMembership(
   return { index: entry.index, term: entry.term };
 }
 
-/** True when nothing stands against a new membership but the change itself. */
+/** Returns true if the latest membership entry is committed. */
 export function membershipIsSettled(core: Core): boolean {
   return core.memberships.latest.index <= core.commit;
 }
 
-/** A round of heartbeats to everyone, which also asks for the newest round of reads. */
+/** Sends a heartbeat to every peer. It carries the number of the latest read round. */
 export function broadcastHeartbeats(core: Core, lead: Leadership): void {
   for (const progress of lead.tracker.peers) {
     send(core, {
@@ -70,7 +70,7 @@ export function broadcastHeartbeats(core: Core, lead: Leadership): void {
   }
 }
 
-/** Hands over to `to` if it has everything; otherwise it is tried again when more is acknowledged. */
+/** Sends TimeoutNow once the transfer target has the whole log. It is called again after each acknowledgement. */
 export function tryTransfer(core: Core, lead: Leadership): void {
   const { transfer } = lead;
   if (transfer === undefined || transfer.sent) return;
@@ -80,11 +80,12 @@ export function tryTransfer(core: Core, lead: Leadership): void {
   sendTimeoutNow(core, transfer.to);
 }
 
+/** Tells `to` to start an election immediately. */
 export function sendTimeoutNow(core: Core, to: NodeId): void {
   send(core, { kind: "timeout-now", from: core.config.id, to, term: core.term });
 }
 
-/** The connected voter that answered lately and has most of the log; undefined when there is none. */
+/** Returns the connected, recently active voter with the highest match index, if there is one. */
 export function bestSuccessor(core: Core, lead: Leadership): Progress | undefined {
   let best: Progress | undefined;
   for (const { id } of lead.tracker.voters.incoming) {
@@ -95,12 +96,12 @@ export function bestSuccessor(core: Core, lead: Leadership): Progress | undefine
   return best;
 }
 
-/** True when the peer answered within the longest election timeout. */
+/** Returns true if the peer responded within the maximum election timeout. */
 export function isActive(core: Core, progress: Progress): boolean {
   return core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
 }
 
-/** True when the voters that answer now could decide under `membership`, so that the change can commit. */
+/** Returns true if the reachable voters form a quorum of `membership`, so that a change to it can commit. */
 export function isHealthy(core: Core, lead: Leadership, membership: Membership): boolean {
   return jointHolds(voterSets(membership), (member) => {
     if (member.id === core.config.id) return true;

@@ -1,3 +1,4 @@
+/** Tests `RaftLog`: term lookup, truncation, compaction and the memory use of its entry cache. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { logIndex, must, Prng, term } from "@kqueuey/base";
@@ -23,7 +24,7 @@ function logOf(...terms: number[]): RaftLog {
 }
 
 setFlagsFromString("--expose-gc");
-/** Made once: each has a context of its own, which is larger than what tests look for. */
+/** Created once, because each call creates a V8 context that is larger than the growth being measured. */
 const collect: unknown = runInNewContext("gc");
 
 function collectGarbage(): void {
@@ -35,7 +36,7 @@ function heapBytes(): number {
   return getHeapStatistics().used_heap_size;
 }
 
-/** What the heap grows by as a rule: now and then something else in the process comes or goes meanwhile. */
+/** Returns the median heap growth of five runs, which filters out unrelated allocations. */
 function heapGrowth(make: () => RaftLog): number {
   const made: RaftLog[] = [];
   const growths = Array.from({ length: 5 }, () => {
@@ -55,7 +56,7 @@ describe("a log", () => {
       return new WeakRef(one.data);
     });
     log.trim(4, 0);
-    // A reference that was made is good until the end of its turn.
+    // A WeakRef keeps its target alive until the current event-loop iteration ends.
     await new Promise((resolve) => setImmediate(resolve));
     collectGarbage();
     expect(data.map((each) => each.deref()?.length)).toEqual([...Array(4).fill(undefined), 1_000]);
@@ -183,7 +184,7 @@ describe("a log", () => {
   });
 });
 
-/** The naive log: an array of terms, where index 0 is before the first entry. */
+/** Runs random operations against the reference model: an array of terms whose index 0 precedes the first entry. */
 function runAgainstNaive(random: Prng): void {
   const log = emptyLog();
   let terms = [0];
@@ -212,7 +213,7 @@ function runAgainstNaive(random: Prng): void {
     expect(log.lastIndex).toBe(terms.length - 1);
     expect(log.baseIndex).toBe(base);
     expect(log.tailFirst).toBe(memory);
-    // One expectation for all: each costs more than what it looks at.
+    // Use one assertion for all entries, because `expect` is much slower than the comparison.
     expect(terms.every((inTerm, at) => at < base || log.termAt(at) === inTerm)).toBe(true);
     expect(log.termAt(base - 1)).toBeUndefined();
     expect(log.lastTerm).toBe(terms.at(-1));

@@ -1,7 +1,7 @@
 /**
- * The log as one node sees it: where it begins, where it ends, the term of every entry, and the newest
- * entries themselves. Older entries live in storage; their terms are kept as runs, of which there is
- * one an election, so that the consistency check (paper §5.3) never needs the disk.
+ * The in-memory view of the Raft log: its bounds, the term of every entry, and a cache of the newest entries (the
+ * tail). Older entries are only in storage. Terms are run-length encoded, with one run per term, so the consistency
+ * check (paper §5.3) never reads the disk.
  *
  *     base          tailFirst                 last
  *      | terms only   |  terms and entries      |
@@ -9,10 +9,10 @@
 import { assert, logIndex, must, term } from "@kqueuey/base";
 import type { Entry, TermRun } from "./types.ts";
 
-/** What an entry weighs besides its data, in the sums that bound memory and windows. */
+/** The fixed cost that each entry adds to memory and window accounting. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
-/** What stands before `#head`. */
+/** The placeholder for evicted slots before `#head`. */
 const DROPPED: Entry = {
   term: term(0),
   index: logIndex(0),
@@ -20,24 +20,25 @@ const DROPPED: Entry = {
   data: new Uint8Array(0),
 };
 
-/** The weight of an entry, in bytes. */
+/** Returns the size of an entry for memory and window accounting. */
 export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
+/** The bounds, terms and cached entries of one node's log. */
 export class RaftLog {
   #baseIndex: number;
   #baseTerm: number;
   #lastIndex: number;
-  // Parallel arrays: run i holds the entries from #runFrom[i] up to the next run, all of #runTerm[i].
+  // Parallel arrays: run i covers the entries from #runFrom[i] up to the next run, and they all have #runTerm[i].
   readonly #runFrom: number[] = [];
   readonly #runTerm: number[] = [];
-  // The tail is #tail[#head …]; the front is dropped by moving #head and copied away now and then.
+  // The tail is #tail[#head …]. Eviction advances #head, and the array is compacted occasionally.
   #tail: Entry[] = [];
   #head = 0;
   #tailBytes = 0;
 
-  /** An existing log after (base.index, base.term). */
+  /** Restores a log whose entries follow (base.index, base.term). */
   constructor(
     base: { readonly index: number; readonly term: number },
     runs: readonly TermRun[],
@@ -77,7 +78,7 @@ export class RaftLog {
     return this.#runTerm.at(-1) ?? this.#baseTerm;
   }
 
-  /** The first index whose entry is in memory; lastIndex + 1 when none is. */
+  /** The first index that is cached in memory, or lastIndex + 1 if the cache is empty. */
   get tailFirst(): number {
     return this.#lastIndex - (this.#tail.length - this.#head) + 1;
   }
@@ -86,39 +87,42 @@ export class RaftLog {
     return this.#tailBytes;
   }
 
-  /** True when each term after `since`, up to `upTo`, has an entry here: its leader built on all that is before it. */
+  /**
+   * Returns true if every term after `since` and up to `upTo` has an entry in this log. The leader of each such term
+   * then had all the preceding entries.
+   */
   hasTermsAfter(since: number, upTo: number): boolean {
     let missing = upTo;
     for (let at = this.#runTerm.length - 1; missing > since && at >= 0; at--) {
-      // Recovery may cut the entries of one term into several runs.
+      // Recovery may split the entries of one term into several runs.
       if (this.#runTerm[at] === missing) missing -= 1;
       else if (missing > must(this.#runTerm[at], "run")) return false;
     }
     return missing <= since;
   }
 
-  /** The term of the entry at `index`; undefined before the base and after the end. */
+  /** Returns the term of the entry at `index`, or undefined if `index` is before the base or after the end. */
   termAt(index: number): number | undefined {
     if (index < this.#baseIndex || index > this.#lastIndex) return undefined;
     if (index === this.#baseIndex) return this.#baseTerm;
     return this.#runTerm[this.#runAt(index)];
   }
 
-  /** True when the log holds the entry (index, term), or began with it. */
+  /** Returns true if the log contains the entry (index, term) or has it as its base. */
   matches(index: number, term: number): boolean {
     return this.termAt(index) === term;
   }
 
-  /** True when a log that ends with (index, term) is at least as up to date as this one (paper §5.4.1). */
+  /** Returns true if a log that ends at (index, term) is at least as up to date as this one (paper §5.4.1). */
   isUpToDate(index: number, term: number): boolean {
     const own = this.lastTerm;
     return term > own || (term === own && index >= this.#lastIndex);
   }
 
   /**
-   * The highest index at or below `index` whose term is at most `term`; the base when there is none.
-   * Skips whole terms, so follower and leader together find the point where their logs part in a round
-   * trip for each term that differs, not for each entry.
+   * Returns the highest index at or below `index` whose term is at most `term`, or the base if there is none. Skipping
+   * whole terms lets the leader and a follower find where their logs diverge in one round trip per conflicting term
+   * rather than one per entry.
    */
   lastWithTermAtMost(index: number, term: number): number {
     let at = Math.min(index, this.#lastIndex);
@@ -130,14 +134,14 @@ export class RaftLog {
     return this.#baseIndex;
   }
 
-  /** The entry at `index`, which must be in memory. */
+  /** Returns the entry at `index`, which must be in memory. */
   entry(index: number): Entry {
     const first = this.tailFirst;
     assert(index >= first && index <= this.#lastIndex, "entry is not in memory");
     return must(this.#tail[this.#head + index - first], "tail hole");
   }
 
-  /** Entries in memory from `from` to `upTo`, cut before `bytesMax`, but at least one. */
+  /** Returns the cached entries from `from` to `upTo`, limited to `bytesMax` but always at least one. */
   slice(from: number, upTo: number, bytesMax: number): Entry[] {
     const first = this.tailFirst;
     assert(from >= first && from <= upTo && upTo <= this.#lastIndex, "slice is not in memory");
@@ -152,7 +156,7 @@ export class RaftLog {
     return this.#tail.slice(begin, end);
   }
 
-  /** Adds the next entry. */
+  /** Appends the next entry. */
   append(entry: Entry): void {
     assert(entry.index === this.#lastIndex + 1, "append leaves a gap");
     assert(entry.term >= this.lastTerm, "terms never fall along the log");
@@ -165,7 +169,7 @@ export class RaftLog {
     this.#lastIndex = entry.index;
   }
 
-  /** Drops the entries from `index` on. */
+  /** Drops the entries at and after `index`. */
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.#lastIndex, "truncation outside the log");
     while (this.#tail.length > this.#head && this.#lastIndex >= index) {
@@ -179,7 +183,7 @@ export class RaftLog {
     }
   }
 
-  /** Forgets the oldest entries in memory, none above `upTo`, until at most `bytesMax` are left. */
+  /** Evicts the oldest cached entries until at most `bytesMax` bytes remain, but none above `upTo`. */
   trim(upTo: number, bytesMax: number): void {
     let first = this.tailFirst;
     while (first <= upTo && this.#tailBytes > bytesMax) {
@@ -189,12 +193,12 @@ export class RaftLog {
     this.#compactTail();
   }
 
-  /** The log now begins after `upTo`, which it holds. */
+  /** Drops the entries up to and including `upTo`, which becomes the new base. */
   compact(upTo: number): void {
     const term = must(this.termAt(upTo), "compaction outside the log");
     this.#baseIndex = upTo;
     this.#baseTerm = term;
-    // The run that holds `upTo` may go on after it.
+    // Keep the run that contains `upTo`, because it may extend beyond it.
     const gone = this.#runAt(upTo);
     this.#runFrom.splice(0, gone);
     this.#runTerm.splice(0, gone);
@@ -202,7 +206,7 @@ export class RaftLog {
     this.#compactTail();
   }
 
-  /** Throws everything away: the log is empty and begins after (index, term). */
+  /** Drops all entries and makes (index, term) the new base. */
   reset(index: number, term: number): void {
     this.#baseIndex = index;
     this.#baseTerm = term;
@@ -225,7 +229,7 @@ export class RaftLog {
 
   #dropFirst(): void {
     this.#tailBytes -= entryBytes(must(this.#tail[this.#head], "tail hole"));
-    // Its place in the array is left for later, its data must not be: 64 batches of bodies are tens of MiB.
+    // The slot is reclaimed later, but release the data now: 64 batches of bodies can take tens of MiB.
     this.#tail[this.#head] = DROPPED;
     this.#head += 1;
   }
@@ -236,7 +240,7 @@ export class RaftLog {
     this.#tailBytes = 0;
   }
 
-  /** Copies the tail when more than half of its array is dropped, so that dropping stays linear. */
+  /** Copies the tail once more than half of its array is evicted, which keeps eviction amortised O(1). */
   #compactTail(): void {
     if (this.#head * 2 <= this.#tail.length) return;
     this.#tail = this.#tail.slice(this.#head);

@@ -1,3 +1,4 @@
+/** Tests how match records detect stale and amnesiac nodes, and what an uncommitted match vector proves. */
 import { incarnation, logIndex, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MatchRecords, provenMatches } from "./match-records.ts";

@@ -1,20 +1,23 @@
 /**
- * What the log remembers of every member: which entries it acknowledged in which process start. A node
- * that comes back with less than that has a disk of yesterday and must not vote as if it had not. The
- * leader writes this with its time entries; records count once committed, and before that as far as they
- * prove what is: no later truncation can make an honest node look like a liar.
+ * Detects nodes that lost acknowledged entries. The leader writes a match vector into its time entries, recording the
+ * index that each member acknowledged and in which boot (process start). A node that restarts with a shorter log is
+ * running on a stale copy of its disk and must not vote. A record counts only as far as the entries it covers are known
+ * to be committed, so a later truncation cannot make a healthy node look stale.
  */
 import { logIndex, type NodeId } from "@kqueuey/base";
 import { jointIndex, type VoterSets } from "./quorum/joint.ts";
 import type { Identity, Member, RecordedMatch } from "./types.ts";
 
 /**
- * `trusted`: nothing speaks against it. `stale`: from an earlier start than the record knows, which
- * is a message that took long, or a disk that was put back. `amnesiac`: it started with less than it had.
+ * The result of checking a node's identity against its record.
+ *
+ * - `trusted`: the identity is consistent with the record.
+ * - `stale`: it is from an earlier boot, which indicates a delayed message or a disk restored from an old copy.
+ * - `amnesiac`: the node restarted with fewer entries than it had acknowledged.
  */
 export type Verdict = "trusted" | "stale" | "amnesiac";
 
-/** Judges an identity by what is known of the same admission. */
+/** Checks an identity against the recorded boot and match index of the same incarnation. */
 export function judge(
   identity: Identity,
   known: { readonly boot: number; readonly match: number },
@@ -25,8 +28,9 @@ export function judge(
 }
 
 /**
- * What a vector proves whose own entry may not be committed: no truncation takes from an honest node what is committed,
- * and that is what this node knows to be, and entries of the vector's term that a majority had.
+ * Caps the records of a possibly uncommitted vector at the highest index that is known to be committed, because only
+ * committed entries can never be truncated from a healthy node. An index is committed if this node knows that it is, or
+ * if a quorum had it and its entry is from the vector's own term.
  */
 export function provenMatches(
   vector: readonly RecordedMatch[],
@@ -47,6 +51,7 @@ export function provenMatches(
   });
 }
 
+/** The latest recorded boot and match index of each node. */
 export class MatchRecords {
   readonly #records = new Map<NodeId, RecordedMatch>();
 
@@ -54,7 +59,7 @@ export class MatchRecords {
     this.merge(initial);
   }
 
-  /** Takes a committed vector; within one admission, boots and matches only grow. */
+  /** Merges a proven vector. Within one incarnation, the boot and the match index only increase. */
   merge(vector: readonly RecordedMatch[]): void {
     for (const record of vector) {
       const known = this.#records.get(record.node);
@@ -71,13 +76,13 @@ export class MatchRecords {
     }
   }
 
-  /** What is known of this admission of a node. */
+  /** Returns the record of this incarnation of the node, if there is one. */
   of({ id, incarnation }: Pick<Member, "id" | "incarnation">): RecordedMatch | undefined {
     const known = this.#records.get(id);
     return known?.incarnation === incarnation ? known : undefined;
   }
 
-  /** What the records say about `node` speaking as `identity`. */
+  /** Checks the identity that `node` reports against its record. */
   judge(node: NodeId, identity: Identity): Verdict {
     const known = this.#records.get(node);
     if (known === undefined || identity.incarnation > known.incarnation) return "trusted";
@@ -85,7 +90,7 @@ export class MatchRecords {
     return judge(identity, known);
   }
 
-  /** All records, ascending by node. */
+  /** Returns all records, ordered by node id. */
   all(): RecordedMatch[] {
     return [...this.#records.values()].sort((a, b) => a.node - b.node);
   }

@@ -1,23 +1,23 @@
 /**
- * Everything that two nodes of a group say to each other. One interface a message: no field changes its
- * meaning by kind. The wire frame adds group and cluster time; here is only what Raft itself needs.
+ * The messages that the nodes of a Raft group exchange. Each kind has its own interface, so no field changes its
+ * meaning with the kind. The wire frame adds the group id and the cluster time.
  */
 import type { Incarnation, LogIndex, NodeId, Term } from "@kqueuey/base";
 import type { Entry, Identity } from "./types.ts";
 
-/** "Would you vote for me in `term`?" Changes nothing at the receiver (dissertation §9.6). */
+/** Asks whether the recipient would vote for the sender in `term`. It changes no state (dissertation §9.6). */
 export interface PreVoteRequest {
   readonly kind: "pre-vote-request";
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The term that the sender would campaign in: its own plus one. */
+  /** The term in which the sender would campaign: its current term plus one. */
   readonly term: Term;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly identity: Identity;
 }
 
-/** The answer. `term` is the asked one when granted, the sender's own when refused. */
+/** The response to a pre-vote. `term` is the requested term if granted, and the sender's own term otherwise. */
 export interface PreVoteResponse {
   readonly kind: "pre-vote-response";
   readonly from: NodeId;
@@ -35,11 +35,12 @@ export interface VoteRequest {
   readonly term: Term;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** The leader asked for this campaign, so having heard from it is no reason to refuse. */
+  /** True if the leader requested this election, so voters ignore the leader's recent activity. */
   readonly transfer: boolean;
   readonly identity: Identity;
 }
 
+/** The response to RequestVote. */
 export interface VoteResponse {
   readonly kind: "vote-response";
   readonly from: NodeId;
@@ -49,13 +50,13 @@ export interface VoteResponse {
   readonly identity: Identity;
 }
 
-/** AppendEntries with or without entries (paper §5.3). At most one frame (256 KiB), or one larger entry. */
+/** AppendEntries, possibly empty (paper §5.3). It holds up to one frame (256 KiB) or a single larger entry. */
 export interface AppendRequest {
   readonly kind: "append-request";
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
-  /** The entry just before `entries`. */
+  /** The position of the entry that precedes `entries`. */
   readonly prevIndex: LogIndex;
   readonly prevTerm: Term;
   readonly entries: readonly Entry[];
@@ -63,7 +64,7 @@ export interface AppendRequest {
   readonly commit: LogIndex;
 }
 
-/** Everything up to `match` is on the sender's disk and equal to the leader's log. */
+/** Acknowledges that the sender's log is durable and matches the leader's log up to `match`. */
 export interface AppendAccepted {
   readonly kind: "append-accepted";
   readonly from: NodeId;
@@ -73,32 +74,32 @@ export interface AppendAccepted {
   readonly identity: Identity;
 }
 
-/** The sender's log does not hold (prevIndex, prevTerm) of an append. */
+/** Reports that the sender's log does not contain the (prevIndex, prevTerm) of an append. */
 export interface AppendRejected {
   readonly kind: "append-rejected";
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
-  /** The `prevIndex` that was refused. */
+  /** The `prevIndex` of the rejected append. */
   readonly rejected: LogIndex;
-  /** The highest index of the sender, at or below `rejected`, whose term could be in the leader's log. */
+  /** The sender's highest index at or below `rejected` that could match the leader's log. */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
   readonly identity: Identity;
 }
 
-/** A sign of life between appends; also carries the round of pending linearizable reads. */
+/** Asserts leadership between appends, and carries the round number of pending linearizable reads. */
 export interface Heartbeat {
   readonly kind: "heartbeat";
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
   readonly commit: LogIndex;
-  /** The newest round of reads that the leader wants confirmed; 0 for none. */
+  /** The latest read round that the leader needs confirmed, or 0 if there is none. */
   readonly round: number;
 }
 
-/** "You lead `term` as far as I know." With a higher term it tells an old leader that its time is over. */
+/** Confirms the recipient's leadership of `term`. With a higher term, it makes a deposed leader step down. */
 export interface HeartbeatResponse {
   readonly kind: "heartbeat-response";
   readonly from: NodeId;
@@ -108,7 +109,7 @@ export interface HeartbeatResponse {
   readonly identity: Identity;
 }
 
-/** "Campaign now": the leader hands leadership over (dissertation §3.10). */
+/** Tells the target of a leadership transfer to start an election immediately (dissertation §3.10). */
 export interface TimeoutNow {
   readonly kind: "timeout-now";
   readonly from: NodeId;
@@ -116,17 +117,18 @@ export interface TimeoutNow {
   readonly term: Term;
 }
 
-/** "You are a member again, as `incarnation`": sent once the entry that says so is committed. */
+/** Assigns a new incarnation to the recipient. It is sent once the corresponding membership entry is committed. */
 export interface Readmit {
   readonly kind: "readmit";
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: Term;
   readonly incarnation: Incarnation;
-  /** The start of the addressee that is meant; in any other life it must not take the incarnation. */
+  /** The recipient's boot number. Any other boot of that node must ignore the message. */
   readonly boot: number;
 }
 
+/** Any message of the Raft protocol. */
 export type RaftMessage =
   | PreVoteRequest
   | PreVoteResponse
@@ -140,4 +142,5 @@ export type RaftMessage =
   | TimeoutNow
   | Readmit;
 
+/** The discriminant of {@link RaftMessage}. */
 export type RaftMessageKind = RaftMessage["kind"];

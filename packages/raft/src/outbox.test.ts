@@ -1,3 +1,4 @@
+/** Tests that the outbox holds messages until their write is durable. */
 import { nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { RaftMessage } from "./message.ts";

@@ -1,12 +1,12 @@
 /**
- * Messages on their way out. Those that promise something wait here for the write that makes it true,
- * so the driver sends whatever it is given and has no order of its own to keep.
+ * Collects the output for the next `Ready`. A message that depends on a write is held here until that write is durable,
+ * so the driver can send every message it receives without ordering it against writes.
  */
 
 import type { RaftMessage } from "./message.ts";
 import type { EntriesRequest, ReadState, SnapshotRequest } from "./ready.ts";
 
-/** Messages that wait for a write. Past it they are dropped, as a network might: the disk is stuck. */
+/** The maximum number of held messages. Beyond it the disk has stalled, and further messages are dropped as if lost. */
 const WAITING_MAX = 1_024;
 
 interface Waiting {
@@ -14,6 +14,7 @@ interface Waiting {
   readonly message: RaftMessage;
 }
 
+/** The messages, read results and storage requests that the driver has not yet taken. */
 export class Outbox {
   messages: RaftMessage[] = [];
   readStates: ReadState[] = [];
@@ -30,7 +31,7 @@ export class Outbox {
     );
   }
 
-  /** What was to leave is in the driver's hands. */
+  /** Empties the outbox after its contents were passed to the driver. */
   clear(): void {
     this.messages = [];
     this.readStates = [];
@@ -38,18 +39,18 @@ export class Outbox {
     this.sendSnapshots = [];
   }
 
-  /** Leadership is gone, and with it the care for followers: two that send one of them a snapshot hinder each other. */
+  /** Drops pending reads and snapshots for followers on step-down, so they cannot interfere with the new leader's. */
   dropForFollowers(): void {
     this.readEntries = [];
     this.sendSnapshots = [];
   }
 
-  /** Holds `message` back until write `writeId` is durable. */
+  /** Holds `message` until write `writeId` is durable. */
   sendAfter(writeId: number, message: RaftMessage): void {
     if (this.#waiting.length < WAITING_MAX) this.#waiting.push({ writeId, message });
   }
 
-  /** Write `writeId` and all before it are durable. */
+  /** Releases the messages that waited for write `writeId` or an earlier one. */
   release(writeId: number): void {
     const rest: Waiting[] = [];
     for (const waiting of this.#waiting) {

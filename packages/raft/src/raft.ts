@@ -1,6 +1,6 @@
 /**
- * One Raft group's consensus at one node: state plus `step()`. This is the only place that switches on
- * the role; what a role does is in the file named after it.
+ * The `Raft` class, the package's entry point. It holds one node's state and dispatches each event to the handlers of
+ * the current role, which are in the file named after that role.
  */
 import {
   assert,
@@ -57,11 +57,12 @@ import { statusOf } from "./status.ts";
 import { successionRank } from "./succession.ts";
 import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } from "./types.ts";
 
-/** Terms from peers above this are garbage: at one election a millisecond it takes 8,900 years. */
+/** A higher term from a peer must be corrupt: reaching it takes 8,900 years at one election per millisecond. */
 const TERM_MAX = 2 ** 48;
-/** A record has 48 bits for the number of a start: of a directory that was opened more often there is none. */
+/** A match record stores the boot number in 48 bits. A node with a higher boot number gets no record. */
 const RECORDED_BOOT_MAX = 2 ** 48 - 1;
 
+/** One node's consensus state machine for one group. See index.ts for the driver's contract. */
 export class Raft {
   readonly #core: Core;
   #softState: SoftState;
@@ -71,7 +72,7 @@ export class Raft {
     this.#softState = this.#currentSoftState();
   }
 
-  /** Lets time pass. Call every 10 to 50 ms. */
+  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void {
     const core = this.#core;
     this.#advanceClock(nowMs);
@@ -79,7 +80,7 @@ export class Raft {
     else if (core.nowMs >= core.electionDueMs && core.installing === undefined) startPreVote(core);
   }
 
-  /** Takes a message of a peer, whatever it is; never throws for it. */
+  /** Processes a message from a peer. It never throws, whatever the message contains. */
   step(nowMs: MonotonicMs, message: RaftMessage): void {
     const core = this.#core;
     this.#advanceClock(nowMs);
@@ -93,7 +94,7 @@ export class Raft {
     this.#dispatch(message);
   }
 
-  /** Bytes of any kind came from `id`: a sign of life if it leads (a snapshot, a long frame). */
+  /** Reports that bytes arrived from `id`, such as part of a snapshot or frame. They show that a leader is alive. */
   heardFrom(nowMs: MonotonicMs, id: NodeId): void {
     this.#advanceClock(nowMs);
     if (this.#core.leader === id && this.#core.role.kind === "follower")
@@ -101,8 +102,8 @@ export class Raft {
   }
 
   /**
-   * The connection to or from `id` was refused or closed. If it led, a pre-vote begins: at once at the
-   * first voter in order of ids, shortly after at the others, so that they do not split the vote.
+   * Reports that the connection to or from `id` was refused or closed. If `id` was the leader, this node starts a
+   * pre-vote early. The voter with the lowest id starts immediately and the others are staggered to avoid a split vote.
    */
   peerDisconnected(nowMs: MonotonicMs, id: NodeId): void {
     const core = this.#core;
@@ -115,7 +116,7 @@ export class Raft {
     const rank = successionRank(core, id);
     if (rank === undefined) return;
     core.leader = 0;
-    // It can't campaign then, but nor shall it refuse who does.
+    // This node cannot campaign during an installation, but it has cleared the leader so that it can vote.
     if (core.installing !== undefined) return;
     const dueMs = core.nowMs + (rank * core.config.heartbeatMs) / 2;
     core.electionDueMs = Math.min(core.electionDueMs, dueMs);
@@ -129,19 +130,19 @@ export class Raft {
     return lead === undefined ? NOT_LEADER : propose(this.#core, lead, batch);
   }
 
-  /** Leader only: asks for a linearizable read; `context` comes back in a `ReadState`. */
+  /** Leader only: requests a linearizable read. `context` is returned in a later `ReadState`. */
   readIndex(context: number): ReadIndexResult {
     const lead = this.#lead();
     return lead === undefined ? NOT_LEADER : readIndex(lead, context);
   }
 
-  /** Leader only: hands leadership to voter `to`, as soon as it has the whole log; given up after an election timeout. */
+  /** Leader only: transfers leadership to voter `to` once it has the whole log. It aborts after an election timeout. */
   transferLeadership(to: NodeId): TransferResult {
     const lead = this.#lead();
     return lead === undefined ? NOT_LEADER : transferLeadership(this.#core, lead, to);
   }
 
-  /** Leader only: see `MemberChange`. Several steps at once go through joint consensus, which ends by itself. */
+  /** Leader only: changes the membership. Changing several voters enters and then leaves joint consensus. */
   changeMembership(change: MembershipChange): MembershipChangeResult {
     const lead = this.#lead();
     if (lead === undefined) return { ok: false, reason: "not-leader", detail: "not the leader" };
@@ -149,17 +150,16 @@ export class Raft {
   }
 
   /**
-   * Leader only: hands leadership to the most caught-up active voter. For a slow disk or a late event loop
-   * it is given up after an election timeout even if that voter does not take it; a process that shuts
-   * down serves on until it is gone. A leader whose own write takes longer than an election timeout does
-   * this by itself.
+   * Leader only: transfers leadership to the most up-to-date active voter. For `slow-disk` and `loop-delay`, the leader
+   * steps down after an election timeout even if the transfer fails. For `shutdown`, it keeps serving until the process
+   * exits. A leader does this automatically when its own write takes longer than an election timeout.
    */
   stepDownFor(reason: StepDownReason): TransferResult {
     const lead = this.#lead();
     return lead === undefined ? NOT_LEADER : handOver(this.#core, lead, reason);
   }
 
-  /** The write of `Ready.writeId` is durable; writes complete in order, so all earlier ones are too. */
+  /** Reports that the write of `Ready.writeId` is durable. Writes complete in order, so all earlier ones are too. */
   persisted(writeId: number): void {
     const core = this.#core;
     core.unstable.persisted(writeId, core.nowMs);
@@ -170,7 +170,7 @@ export class Raft {
     trimLog(core);
   }
 
-  /** The state machine has applied everything up to `index`. */
+  /** Reports that the state machine has applied all entries up to `index`. */
   applied(index: LogIndex): void {
     const core = this.#core;
     assert(index <= core.handedToApply, "more was applied than handed out");
@@ -179,8 +179,8 @@ export class Raft {
   }
 
   /**
-   * Answer to `Ready.readEntries`: entries contiguous from `request.from`, at least one, none above
-   * `request.upTo`; `compacted` when the log no longer holds `request.from`.
+   * Responds to `Ready.readEntries`. `result` holds one or more contiguous entries from `request.from` up to at most
+   * `request.upTo`, or is `compacted` if the log no longer contains `request.from`.
    */
   entriesRead(request: EntriesRequest, result: readonly Entry[] | "compacted"): void {
     const lead = this.#lead();
@@ -188,7 +188,7 @@ export class Raft {
     takeEntriesRead(this.#core, { lead, request }, result);
   }
 
-  /** Answer to `Ready.sendSnapshots`: the index of the snapshot that `to` has installed, or undefined when it failed. */
+  /** Responds to `Ready.sendSnapshots` with the index of the snapshot that `to` installed, or undefined on failure. */
   snapshotSent(to: NodeId, index: LogIndex | undefined): void {
     const lead = this.#lead();
     const progress = lead?.tracker.get(to);
@@ -196,27 +196,27 @@ export class Raft {
   }
 
   /**
-   * A complete snapshot is here and could be installed. True when it is ahead of this node: then appends,
-   * applying and campaigns wait for `snapshotInstalled` or `snapshotAborted`. False: throw it away.
+   * Offers a fully received snapshot. Returns true if it is ahead of this node; appending, applying and campaigning
+   * then pause until `snapshotInstalled` or `snapshotAborted`. If it returns false, discard the snapshot.
    */
   beginSnapshotInstall(meta: SnapshotMeta): boolean {
     return beginInstall(this.#core, meta);
   }
 
   /**
-   * The snapshot of `beginSnapshotInstall` is durable and loaded, and storage's log is empty and begins
-   * after it. Everything handed out before is void, except that writes still complete in order.
+   * Reports that the offered snapshot is durable and loaded, and that the stored log is empty and starts after it. All
+   * work from earlier `Ready`s is void, except that pending writes still complete in order.
    */
   snapshotInstalled(): void {
     finishInstall(this.#core);
   }
 
-  /** The snapshot of `beginSnapshotInstall` could not be installed; nothing was changed. */
+  /** Reports that the offered snapshot could not be installed and that nothing was changed. */
   snapshotAborted(): void {
     this.#core.installing = undefined;
   }
 
-  /** Storage dropped the log up to and including `upTo`, which must be applied. */
+  /** Reports that storage dropped the log up to and including `upTo`, which must be applied. */
   compact(upTo: LogIndex): void {
     const core = this.#core;
     assert(upTo <= core.applied, "only what is applied may be dropped");
@@ -226,9 +226,9 @@ export class Raft {
   }
 
   /**
-   * What the leader knows, for the next time entry: a record for each admitted member that ever acknowledged
-   * anything, itself included. Who did not answer this leader stands in it as the log knows it, since a node that
-   * starts looks at the newest vector alone. Empty unless leader.
+   * Returns the match vector for the next time entry, or an empty list unless this node is the leader. It has a record
+   * for the leader and for each admitted member that has ever acknowledged an entry. A member that has not responded to
+   * this leader keeps its previous record, because a restarting node reads only the newest vector.
    */
   matchVector(): readonly RecordedMatch[] {
     const core = this.#core;
@@ -254,30 +254,30 @@ export class Raft {
   }
 
   /**
-   * Takes the match vector of an entry that is on this disk, committed or not: what a majority had by then is known
-   * from now on. An old copy of a disk may ask for votes, or give one, before the entry is applied. When it is applied,
-   * in log order, its vector is taken again: it may prove more by then.
+   * Records the match vector of a durable entry as far as it is proven, even if the entry is not committed. This cannot
+   * wait, because a node on a stale disk may request or cast a vote before the entry is applied. Call it again when the
+   * entry is applied, since the vector may prove more by then.
    */
   noteVector(entry: Pick<Entry, "index" | "term">, vector: readonly RecordedMatch[]): void {
     this.#core.records.merge(provenBy(vector, entry, this.#core));
   }
 
-  /** What `noteVector` has come to: kept in checkpoints and given back at start. Ascending by node. */
+  /** Returns the accumulated match records, ordered by node id. Checkpoints store them for the next start. */
   recordedMatches(): readonly RecordedMatch[] {
     return this.#core.records.all();
   }
 
-  /** The membership in force, committed or not: the same object until there is another. */
+  /** The current membership, committed or not. The object's identity changes only when the membership does. */
   get membership(): MembershipAt {
     return this.#core.memberships.latest;
   }
 
-  /** The membership in force at `index`, which must be at or after the log's base: for checkpoints. */
+  /** Returns the membership in effect at `index`, which must be at or after the log's base. Checkpoints use it. */
   membershipAt(index: LogIndex): MembershipAt {
     return this.#core.memberships.at(index);
   }
 
-  /** True when `ready()` has something to say. */
+  /** Returns true if `ready()` has work for the driver. */
   hasReady(): boolean {
     const core = this.#core;
     const lead = this.#lead();
@@ -290,7 +290,7 @@ export class Raft {
     );
   }
 
-  /** Takes everything that is to be done now. */
+  /** Returns all pending work. Each item is returned only once. */
   ready(): Ready {
     const core = this.#core;
     const lead = this.#lead();
@@ -304,7 +304,7 @@ export class Raft {
     const committed = takeCommitted(core);
     const { messages, readStates, readEntries, sendSnapshots } = outbox;
     if (!outbox.isEmpty) outbox.clear();
-    // Field by field: a spread into a literal costs more than all the rest of this function.
+    // The fields are copied one by one because an object spread would cost more than the rest of this method.
     const { writeId, hardState, entries } = write;
     return {
       writeId,
@@ -319,12 +319,12 @@ export class Raft {
     };
   }
 
-  /** Where the log ends, durable or not. */
+  /** The index of the last entry, durable or not. */
   get lastIndex(): LogIndex {
     return logIndex(this.#core.log.lastIndex);
   }
 
-  /** A picture for operators, metrics and tests; whoever asks at every turn has getters. */
+  /** Returns a status report for operators, metrics and tests. It allocates, so hot paths use the getters. */
   status(): RaftStatus {
     return statusOf(this.#core);
   }
@@ -338,18 +338,18 @@ export class Raft {
     this.#core.nowMs = Math.max(this.#core.nowMs, nowMs) as MonotonicMs;
   }
 
-  /** A message of a later term. False when it is to be ignored, term and all. */
+  /** Handles the higher term of a message. Returns false if the message and its term must be ignored. */
   #enterTerm(message: RaftMessage): boolean {
     const core = this.#core;
     switch (message.kind) {
       case "pre-vote-request":
         return true;
       case "pre-vote-response":
-        // Granted, it names the term that was asked about; refused, the sender's own.
+        // A granted pre-vote carries the requested term, whereas a rejection carries the sender's real term.
         if (message.granted) return true;
         break;
       case "vote-request":
-        // Someone who cannot hear the leader shall not unseat it (dissertation §4.2.3).
+        // A node that cannot hear the leader must not be able to depose it (dissertation §4.2.3).
         if (leaderIsFresh(core) && !message.transfer) return false;
         break;
       case "append-request":
@@ -368,7 +368,7 @@ export class Raft {
     return true;
   }
 
-  /** A message of an earlier term: who thinks that it leads, or that it might, is told of the present one. */
+  /** Responds to a stale leader or candidate with the current term, and drops other messages from earlier terms. */
   #answerOldTerm(message: RaftMessage): void {
     const core = this.#core;
     switch (message.kind) {
@@ -420,7 +420,7 @@ export class Raft {
       case "append-request":
       case "heartbeat":
       case "readmit":
-        // Two leaders in one term cannot be: whoever says so is not to be believed.
+        // A term has only one leader, so a leader ignores any other node that claims its term.
         if (role.kind === "leader") return;
         followLeader(core, message.from);
         if (message.kind === "append-request") takeAppend(core, message);

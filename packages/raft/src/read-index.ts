@@ -1,8 +1,8 @@
 /**
- * Linearizable reads without the log (dissertation §6.4): note the commit index, make sure by one round
- * of heartbeats that this is still the leader, answer when that index is applied. Reads that come while a
- * round is out share the next one. There are no leases: a node that restarts and forgets that it
- * promised to wait would make them stale.
+ * The ReadIndex protocol for linearizable reads (dissertation §6.4). The leader records its commit index, confirms its
+ * leadership with a round of heartbeats, and serves the read once that index is applied. Reads that arrive during a
+ * round share the next one. Leader leases are not used, because a node that restarts and forgets its promise not to
+ * vote would allow stale reads.
  */
 import { assert, type LogIndex, logIndex } from "@kqueuey/base";
 import type { ReadState } from "./ready.ts";
@@ -13,33 +13,34 @@ interface Round {
   readonly contexts: readonly number[];
 }
 
+/** Batches a leader's pending reads into heartbeat rounds, one round at a time. */
 export class Reads {
   readonly #max: number;
   #waiting: number[] = [];
   #round: Round | undefined;
   #lastNumber = 0;
 
-  /** Holds at most `max` reads. */
+  /** Creates a queue that holds at most `max` reads. */
   constructor(max: number) {
     this.#max = max;
   }
 
-  /** The round that heartbeats ask for; the last one stays asked for when it is done. 0 for none yet. */
+  /** The latest round's number, or 0 before the first. Heartbeats keep carrying it after the round completes. */
   get roundNumber(): number {
     return this.#lastNumber;
   }
 
-  /** The round that is not confirmed yet, or undefined. */
+  /** The number of the round that awaits confirmation, if any. */
   get openRound(): number | undefined {
     return this.#round?.number;
   }
 
-  /** True when a round should begin. */
+  /** True if reads are waiting and no round is open. */
   get roundDue(): boolean {
     return this.#round === undefined && this.#waiting.length > 0;
   }
 
-  /** Adds a read; false when there are too many. */
+  /** Queues a read. Returns false if the queue is full. */
   add(context: number): boolean {
     const inRound = this.#round?.contexts.length ?? 0;
     if (this.#waiting.length + inRound >= this.#max) return false;
@@ -47,7 +48,7 @@ export class Reads {
     return true;
   }
 
-  /** All waiting reads go into one round at `commit`, an index of this leader's own term or later. */
+  /** Starts a round for all waiting reads at index `commit`, which must be from this leader's term. */
   beginRound(commit: number): void {
     assert(this.roundDue, "a round of reads begins twice");
     this.#lastNumber += 1;
@@ -59,7 +60,7 @@ export class Reads {
     this.#waiting = [];
   }
 
-  /** A quorum confirmed the open round: its reads go to `out`. */
+  /** Completes the open round after a quorum confirmed it, and appends its reads to `out`. */
   finishRound(out: ReadState[]): void {
     const round = this.#round;
     assert(round !== undefined, "no round of reads is open");

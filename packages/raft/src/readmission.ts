@@ -1,15 +1,16 @@
 /**
- * Amnesia is not allowed back in. A member is (node id, incarnation); its promises (votes, acknowledged
- * entries) belong to that admission. A node whose answers come from another one, or from a disk that held
- * less at its start than it had acknowledged, is refused:
+ * Readmits a node that lost its state. A member is a pair (node id, incarnation), and its votes and acknowledgements
+ * belong to that incarnation. The leader ignores responses from any other incarnation, and from a node that restarted
+ * with fewer entries than it had acknowledged. It then readmits the node in these steps:
  *
- *     answers refused for a while -> membership entry: no voter, new incarnation (commits without it)
- *        -> "readmit" to that very process start -> it persists the incarnation and acknowledges anew
- *        -> caught up -> membership entry: voter again
+ * 1. After ignoring the node for a while, it commits a membership entry that demotes the node and assigns it a new
+ *    incarnation. The entry commits without that node.
+ * 2. It sends `readmit` to that specific boot of the node, which persists the incarnation and acknowledges again.
+ * 3. When the node has caught up, another membership entry promotes it back to voter.
  *
- * The membership entry is the barrier. A vote that the node gave and forgot can only help a candidate whose
- * log lacks the entry, and no such candidate wins once a quorum without the node has it. A
- * process start takes an incarnation only if it is meant by number, since a message may be older than the wipe.
+ * The first entry acts as a barrier. A vote that the node cast and then forgot can only help a candidate whose log
+ * lacks that entry, and no such candidate can win once a quorum without the node has it. A node accepts an incarnation
+ * only if the message names its current boot number, because the message may predate the loss of state.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import { readmitMember } from "./confchange/change.ts";
@@ -20,7 +21,7 @@ import type { Core, Leadership } from "./state.ts";
 import { becomeProbe, type Progress } from "./tracker/progress.ts";
 import type { Identity } from "./types.ts";
 
-/** Whether an answer counts; if not, it is remembered against the sender. */
+/** Returns true if a response with this identity counts. Otherwise it may mark the sender as suspect. */
 export function acceptIdentity(
   core: Core,
   context: { readonly lead: Leadership; readonly progress: Progress },
@@ -32,22 +33,22 @@ export function acceptIdentity(
     progress.heardMs = core.nowMs;
     progress.isCut = false;
     if (progress.boot !== identity.boot) {
-      // A new process: what was in flight is lost, and what it knows of this log must be asked again.
+      // The follower restarted, so the appends in flight are lost and its log must be probed again.
       const isFirst = progress.boot === 0;
       progress.bootBefore = progress.boot;
       progress.boot = identity.boot;
       const { state, match, next } = progress;
-      // A probe goes on from where it is: before the first acknowledgement `match` says nothing.
+      // A probe continues from its position, because `match` is meaningless before the first acknowledgement.
       if (!isFirst && state.kind !== "snapshot")
         becomeProbe(progress, state.kind === "probe" ? next : match + 1);
     }
     return true;
   }
-  // The process that counts now, before it was admitted: a message that took long. Under the same admission it counted
-  // until a record was applied that speaks against it, and nothing but a new admission brings it back.
+  // The same boot with another incarnation is a delayed message from before its admission. With the same
+  // incarnation, a match record has since discredited this boot, and only readmission can restore it.
   const isSameAdmission = identity.incarnation === progress.incarnation;
   if (identity.boot === progress.boot && !isSameAdmission) return false;
-  // Starts have random numbers, so no disk that was put back begins under that of one that counted.
+  // A delayed message from the previous boot. Boot numbers are random, so a restored disk cannot reuse it.
   if (identity.boot === progress.bootBefore) return false;
   if (!offer(core, context, identity)) {
     const sinceMs = progress.suspicion?.sinceMs ?? core.nowMs;
@@ -57,18 +58,19 @@ export function acceptIdentity(
   return false;
 }
 
-/** Proposes a new admission for one member that was refused long enough; false when there is none. */
+/** Proposes a new incarnation for one member that has been suspect long enough. Returns false if there is none. */
 export function proposeReadmission(core: Core, lead: Leadership): boolean {
   const { membership } = core.memberships.latest;
   for (const progress of lead.tracker.peers) {
     const { suspicion } = progress;
     if (suspicion === undefined || progress.leaving) continue;
-    // One late message proves nothing: an honest process answers again in the meantime.
+    // A single delayed message proves nothing: a healthy process clears the suspicion within this time.
     if (core.nowMs - suspicion.sinceMs < core.config.electionTimeoutMinMs) continue;
-    // Unless it is silent. Who forgot answers every heartbeat, and late messages come together.
+    // It may be silent, though. Delayed messages arrive in a burst, while an amnesiac responds to every heartbeat.
     if (suspicion.lastMs - suspicion.sinceMs < core.config.heartbeatMs / 2) continue;
     const next = readmitMember(membership, progress.id, suspicion.incarnation);
-    // Its entry would count at once, uncommitted as it is: who is trusted again could not help to elect any more.
+    // The entry takes effect before it commits. Without a quorum, it would stop a node that is trusted again from
+    // voting.
     if (next === undefined || !isHealthy(core, lead, next)) continue;
     const { index } = appendMembership(core, lead, next);
     lead.admissions.set(progress.id, {
@@ -81,7 +83,7 @@ export function proposeReadmission(core: Core, lead: Leadership): boolean {
   return false;
 }
 
-/** A new member's process is not known yet: the first that answers is meant. */
+/** Prepares the admission of a new member. Its boot number is unknown, so the first boot that responds gets it. */
 export function expectNewcomer(core: Core, lead: Leadership, id: NodeId): void {
   const { index, membership } = core.memberships.latest;
   const known = membership.members.find((candidate) => candidate.id === id);
@@ -95,7 +97,7 @@ function isOwn(core: Core, progress: Progress, identity: Identity): boolean {
   return judge(identity, progress) === "trusted";
 }
 
-/** Sends the admission that this process start was given, once it is committed. True when there is one. */
+/** Sends `readmit` once the admission of this boot is committed. Returns true if this boot has an admission. */
 function offer(
   core: Core,
   context: { readonly lead: Leadership; readonly progress: Progress },

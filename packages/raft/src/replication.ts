@@ -1,7 +1,7 @@
 /**
- * The leader's side of the log (paper §5.3): appending, sending to each follower as its progress allows,
- * and moving the commit index. Sending happens once for a batch of events, in `ready()`, so that
- * proposals of one turn share frames; the leader's own write runs at the same time.
+ * Log replication on the leader (paper §5.3): appending entries, sending them as each follower's progress allows, and
+ * advancing the commit index. Appends are sent once per `ready()` call, so proposals from the same event-loop iteration
+ * share frames. The leader's own write runs in parallel.
  */
 import { assert, logIndex, must, type Term, term } from "@kqueuey/base";
 import { entryBytes } from "./log.ts";
@@ -18,7 +18,7 @@ import {
 } from "./tracker/progress.ts";
 import type { Entry, EntryKind } from "./types.ts";
 
-/** Adds an entry of this leader's term to its log. */
+/** Appends an entry of the current term to the leader's log. */
 export function appendOwn(
   core: Core,
   lead: Leadership,
@@ -36,15 +36,16 @@ export function appendOwn(
   return entry;
 }
 
-/** Sends to every follower what its window has room for. */
+/** Sends each follower as many entries as its flow-control window allows. */
 export function sendAppends(core: Core, lead: Leadership): void {
   lead.appendsDue = false;
   for (const progress of lead.tracker.peers) sendTo(core, progress);
 }
 
 /**
- * Moves the commit index to what a quorum has on disk, if that entry is of this term: entries of older
- * terms are committed only along with it (paper §5.4.2, figure 8). True when it moved.
+ * Advances the commit index to the highest index that is durable on a quorum, provided that its entry is from the
+ * current term. Entries of earlier terms are only committed indirectly (paper §5.4.2, figure 8). Returns true if the
+ * commit index changed.
  */
 export function advanceCommit(core: Core, lead: Leadership): boolean {
   const index = lead.tracker.quorumIndex();
@@ -56,7 +57,7 @@ export function advanceCommit(core: Core, lead: Leadership): boolean {
   return true;
 }
 
-/** A follower has everything up to `match`. */
+/** Updates a follower's progress after it acknowledged the entries up to `match`. */
 export function takeAccepted(
   lead: Leadership,
   progress: Progress,
@@ -73,14 +74,14 @@ export function takeAccepted(
       state.inflights.acknowledge(match);
       break;
     case "snapshot":
-      // It has what the snapshot would bring, from wherever.
+      // The follower already has everything that the snapshot would provide.
       if (match >= state.indexMin) becomeReplicate(progress);
       break;
   }
   lead.appendsDue = true;
 }
 
-/** A follower's log does not hold what an append built on. */
+/** Moves a follower's `next` index back after it rejected an append, ignoring stale rejections. */
 export function takeRejected(
   core: Core,
   context: { readonly lead: Leadership; readonly progress: Progress },
@@ -88,12 +89,12 @@ export function takeRejected(
 ): void {
   const { lead, progress } = context;
   const { state } = progress;
-  if (message.rejected <= progress.match) return; // Older than an acknowledgement: out of order.
+  if (message.rejected <= progress.match) return; // Stale: a later append was acknowledged.
   switch (state.kind) {
     case "snapshot":
       return;
     case "probe":
-      if (message.rejected !== progress.next - 1) return; // Not the append that is out.
+      if (message.rejected !== progress.next - 1) return; // Not the current probe.
       break;
     case "replicate":
       if (message.rejected >= progress.next) return;
@@ -104,11 +105,11 @@ export function takeRejected(
   lead.appendsDue = true;
 }
 
-/** A sign of life: whatever was sent before it has arrived or never will. */
+/** Resumes stalled replication after a heartbeat response, by which time earlier appends have arrived or are lost. */
 export function takeSignOfLife(core: Core, lead: Leadership, progress: Progress): void {
   const { state } = progress;
   if (state.kind === "probe") {
-    // Reads ask for signs of life all the time: a frame after each would fill the line while the first is written.
+    // Reads trigger frequent heartbeats. A probe after each would flood the link while the first is being written.
     if (core.nowMs - progress.probedMs < core.config.heartbeatMs / 2) return;
     state.paused = false;
     lead.appendsDue = true;
@@ -117,15 +118,15 @@ export function takeSignOfLife(core: Core, lead: Leadership, progress: Progress)
   if (state.kind !== "replicate") return;
   const isWaiting = state.inflights.count > 0;
   if (isWaiting && state.waitingAt === progress.match) {
-    // Nothing moved since the last sign: an empty append right after the last entry tells a loss, which
-    // the follower rejects, from a slow disk, which it accepts.
+    // No progress since the last heartbeat. An empty append after the last sent entry distinguishes a lost append,
+    // where the follower rejects it, from a slow disk, where the follower accepts it.
     if (core.log.termAt(progress.next - 1) === undefined) requestSnapshot(core, progress);
     else sendAppend(core, progress, NO_ENTRIES);
   }
   state.waitingAt = isWaiting ? progress.match : undefined;
 }
 
-/** Storage answered a read for a follower. */
+/** Sends the entries that storage read for a lagging follower, or requests a snapshot if they were compacted. */
 export function takeEntriesRead(
   core: Core,
   context: { readonly lead: Leadership; readonly request: EntriesRequest },
@@ -146,7 +147,7 @@ export function takeEntriesRead(
   sendFrames(core, { progress, state }, result);
 }
 
-/** A snapshot transfer ended; `index` is what the follower installed, undefined when it failed. */
+/** Resumes probing after a snapshot transfer. `index` is the installed index, or undefined if the transfer failed. */
 export function takeSnapshotSent(
   lead: Leadership,
   progress: Progress,
@@ -154,7 +155,7 @@ export function takeSnapshotSent(
 ): void {
   if (progress.state.kind !== "snapshot") return;
   becomeProbe(progress, Math.max(progress.match, index ?? 0) + 1);
-  // After a failure the next try waits for a sign of life.
+  // After a failure, the next attempt waits for a heartbeat response.
   if (index === undefined) progress.state = { kind: "probe", paused: true };
   lead.appendsDue = true;
 }
@@ -182,7 +183,7 @@ function sendTo(core: Core, progress: Progress): void {
   }
 }
 
-/** One append that asks whether the logs agree; it carries entries if they are at hand. */
+/** Sends one append to test whether the logs match. It includes entries if they are cached. */
 function sendProbe(core: Core, progress: Progress): void {
   const { log, config } = core;
   if (progress.next > log.lastIndex || progress.next < log.tailFirst) {
@@ -200,7 +201,7 @@ function sendFrame(core: Core, progress: Progress, state: Replicate): void {
   noteSent(progress, state, entries);
 }
 
-/** Sends entries that came from storage, in frames. */
+/** Splits entries that were read from storage into frames and sends them. */
 function sendFrames(
   core: Core,
   to: { readonly progress: Progress; readonly state: Replicate },
@@ -271,7 +272,7 @@ function requestEntries(core: Core, progress: Progress, state: Replicate): void 
   });
 }
 
-/** The log no longer reaches back far enough. Only a node that answers is worth a snapshot. */
+/** Requests a snapshot for a follower that needs compacted entries, but only if the follower is responsive. */
 function requestSnapshot(core: Core, progress: Progress): void {
   const heardLately = core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
   if (!heardLately) {

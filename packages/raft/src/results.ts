@@ -1,18 +1,19 @@
-/** What Raft answers at once to those who ask it for something. Refusals are values, never exceptions. */
+/** The synchronous results of Raft's methods and its status report. Rejections are values, never exceptions. */
 import type { Incarnation, LogIndex, NodeId, Term } from "@kqueuey/base";
 import type { RoleKind } from "./ready.ts";
 import type { MemberRole, Membership } from "./types.ts";
 
-/** Entries `firstIndex`, `firstIndex + 1`, … hold the batch if they are committed with `term`. */
+/** On success, the batch occupies the entries from `firstIndex` on, provided that they commit with `term`. */
 export type ProposeResult =
   | { readonly ok: true; readonly firstIndex: LogIndex; readonly term: Term }
   | { readonly ok: false; readonly reason: "not-leader" | "transferring" | "full" };
 
-/** When accepted, a `ReadState` with the context follows, unless leadership is lost first. */
+/** On success, a `ReadState` with the same context follows, unless leadership is lost first. */
 export type ReadIndexResult =
   | { readonly ok: true }
   | { readonly ok: false; readonly reason: "not-leader" | "full" };
 
+/** The target of a leadership transfer that has started, or the reason why none started. */
 export type TransferResult =
   | { readonly ok: true; readonly to: NodeId }
   | {
@@ -20,31 +21,35 @@ export type TransferResult =
       readonly reason: "not-leader" | "not-a-voter" | "transferring" | "no-target";
     };
 
-/** Why a leader should not lead now. */
+/** The reason why a leader should step down. */
 export type StepDownReason = "slow-disk" | "loop-delay" | "shutdown";
 
-/** One step of a membership change; several in one change go through joint consensus. */
+/** One step of a membership change. Changing several voters at once uses joint consensus. */
 export type MemberChange =
-  /** A node that becomes a voter by itself once it has caught up. */
+  /** Adds a node that is promoted to voter automatically once it has caught up. */
   | { readonly kind: "add"; readonly id: NodeId }
   | { readonly kind: "add-learner"; readonly id: NodeId }
-  /** A learner that has caught up becomes a voter. */
+  /** Promotes a learner that has caught up to voter. */
   | { readonly kind: "promote"; readonly id: NodeId }
-  /** A voter becomes a learner. */
+  /** Demotes a voter to learner. */
   | { readonly kind: "demote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId };
 
+/** The steps that one membership entry applies together. */
 export type MembershipChange = readonly MemberChange[];
 
+/** The position of the membership entry, or the reason why the change was rejected. */
 export type MembershipChangeResult =
-  /** Done when the entry at `index` is committed; with `joint`, when the group has left joint consensus after it. */
+  /** The change is complete when `index` commits or, if `joint`, when the group then leaves joint consensus. */
   | { readonly ok: true; readonly index: LogIndex; readonly term: Term; readonly joint: boolean }
   | {
       readonly ok: false;
       /**
-       * `in-progress`: the last change is not committed yet. `not-ready`: nothing of this term is
-       * committed yet. `lagging`: a learner to promote has not caught up. `unhealthy`: the voters
-       * that answer would be no majority, so the change could not be committed. `invalid`: see `detail`.
+       * - `in-progress`: the previous change is not committed yet.
+       * - `not-ready`: no entry of this term is committed yet.
+       * - `lagging`: a learner to be promoted has not caught up.
+       * - `unhealthy`: the reachable voters would not form a quorum, so the change could not commit.
+       * - `invalid`: see `detail`.
        */
       readonly reason:
         | "not-leader"
@@ -57,7 +62,7 @@ export type MembershipChangeResult =
       readonly detail: string;
     };
 
-/** How the leader sees one peer. */
+/** The leader's view of one peer. */
 export interface PeerStatus {
   readonly id: NodeId;
   readonly incarnation: Incarnation;
@@ -65,40 +70,41 @@ export interface PeerStatus {
   readonly state: "probe" | "replicate" | "snapshot";
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** Heard from within the longest election timeout, under the incarnation of its membership. */
+  /** True if the peer's current incarnation responded within the maximum election timeout. */
   readonly active: boolean;
 }
 
+/** A point-in-time report of one node's Raft state. */
 export interface RaftStatus {
   readonly id: NodeId;
   readonly incarnation: Incarnation;
-  /** Waiting to be admitted (again): neither votes nor counts. */
+  /** True while the node awaits admission or readmission. It neither votes nor counts towards a quorum. */
   readonly probation: boolean;
   readonly role: RoleKind;
   readonly term: Term;
   readonly vote: NodeId | 0;
-  /** Term and vote are on this node's disk; before that nobody is told of them. */
+  /** True if the term and the vote are durable. No message reveals them before that. */
   readonly voteIsDurable: boolean;
   readonly leader: NodeId | 0;
   readonly commit: LogIndex;
   readonly applied: LogIndex;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  /** The highest index known to be on this node's own disk. */
+  /** The highest index that is durable on this node. */
   readonly durable: LogIndex;
-  /** The end of the log that the disk held when this process began. */
+  /** The last index of the log when this process started. */
   readonly bootLastIndex: LogIndex;
-  /** The membership in force, committed or not. */
+  /** The current membership, committed or not. */
   readonly membership: Membership;
   readonly membershipCommitted: boolean;
-  /** Whose votes don't count here, as of the last that came: its disk has less than it once acknowledged. */
+  /** The nodes whose latest vote or vote request was ignored because they lost acknowledged entries. */
   readonly amnesiacs: readonly NodeId[];
-  /** Target of a leadership transfer under way; 0 for none. */
+  /** The target of the leadership transfer in progress, or 0 if there is none. */
   readonly transferTo: NodeId | 0;
-  /** Entry bytes kept in memory. */
+  /** The bytes of entries cached in memory. */
   readonly tailBytes: number;
-  /** Entry bytes proposed and not yet committed (leader). */
+  /** On the leader, the bytes of proposed entries that are not committed yet. */
   readonly uncommittedBytes: number;
-  /** Empty unless leader. */
+  /** Empty unless this node is the leader. */
   readonly peers: readonly PeerStatus[];
 }

@@ -1,17 +1,17 @@
-/** Sending, and falling back to follower: what every role does. */
+/** Operations that all roles share: sending messages and becoming a follower. */
 import type { NodeId, Term } from "@kqueuey/base";
 import type { RaftMessage } from "./message.ts";
 import { type Core, drawElectionTimeout, hardStateOf } from "./state.ts";
 import { sameHardState } from "./unstable.ts";
 
-/** Sends now: for what promises nothing that is not on disk yet. */
+/** Sends a message immediately. It must not depend on state that is not yet durable. */
 export function send(core: Core, message: RaftMessage): void {
   core.outbox.messages.push(message);
 }
 
 /**
- * Sends once the hard state as it stands is durable: for votes, requests for votes and answers. Writes
- * complete in order, so every entry handed out before is durable by then as well.
+ * Sends a vote, vote request or response once the current hard state is durable. Writes complete in order, so all
+ * entries submitted before that hard state are durable by then as well.
  */
 export function sendWhenDurable(core: Core, message: RaftMessage): void {
   const { unstable, outbox } = core;
@@ -25,7 +25,7 @@ export function sendWhenDurable(core: Core, message: RaftMessage): void {
   }
 }
 
-/** Follows in `term`, which is the current one or later, under `leader` (0: not known yet). */
+/** Becomes a follower of `leader` (0 if unknown) in `term`, which is the current term or a later one. */
 export function becomeFollower(core: Core, term: Term, leader: NodeId | 0): void {
   if (term !== core.term) {
     core.term = term;
@@ -38,14 +38,14 @@ export function becomeFollower(core: Core, term: Term, leader: NodeId | 0): void
   drawElectionTimeout(core);
 }
 
-/** Nothing is known any more of how far this log equals the leader's. */
+/** Resets what this node knows about how far its log matches the leader's. */
 export function forgetMatch(core: Core): void {
   core.verified = 0;
   core.acknowledged = 0;
 }
 
-/** Another node leads the current term. */
+/** Follows `leader` in the current term. */
 export function followLeader(core: Core, leader: NodeId): void {
-  // Whoever campaigns knows none.
+  // A candidate's `leader` is 0, so this also ends a campaign.
   if (core.leader !== leader) becomeFollower(core, core.term, leader);
 }

@@ -1,6 +1,6 @@
 /**
- * The state of one node in one group, which the functions of the other files read and change. Only
- * raft.ts holds one; nothing here leaves the package.
+ * The mutable state of one node in one group, on which the package's other modules operate, and its election timer.
+ * Only raft.ts holds an instance, and none of it is exported from the package.
  */
 import {
   assert,
@@ -36,54 +36,57 @@ import type {
 } from "./types.ts";
 import { Unstable } from "./unstable.ts";
 
-/** One answer to a (pre-)vote. It counts for the admission that gave it. */
+/** A response to a vote or pre-vote request. It counts only for the incarnation that cast it. */
 export interface Vote {
   readonly granted: boolean;
   readonly incarnation: Incarnation;
 }
 
+/** The responses that a candidate has received, by voter. */
 export type Votes = Map<NodeId, Vote>;
 
-/** Leadership on its way to another node (dissertation §3.10). */
+/** A leadership transfer in progress (dissertation §3.10). */
 export interface Transfer {
   readonly to: NodeId;
   readonly deadlineMs: number;
-  /** TimeoutNow has left. */
+  /** True once TimeoutNow has been sent. */
   sent: boolean;
-  /** Give leadership up even if `to` does not take it. */
+  /** If true, the leader steps down at the deadline even if `to` has not taken over. */
   readonly stepDown: boolean;
 }
 
-/** A new incarnation for a node that lost its memory, given to the process start that asked. */
+/** A new incarnation that the leader has assigned to one boot of a new or readmitted node. */
 export interface Admission {
   readonly incarnation: Incarnation;
-  /** Undefined until the node is first heard: a new member's start is not known when it is added. */
+  /** Undefined until a newly added member first responds, because its boot number is unknown before that. */
   boot: number | undefined;
-  /** The membership entry. */
+  /** The index of the membership entry that assigns the incarnation. */
   readonly index: number;
 }
 
-/** What only a leader has; thrown away when it stops being one. */
+/** The state that only a leader has. It is discarded on step-down. */
 export interface Leadership {
   readonly tracker: Tracker;
   readonly reads: Reads;
   readonly admissions: Map<NodeId, Admission>;
-  /** The index of the entry that opened this term: reads and membership changes wait for its commit. */
+  /** The index of this term's no-op entry. Reads and membership changes wait until it is committed. */
   readonly firstIndex: number;
   heartbeatDueMs: number;
   transfer: Transfer | undefined;
-  /** Something may be sendable that was not: looked at once, in `ready()`. */
+  /** True if there may be new appends to send. `ready()` checks and clears it. */
   appendsDue: boolean;
-  /** Entry bytes of this leadership that are not committed yet. */
+  /** The bytes of this leader's entries that are not committed yet. */
   uncommittedBytes: number;
 }
 
+/** The current role and the state that is specific to it. */
 export type Role =
   | { readonly kind: "follower" }
   | { readonly kind: "pre-candidate"; readonly votes: Votes }
   | { readonly kind: "candidate"; readonly votes: Votes }
   | { readonly kind: "leader"; readonly lead: Leadership };
 
+/** The complete Raft state of one node. */
 export interface Core {
   readonly config: RaftConfig;
   readonly random: Random;
@@ -93,7 +96,7 @@ export interface Core {
   readonly unstable: Unstable;
   readonly memberships: MembershipLog;
   readonly records: MatchRecords;
-  /** Whose last vote, or wish for one, did not count because its disk has less than it once acknowledged. */
+  /** The nodes whose latest vote or vote request was ignored because they lost acknowledged entries. */
   readonly amnesiacs: Set<NodeId>;
   readonly outbox: Outbox;
 
@@ -104,28 +107,29 @@ export interface Core {
   leader: NodeId | 0;
   role: Role;
   commit: number;
-  /** Applied, by the driver's word. */
+  /** The applied index, as reported by the driver. */
   applied: number;
-  /** Handed out for applying. */
+  /** The highest committed index that was passed to the driver to apply. */
   handedToApply: number;
-  /** The log up to here is known to equal the current leader's: only that may be committed by it. */
+  /** The highest index known to match the current leader's log. A follower never commits beyond it. */
   verified: number;
-  /** The highest match acknowledged to the current leader. */
+  /** The highest index that was acknowledged to the current leader. */
   acknowledged: number;
-  /** When the leader last gave a sign of life; a vote for another waits for a while after it. */
+  /** When the leader was last heard from. Vote requests are ignored for a while after that. */
   leaderHeardMs: number;
-  /** Drawn anew at each change of role, so that nodes do not campaign in step. */
+  /** Randomised on each role change, so that nodes do not campaign simultaneously. */
   electionTimeoutMs: number;
   electionDueMs: number;
-  /** A snapshot is being installed: no appends, no applying. */
+  /** The snapshot being installed, if any. Appending and applying pause meanwhile. */
   installing: SnapshotMeta | undefined;
-  /** This node's identity as it stands, made when the incarnation changes. */
+  /** This node's current identity. It is rebuilt when the incarnation changes. */
   identity: Identity;
 }
 
 /**
- * What the vector of `entry` proves, committed or not. A leader that lacked the entry may have replaced what its vector
- * tells of, and a later one commits the entry all the same: then even an honest node may have started with less.
+ * Returns the part of the match vector in `entry` that is proven, whether or not the entry is committed. Even a
+ * committed vector needs this check. A leader that lacked the entry may have overwritten entries that the vector covers
+ * before a later leader committed it, so a healthy node may have restarted with a shorter log.
  */
 export function provenBy(
   vector: readonly RecordedMatch[],
@@ -135,13 +139,13 @@ export function provenBy(
   return provenMatches(vector, {
     voters: voterSets(memberships.at(entry.index).membership),
     isOfItsTerm: (at) => log.termAt(at) === entry.term,
-    // This node's commit index says nothing if the entry was replaced here, or may have been missing to a leader since.
+    // The commit index proves nothing if the entry was replaced here, or if a later leader may have lacked it.
     committed:
       log.matches(entry.index, entry.term) && log.hasTermsAfter(entry.term, term) ? commit : 0,
   });
 }
 
-/** A node as it comes from recovery: a follower that knows no leader. */
+/** Creates the state of a recovered node: a follower that knows no leader. */
 export function createCore(config: RaftConfig, initial: RaftInitial, random: Random): Core {
   const { hardState } = initial;
   const admission = initial.probation ? incarnation(0) : hardState.incarnation;
@@ -160,7 +164,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
   assert(initial.applied <= log.lastIndex, "more is applied than logged");
   assert(Number.isSafeInteger(initial.boot) && initial.boot > 0, "boot must be 1 or more");
   const commit = Math.max(initial.applied, Math.min(hardState.commit, log.lastIndex));
-  // A term lost by damage must not fall below that of an entry that was kept.
+  // If corruption lost the hard state, the term must still be at least that of the last entry.
   const ownTerm = term(Math.max(hardState.term, log.lastTerm));
   const records = new MatchRecords(initial.recorded);
   const { newestVector } = initial;
@@ -201,7 +205,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
   return core;
 }
 
-/** The hard state as it stands in memory. */
+/** Returns the current in-memory hard state. */
 export function hardStateOf(core: Core): HardState {
   return {
     term: core.term,
@@ -211,15 +215,15 @@ export function hardStateOf(core: Core): HardState {
   };
 }
 
-/** True while this node neither votes nor counts: it has no admission, or the group gave it a new one. */
+/** Returns true while this node has no incarnation, and therefore neither votes nor counts towards a quorum. */
 export function inProbation(core: Core): boolean {
   return core.incarnation === 0;
 }
 
 /**
- * True when this node may lead: a voter, under the admission that it has. While the entry that takes its
- * vote is not committed it still may, without counting itself: nobody else may have a log as long as
- * its own, and then the group needs it to finish the change (dissertation §4.2.2).
+ * Returns true if this node may become leader, which requires it to be a voter under its current incarnation. It also
+ * may while the entry that demotes or removes it is uncommitted, without counting its own vote: it may have the only
+ * up-to-date log, and the group then needs it to complete the change (dissertation §4.2.2).
  */
 export function isPromotable(core: Core): boolean {
   const { latest } = core.memberships;
@@ -232,12 +236,12 @@ function isOwnVoter(core: Core, membership: Membership): boolean {
   return findVoter(membership, core.config.id)?.incarnation === core.incarnation;
 }
 
-/** Disks that are slower than this for two writes hold no election up. */
+/** The maximum time that slow disks may add to the election timeout. */
 const DISKS_MS_MAX = 5_000;
 
 /**
- * Starts the wait for a sign of life again, with a new random length. Here it is one for the outcome of an election: a
- * vote is on two disks before it counts, so slow ones get their time.
+ * Restarts the election timer with a new random timeout. A vote needs two writes before it counts, one on the candidate
+ * and one on the voter, so the deadline is extended by twice the recent write latency.
  */
 export function drawElectionTimeout(core: Core): void {
   const { electionTimeoutMinMs, electionTimeoutMaxMs } = core.config;
@@ -246,13 +250,13 @@ export function drawElectionTimeout(core: Core): void {
   core.electionDueMs = core.nowMs + core.electionTimeoutMs + disksMs;
 }
 
-/** The leader gave a sign of life. */
+/** Restarts the election timer after hearing from the leader. */
 export function noteLeaderAlive(core: Core): void {
   core.leaderHeardMs = core.nowMs;
   core.electionDueMs = core.nowMs + core.electionTimeoutMs;
 }
 
-/** True when a leader is known and was heard so lately that nobody should unseat it (dissertation §4.2.3). */
+/** Returns true if a leader was heard from so recently that vote requests must be ignored (dissertation §4.2.3). */
 export function leaderIsFresh(core: Core): boolean {
   if (core.role.kind === "leader") return true;
   return core.leader !== 0 && core.nowMs - core.leaderHeardMs < core.config.electionTimeoutMinMs;

@@ -1,4 +1,4 @@
-/** One node's view of its group, as plain values. */
+/** Builds the `RaftStatus` report from a node's state. */
 import { logIndex } from "@kqueuey/base";
 import { isActive, membershipIsSettled } from "./leadership.ts";
 import type { PeerStatus, RaftStatus } from "./results.ts";
@@ -6,6 +6,7 @@ import { type Core, hardStateOf, inProbation } from "./state.ts";
 import type { Progress } from "./tracker/progress.ts";
 import { sameHardState } from "./unstable.ts";
 
+/** Returns a copy of the node's current status. */
 export function statusOf(core: Core): RaftStatus {
   const { role, log, unstable } = core;
   const lead = role.kind === "leader" ? role.lead : undefined;

@@ -1,9 +1,9 @@
-/** Who tries first when a leader's connections close everywhere at once. */
+/** The order in which followers campaign when they all see the leader's connection close. It avoids split votes. */
 import type { NodeId } from "@kqueuey/base";
 import { voterSets } from "./quorum/joint.ts";
 import { type Core, isPromotable } from "./state.ts";
 
-/** This node's place among the voters other than `lost`, by id, from 0; undefined if it may not lead. */
+/** Returns this node's zero-based rank by id among the voters other than `lost`, or undefined if it may not lead. */
 export function successionRank(core: Core, lost: NodeId): number | undefined {
   if (!isPromotable(core)) return undefined;
   const { incoming, outgoing } = voterSets(core.memberships.latest.membership);

@@ -1,24 +1,24 @@
 /**
- * What Raft keeps and agrees on: entries, hard state, who is a member. Everything here is plain data
- * that storage writes and the wire carries; nothing here is retained by the caller's permission only:
- * an entry's bytes are shared, never copied, and must not be changed once handed over.
+ * Raft's persistent data types: entries, hard state and membership. They are plain data that storage writes and the
+ * wire carries. An entry's bytes are shared rather than copied, so the caller must not modify them after passing them
+ * to Raft.
  */
 import type { Incarnation, LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 
 /**
- * What an entry is for. `commands` go to the state machine; `noop` opens a leader's term (paper §8);
- * `membership` holds an encoded {@link Membership} and is read by Raft itself.
+ * The kind of a log entry. `commands` entries go to the state machine, a `noop` entry starts a leader's term (paper
+ * §8), and a `membership` entry holds an encoded {@link Membership} that Raft itself reads.
  */
 export type EntryKind = "noop" | "commands" | "membership";
 
-/** The byte that stands for each kind on disk and on the wire. Final: never renumbered. */
+/** The byte that encodes each kind on disk and on the wire. These values must never change. */
 export const ENTRY_KIND_CODES: Readonly<Record<EntryKind, number>> = {
   noop: 0,
   commands: 1,
   membership: 2,
 };
 
-/** The kind of a byte read from disk or wire, or undefined when no kind has it. */
+/** Decodes an entry kind. Returns undefined for an unknown code. */
 export function entryKindOf(code: number): EntryKind | undefined {
   switch (code) {
     case 0:
@@ -32,101 +32,101 @@ export function entryKindOf(code: number): EntryKind | undefined {
   }
 }
 
-/** One entry of the replicated log. (index, term) names it uniquely within its group, for ever. */
+/** One entry of the replicated log. (index, term) identifies it uniquely and permanently within its group. */
 export interface Entry {
-  /** The term of the leader that made it; 1 or more. */
+  /** The term of the leader that created the entry, at least 1. */
   readonly term: Term;
-  /** Its place in the log; 1 or more, no gaps. */
+  /** The position in the log. Indexes start at 1 and have no gaps. */
   readonly index: LogIndex;
   readonly kind: EntryKind;
-  /** Shared with the WAL, peers and the state machine; immutable. Empty for `noop`. */
+  /** Immutable, because it is shared with the WAL, the peers and the state machine. Empty for `noop`. */
   readonly data: Uint8Array;
 }
 
 /**
- * What must be on disk before a message that depends on it leaves (paper figure 2, "persistent state").
- * `commit` alone never forces a write: it is a hint that lets a restarted node apply early.
+ * The state that must be durable before a message that depends on it is sent (paper figure 2, "persistent state"). A
+ * change of `commit` alone never forces a write: it is only a hint that lets a restarted node apply entries early.
  */
 export interface HardState {
   readonly term: Term;
-  /** Whom this node voted for in `term`; 0 for nobody yet. */
+  /** The node that this node voted for in `term`, or 0 if it has not voted. */
   readonly vote: NodeId | 0;
-  /** Under which admission this node acknowledges and votes; 0 in probation. */
+  /** The incarnation under which this node acknowledges and votes, or 0 during probation. */
   readonly incarnation: Incarnation;
   /** A lower bound of the commit index. */
   readonly commit: LogIndex;
 }
 
 /**
- * `voter` counts in quorums; `learner` receives the log and never counts; `joining` is a learner that
- * the leader promotes to voter by itself once it has caught up.
+ * A `voter` counts in quorums. A `learner` receives the log but never counts. A `joining` member is a learner that the
+ * leader promotes to voter automatically once it has caught up.
  */
 export type MemberRole = "voter" | "learner" | "joining";
 
-/** One node of a group under one admission. A wiped node is the same id under a higher incarnation. */
+/** One incarnation of a node in a group. A node whose disk was wiped keeps its id and gets a higher incarnation. */
 export interface Member {
   readonly id: NodeId;
-  /** 1 or more. */
+  /** At least 1. */
   readonly incarnation: Incarnation;
   readonly role: MemberRole;
 }
 
 /**
- * Who belongs to the group. While `outgoing` is not empty the group is in joint consensus: decisions
- * need a majority of the voters among `members` and a majority of `outgoing` (paper §6).
+ * The members of a group. While `outgoing` is not empty, the group is in joint consensus, and a decision needs both a
+ * majority of the voters in `members` and a majority of `outgoing` (paper §6).
  */
 export interface Membership {
-  /** Ascending by id, each id once. */
+  /** Ordered by id, without duplicates. */
   readonly members: readonly Member[];
-  /** The voters before the change, ascending by id; empty unless joint. */
+  /** The voters before the change, ordered by id. Empty except during joint consensus. */
   readonly outgoing: readonly Member[];
-  /** The highest incarnation ever given in this group, so that none is given twice. */
+  /** The highest incarnation ever assigned in this group, which ensures that none is reused. */
   readonly lastIncarnation: Incarnation;
 }
 
-/** A membership and the entry that brought it: it counts from the moment that entry is in the log. */
+/** A membership and the index of its entry. It takes effect as soon as that entry is appended. */
 export interface MembershipAt {
-  /** 0 for the membership that a cluster was bootstrapped with. */
+  /** 0 for the bootstrap membership. */
   readonly index: LogIndex;
   readonly membership: Membership;
 }
 
-/** The committed state that a snapshot (or checkpoint) replaces: all entries up to `index`. */
+/** Describes a snapshot or checkpoint, which replaces all entries up to `index`. */
 export interface SnapshotMeta {
   readonly index: LogIndex;
-  /** The term of the entry at `index`; 0 only for index 0. */
+  /** The term of the entry at `index`. It is 0 only for index 0. */
   readonly term: Term;
-  /** The membership in force at `index`. */
+  /** The membership in effect at `index`. */
   readonly membership: MembershipAt;
-  /** What {@link RecordedMatch} entries up to `index` said: whoever skips those entries must know it too. */
+  /** The match records up to `index`. A node that installs the snapshot never sees the entries that held them. */
   readonly recorded: readonly RecordedMatch[];
 }
 
-/** A position in the log with the term of its entry. */
+/** A log index and the term of its entry. */
 export interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** Entries from `from` on, up to the next run, have this term. */
+/** A run of entries with the same term, from `from` up to the next run. */
 export interface TermRun {
   readonly from: LogIndex;
   readonly term: Term;
 }
 
 /**
- * Who speaks: sent with every vote and acknowledgement, so that a node whose disk was lost or is a
- * copy of an older state is recognised. See readmission.ts.
+ * Identifies the sender of a vote or an acknowledgement, so that the recipient can detect a node whose disk was lost or
+ * restored from an old copy. See readmission.ts.
  */
 export interface Identity {
   readonly incarnation: Incarnation;
-  /** The number of the sender's process start; see {@link RaftInitial.boot}. */
+  /** The sender's boot number. See {@link RaftInitial.boot}. */
   readonly boot: number;
   /** The last index of the sender's log when it started. */
   readonly bootLastIndex: LogIndex;
 }
 
-/** What the log remembers of a member: it acknowledged `match` in its start `boot`, so it cannot start with less. */
+/** Records that a member acknowledged `match` during boot `boot`, so no later boot may have a shorter log. */
 export interface RecordedMatch {
   readonly node: NodeId;
   readonly incarnation: Incarnation;
@@ -134,37 +134,38 @@ export interface RecordedMatch {
   readonly match: LogIndex;
 }
 
-/** What storage found at start. The log holds the entries after `base.index` up to `lastIndex`. */
+/** The state that storage recovered at startup. The log contains the entries after `base.index` up to `lastIndex`. */
 export interface RaftInitial {
   readonly hardState: HardState;
-  /** The log begins after this entry; (0, 0) when it begins at 1. */
+  /** The position just before the first entry, or (0, 0) if the log starts at index 1. */
   readonly base: LogPosition;
-  /** The terms of the log after `base.index`, ascending; empty when the log is. */
+  /** The terms of the entries after `base.index`, in order. Empty if the log is empty. */
   readonly termRuns: readonly TermRun[];
-  /** `base.index` when the log is empty. */
+  /** Equal to `base.index` if the log is empty. */
   readonly lastIndex: LogIndex;
-  /** The newest entries if storage has them at hand: contiguous, ending at `lastIndex`; may be empty. */
+  /** The newest entries, if storage has them in memory. They are contiguous and end at `lastIndex`. */
   readonly tail: readonly Entry[];
-  /** Up to where the state machine is: `base.index … lastIndex`. `committed` goes on after it. */
+  /** The state machine's applied index, between `base.index` and `lastIndex`. Applying resumes after it. */
   readonly applied: LogIndex;
-  /** The membership in force at `applied`, as the checkpoint kept it. */
+  /** The membership in effect at `applied`, from the checkpoint. */
   readonly membership: MembershipAt;
-  /** All entries of kind `membership` after `applied`, ascending (earlier ones are ignored). */
+  /** All `membership` entries after `applied`, in order. Earlier ones are ignored. */
   readonly membershipEntries: readonly Entry[];
   /**
-   * The number of this process start: 1 … 2^53 - 1, kept in the data directory and raised at every
-   * start by a random step of 1 … 2^32 (an empty directory begins at a random one too). Random steps
-   * make two starts from one copied directory different, which plain counting would not.
+   * The boot number, which identifies this process start, from 1 to 2^53 - 1. It is stored in the data directory and
+   * increased at every start by a random step of 1 to 2^32; an empty directory also starts at a random value. Unlike a
+   * counter, random steps distinguish two starts from copies of the same directory.
    */
   readonly boot: number;
   /**
-   * The directory is empty, damaged or provably old: no votes, no campaign, acks that nobody counts,
-   * until the leader re-admits this node. Persisted as incarnation 0, so it outlives a restart.
+   * True if the data directory is empty, corrupt or provably stale. The node then does not vote or campaign, and its
+   * acknowledgements do not count, until the leader readmits it. Probation is persisted as incarnation 0, so it
+   * survives a restart.
    */
   readonly probation: boolean;
-  /** What {@link RecordedMatch} entries up to `applied` said, as the state machine kept it. */
+  /** The match records up to `applied`, from the checkpoint. */
   readonly recorded: readonly RecordedMatch[];
-  /** The newest vector after `applied` and the index of its entry, if there is one: committed or not. */
+  /** The newest match vector after `applied`, committed or not, and the index of its entry. */
   readonly newestVector?:
     | { readonly index: LogIndex; readonly vector: readonly RecordedMatch[] }
     | undefined;

@@ -1,3 +1,4 @@
+/** Tests how `Unstable` tracks durability when writes overlap with truncations and snapshots. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { HardState } from "./types.ts";
@@ -43,8 +44,8 @@ describe("writes under way", () => {
   });
 
   test("do not speak for an entry that was replaced and came back, until the last write is done", () => {
-    // 1/6 is written, replaced by 2/6, and comes back as 1/6 from a later leader. When only the first write is
-    // done, the second may still put 2/6 on the disk: a crash then loses what was acknowledged.
+    // 1/6 is written, replaced by 2/6, and appended again by a later leader. After the first write completes, the
+    // second may still put 2/6 on disk, so a crash would lose an entry that was acknowledged too early.
     const unstable = new Unstable(5, hardState(1));
     const first = unstable.handOut(6, hardState(1), 0);
     unstable.truncatedFrom(6);

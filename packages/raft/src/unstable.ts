@@ -1,42 +1,43 @@
 /**
- * What was handed to the driver for writing and what of it is on disk. The leader counts itself, a
- * follower acknowledges, and a vote leaves only for what is on disk here.
+ * Tracks which entries and hard state were submitted to the driver for writing, and which are durable. The leader
+ * counts itself, a follower acknowledges, and a vote is sent only for durable state.
  *
- * A write says nothing about entries that were replaced while it was under way, not even when the same
- * (index, term) came back later: the disk may hold the replacement when the machine stops. So each
- * write remembers up to where it still speaks for the log, and truncation lowers that.
+ * A completed write proves nothing about entries that were replaced while it was in flight, even if the same (index,
+ * term) was appended again later, because the disk may hold the replacement at the time of a crash. Each write
+ * therefore records the highest index that it still covers, and truncation lowers that index.
  */
 import { assert, must } from "@kqueuey/base";
 import type { HardState } from "./types.ts";
 
 interface Write {
   readonly id: number;
-  /** The log is durable up to here once this write is. */
+  /** The log is durable up to this index once the write completes. */
   speaksFor: number;
   readonly hardState: HardState;
   readonly sinceMs: number;
 }
 
-/** True when both ask for the same write: the commit hint does not count. */
+/** Compares two hard states, ignoring the commit hint, which never requires a write of its own. */
 export function sameHardState(a: HardState, b: HardState): boolean {
   return a.term === b.term && a.vote === b.vote && a.incarnation === b.incarnation;
 }
 
-/** A write that ended longer ago says nothing of the disk as it is. */
+/** The latency of a write that completed longer ago than this no longer describes the disk. */
 const RECENT_MS = 10_000;
 
+/** The writes in flight and the durable prefix of the log. */
 export class Unstable {
   #handedTo: number;
   #durableTo: number;
   #handed: HardState;
   #durable: HardState;
   #lastWriteId = 0;
-  // As many as the driver has writes in flight: a handful.
+  // The writes in flight, oldest first. There are only a few.
   readonly #writes: Write[] = [];
   #lastWriteMs = 0;
   #persistedMs = 0;
 
-  /** Everything that recovery found was made durable before this node started. */
+  /** Starts from the recovered state, which storage has already made durable. */
   constructor(lastIndex: number, hardState: HardState) {
     this.#handedTo = lastIndex;
     this.#durableTo = lastIndex;
@@ -44,22 +45,22 @@ export class Unstable {
     this.#durable = hardState;
   }
 
-  /** Entries up to here were handed out for writing. */
+  /** The highest index that was submitted for writing. */
   get handedTo(): number {
     return this.#handedTo;
   }
 
-  /** Entries up to here are on disk. */
+  /** The highest durable index. */
   get durableTo(): number {
     return this.#durableTo;
   }
 
-  /** The hard state last handed out for writing. */
+  /** The hard state that was last submitted for writing. */
   get handedHardState(): HardState {
     return this.#handed;
   }
 
-  /** The hard state known to be on disk. */
+  /** The durable hard state. */
   get durableHardState(): HardState {
     return this.#durable;
   }
@@ -69,22 +70,22 @@ export class Unstable {
     return this.#lastWriteId + 1;
   }
 
-  /** The id of the newest write handed out; 0 when there was none. */
+  /** The id of the latest submitted write, or 0 if there was none. */
   get lastWriteId(): number {
     return this.#lastWriteId;
   }
 
-  /** How long a write takes now: as the last one did, unless that was long ago. */
+  /** Estimates the write latency from the last write. Returns 0 if no write completed recently. */
   writeMs(nowMs: number): number {
     return nowMs - this.#persistedMs <= RECENT_MS ? this.#lastWriteMs : 0;
   }
 
-  /** When the oldest write in flight was handed out; undefined when none is. */
+  /** When the oldest write in flight was submitted, or undefined if there is none. */
   get waitingSinceMs(): number | undefined {
     return this.#writes[0]?.sinceMs;
   }
 
-  /** The entries from `index` on were replaced: nothing written so far speaks for them. */
+  /** Records a truncation at `index`. No earlier write covers the entries from there on. */
   truncatedFrom(index: number): void {
     const kept = index - 1;
     this.#handedTo = Math.min(this.#handedTo, kept);
@@ -92,14 +93,14 @@ export class Unstable {
     for (const write of this.#writes) write.speaksFor = Math.min(write.speaksFor, kept);
   }
 
-  /** A durable snapshot at `index` replaced the log. */
+  /** Records that a durable snapshot at `index` replaced the log. */
   resetTo(index: number): void {
     this.#handedTo = index;
     this.#durableTo = index;
     for (const write of this.#writes) write.speaksFor = 0;
   }
 
-  /** Everything up to `lastIndex`, and `hardState`, goes to the disk now. Gives the write's id. */
+  /** Records a write of `hardState` and the entries up to `lastIndex`, and returns its id. */
   handOut(lastIndex: number, hardState: HardState, nowMs: number): number {
     assert(lastIndex >= this.#handedTo, "a write covers what was handed out before");
     this.#handedTo = lastIndex;
@@ -109,7 +110,7 @@ export class Unstable {
     return this.#lastWriteId;
   }
 
-  /** Write `id`, and so every earlier one, is on disk. Ids already reported are ignored. */
+  /** Records that write `id` and all earlier ones are durable. Repeated ids are ignored. */
   persisted(id: number, nowMs: number): void {
     assert(id <= this.#lastWriteId, "a write that was never handed out is durable");
     while ((this.#writes[0]?.id ?? id + 1) <= id) {

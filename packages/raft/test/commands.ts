@@ -1,4 +1,4 @@
-/** The commands of Raft scripts, one handler each. `n1` names a node; `quiet` hides what happens. */
+/** The commands of the Raft test scripts in testdata/. `n1` names a node, and `quiet` suppresses the output. */
 import { assert, decodeUtf8, encodeUtf8, logIndex, must, type NodeId, nodeId } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import {
@@ -17,7 +17,7 @@ import { copyDisk, createDisk, type SimNode, vectorData } from "./sim-node.ts";
 
 type Handler = (env: InteractionEnv, command: ScriptCommand) => string | undefined;
 
-/** Runs one command: its own answer, or what was noted while it ran. */
+/** Runs one command and returns the events that it caused, followed by its result. */
 export function runCommand(env: InteractionEnv, command: ScriptCommand): string {
   const handler = must(HANDLERS[command.name], `unknown command ${command.name}`);
   env.setQuiet(command.words.includes("quiet"));
@@ -28,7 +28,9 @@ export function runCommand(env: InteractionEnv, command: ScriptCommand): string 
 }
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
-  /** nodes voters=3 [blank=(4,5)] [window=10] [frame=1] [tail=0] [manual-writes], and the limits below */
+  /**
+   * nodes voters=3 [blank=(4,5)] [window=10] [frame=1] [tail=0] [manual-writes]: creates the group with these limits.
+   */
   nodes(env, command) {
     const { values, words } = command;
     const number = (name: string, fallback: number): number => Number(values.get(name) ?? fallback);
@@ -46,14 +48,14 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** tick n1 [n2 …] [ms=100]: time passes for everyone, these notice. */
+  /** tick n1 [n2 …] [ms=100]: advances the shared clock and ticks the named nodes. */
   tick(env, command) {
     env.nowMs += Number(command.values.get("ms") ?? 100);
     for (const node of nodesOf(env, command)) tickNode(env, node);
     return undefined;
   },
 
-  /** campaign n1 [alone]: more than an election timeout passes, only this node notices; or only for it. */
+  /** campaign n1 [alone]: advances the shared clock, or only n1's if `alone`, past an election timeout and ticks n1. */
   campaign(env, command) {
     const node = nodeOf(env, command);
     if (command.words.includes("alone")) env.hurry(node, 1_300);
@@ -62,7 +64,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** pass n1 n2 ms=600: time passes in steps of 50 ms, these notice, everything is delivered. */
+  /** pass n1 n2 ms=600: advances the clock in steps of 50 ms, ticking the named nodes and delivering all messages. */
   pass(env, command) {
     for (let left = Number(command.values.get("ms")); left > 0; left -= 50) {
       env.nowMs += 50;
@@ -72,7 +74,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** elect n1: campaigns and delivers everything. */
+  /** elect n1: starts an election on n1 and delivers all messages. */
   elect(env, command) {
     env.nowMs += 1_300;
     tickNode(env, nodeOf(env, command));
@@ -80,7 +82,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** heartbeat n1: the leader's next heartbeats, and all that follows. */
+  /** heartbeat n1: sends the leader's next heartbeats and delivers all messages. */
   heartbeat(env, command) {
     env.nowMs += 100;
     tickNode(env, nodeOf(env, command));
@@ -88,14 +90,14 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** stabilize: delivers until nothing is in flight. */
+  /** stabilize: delivers messages until none are in flight. */
   stabilize(env) {
     env.settleAll();
     env.stabilize();
     return undefined;
   },
 
-  /** deliver [from=1] [to=2] [kind=append-request] [reversed] [twice]: delivers what is in flight now. */
+  /** deliver [from=1] [to=2] [kind=append-request] [reversed] [twice]: delivers the matching messages in flight. */
   deliver(env, command) {
     const messages = env.matching(filterOf(command));
     if (command.words.includes("reversed")) messages.reverse();
@@ -106,32 +108,32 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return messages.length === 0 ? "nothing in flight" : undefined;
   },
 
-  /** say n2->n1 vote-request term=2 log=1/4: a message that n2 did not send now; see said.ts. */
+  /** say n2->n1 vote-request term=2 log=1/4: injects a message. See injected-messages.ts. */
   say(env, command) {
     env.deliver(messageOf(env, command));
     return undefined;
   },
 
-  /** drop [from=1] [to=2] [kind=…] */
+  /** drop [from=1] [to=2] [kind=…]: drops the matching messages in flight. */
   drop(env, command) {
     const messages = env.matching(filterOf(command));
     env.remove(messages);
     return messages.map((message) => `lost ${describeMessage(message)}`).join("\n");
   },
 
-  /** again [from=1] [to=2] [kind=…]: everything in flight is in flight twice. */
+  /** again [from=1] [to=2] [kind=…]: duplicates the matching messages in flight. */
   again(env, command) {
     const messages = env.matching(filterOf(command));
     env.flights.push(...messages.map((message) => ({ ...message })));
     return undefined;
   },
 
-  /** messages: what is in flight. */
+  /** messages: lists the messages in flight. */
   messages(env) {
     return env.flights.map(describeMessage).join("\n");
   },
 
-  /** cut n1: nothing reaches or leaves it. heal: everyone is reached again. */
+  /** cut n1: partitions n1 from all other nodes. heal: removes all partitions. */
   cut(env, command) {
     for (const node of nodesOf(env, command)) env.cut.add(node.id);
     return undefined;
@@ -141,7 +143,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** propose n1 a [b …] */
+  /** propose n1 a [b …]: proposes one entry per word. */
   propose(env, command) {
     const { raft, node } = raftOf(env, command);
     const texts = command.words.filter((word) => !/^n\d+$|^quiet$/.test(word));
@@ -162,7 +164,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return vector.map((record) => `n${record.node} has ${record.match}`).join("\n");
   },
 
-  /** records n1: what the committed match vectors have come to, without the numbers of process starts. */
+  /** records n1: lists the node's match records, without the random boot numbers. */
   records(env, command) {
     const { raft } = raftOf(env, command);
     return raft
@@ -171,7 +173,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
       .join("\n");
   },
 
-  /** read n1 context=7 */
+  /** read n1 context=7: requests a linearizable read. */
   read(env, command) {
     const { raft, node } = raftOf(env, command);
     const context = Number(command.values.get("context"));
@@ -181,7 +183,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return result.ok ? undefined : `refused: ${result.reason}`;
   },
 
-  /** transfer n1 to=2 */
+  /** transfer n1 to=2: transfers leadership. */
   transfer(env, command) {
     const { raft, node } = raftOf(env, command);
     const result = raft.transferLeadership(nodeId(Number(command.values.get("to"))));
@@ -189,7 +191,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return result.ok ? undefined : `refused: ${result.reason}`;
   },
 
-  /** step-down n1 reason=loop-delay */
+  /** step-down n1 reason=loop-delay: asks the leader to step down. */
   "step-down"(env, command) {
     const { raft, node } = raftOf(env, command);
     const reasons = ["shutdown", "slow-disk", "loop-delay"] as const;
@@ -199,7 +201,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return result.ok ? `hands over to n${result.to}` : `refused: ${result.reason}`;
   },
 
-  /** change n1 add:4 remove:2 promote:3 demote:1 add-learner:5 */
+  /** change n1 add:4 remove:2 promote:3 demote:1 add-learner:5: changes the membership. */
   change(env, command) {
     const { raft, node } = raftOf(env, command);
     const steps = command.words.filter((word) => word.includes(":")).map(parseChange);
@@ -208,7 +210,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return result.ok ? undefined : `refused: ${result.reason}: ${result.detail}`;
   },
 
-  /** persist n1 [writes=1]: finishes that many writes (all of them). */
+  /** persist n1 [writes=1]: completes that many pending writes, or all of them by default. */
   persist(env, command) {
     const node = nodeOf(env, command);
     let count = Number(command.values.get("writes") ?? node.pending.length);
@@ -216,7 +218,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** fetch n1: storage answers every read for followers. */
+  /** fetch n1: completes all pending storage reads for followers. */
   fetch(env, command) {
     const node = nodeOf(env, command);
     while (node.reads.length > 0) {
@@ -226,7 +228,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** crash n1 [writes=0]: of the writes under way, the first so many survive. */
+  /** crash n1 [writes=0]: crashes the node. That many of its pending writes survive. */
   crash(env, command) {
     const survive = Number(command.values.get("writes") ?? 0);
     for (const node of nodesOf(env, command)) {
@@ -236,7 +238,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** restart n1 [tail=100]: with so many of the newest entries in memory. */
+  /** restart n1 [tail=100]: restarts the node with that many of the newest entries in memory. */
   restart(env, command) {
     for (const node of nodesOf(env, command)) {
       node.start(env.clockOf(node), Number(command.values.get("tail") ?? 100));
@@ -245,7 +247,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** wipe n1: its directory is lost, and it starts with an empty one. */
+  /** wipe n1: restarts the node with an empty data directory. */
   wipe(env, command) {
     const node = nodeOf(env, command);
     env.checker.onCrash(node);
@@ -256,7 +258,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** backup n1 copies its directory, restore n1 starts from the copy. */
+  /** backup n1: copies the node's data directory. restore n1: restarts the node from that copy. */
   backup(env, command) {
     const node = nodeOf(env, command);
     env.backups.set(node.id, copyDisk(node.disk));
@@ -271,7 +273,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** compact n1 upto=5: checkpoints, then drops the log up to there. */
+  /** compact n1 upto=5: takes a checkpoint and compacts the log up to that index. */
   compact(env, command) {
     const node = nodeOf(env, command);
     node.checkpoint();
@@ -280,7 +282,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** snapshot-arrives n2: the snapshot on its way to it is complete there. */
+  /** snapshot-arrives n2: completes the transfer of the snapshot that is in flight to n2. */
   "snapshot-arrives"(env, command) {
     const node = nodeOf(env, command);
     const { checkpoint } = must(env.snapshots.get(node.id), "no snapshot is on its way");
@@ -289,7 +291,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return begun ? `n${node.id} installs ${checkpoint.term}/${checkpoint.index}` : "not wanted";
   },
 
-  /** offer n2 at=3/50 [voters=(1,2)] [from=1]: a snapshot of that position is complete there, from wherever. */
+  /** offer n2 at=3/50 [voters=(1,2)] [from=1]: offers n2 a made-up snapshot at that position. */
   offer(env, command) {
     const node = nodeOf(env, command);
     const at = positionOf(must(command.values.get("at"), "where it ends"));
@@ -303,17 +305,17 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return begun ? "installs it" : "not wanted";
   },
 
-  /** snapshot-installed n2: installed there, and its sender knows. */
+  /** snapshot-installed n2: completes the installation and notifies the sender. */
   "snapshot-installed"(env, command) {
     return finishSnapshot(env, nodeOf(env, command), true);
   },
 
-  /** snapshot-failed n2: lost on the way or while it was installed, and its sender knows. */
+  /** snapshot-failed n2: fails the transfer or the installation and notifies the sender. */
   "snapshot-failed"(env, command) {
     return finishSnapshot(env, nodeOf(env, command), false);
   },
 
-  /** disconnect n2 peer=1: n2's connection to n1 closes. */
+  /** disconnect n2 peer=1: closes n2's connection to n1. */
   disconnect(env, command) {
     const peer = nodeId(Number(command.values.get("peer")));
     for (const node of nodesOf(env, command)) {
@@ -323,29 +325,29 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     return undefined;
   },
 
-  /** hear n2 from=1: bytes of n1 arrive there that are no message yet. */
+  /** hear n2 from=1: reports to n2 that part of a message has arrived from n1. */
   hear(env, command) {
     const from = nodeId(Number(command.values.get("from")));
     for (const node of nodesOf(env, command)) node.raft?.heardFrom(env.clockOf(node), from);
     return undefined;
   },
 
-  /** log n1 [n2 …] */
+  /** log n1 [n2 …]: lists the terms of the entries in each log. */
   log(env, command) {
     return nodesOf(env, command).map(logLine).join("\n");
   },
 
-  /** details n1 [n2 …]: what else its status tells. */
+  /** details n1 [n2 …]: prints the status fields that `status` omits. */
   details(env, command) {
     return nodesOf(env, command).map(detailsLine).join("\n");
   },
 
-  /** status n1 [n2 …]: one line each; leaders add a line for each peer. */
+  /** status n1 [n2 …]: prints one line per node, plus one line per peer for a leader. */
   status(env, command) {
     return nodesOf(env, command).map(statusLines).join("\n");
   },
 
-  /** membership n1 */
+  /** membership n1: prints the node's current membership. */
   membership(env, command) {
     return nodesOf(env, command)
       .map((node) => {

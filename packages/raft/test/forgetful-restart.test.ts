@@ -1,4 +1,4 @@
-/** A node that starts knows what the newest match vector of its log says, before it has applied anything. */
+/** Tests that a restarted node uses the newest match vector in its log before it has applied any entry. */
 import {
   decodeUtf8,
   incarnation,
@@ -25,7 +25,7 @@ import type { Disk } from "./sim-node.ts";
 
 const [ME, OLD] = [nodeId(1), nodeId(3)];
 
-/** n3 acknowledged four entries and is down when n2 takes office and writes its own vector. */
+/** n3 acknowledges four entries and is down when n2 becomes leader and writes its own match vector. */
 const LED_WITHOUT_N3 = `
 nodes voters=3
 ----
@@ -67,7 +67,7 @@ stabilize
 ----
 `;
 
-/** What storage finds: the vector is the newest of the log, and nothing is applied yet. */
+/** Builds the recovered state of a node whose last entry holds a match vector and that has applied nothing. */
 function found(disk: Disk): RaftInitial {
   const last = must(disk.entries.at(-1), "an entry");
   const vector: unknown = JSON.parse(must(decodeUtf8(last.data), "text").slice(1));
@@ -90,7 +90,7 @@ function found(disk: Disk): RaftInitial {
   };
 }
 
-/** n3 was ahead of the others when their leader made the vector, and all of it was committed soon after. */
+/** Builds a recovered state whose vector shows n3 ahead of the other nodes, and whose entries are all committed. */
 function foundAfterLag(): RaftInitial {
   const [index, first] = [logIndex(6), { index: logIndex(0), term: term(0) }];
   const vector = [2, 2, 4].map((match, at) => {
@@ -113,7 +113,7 @@ function foundAfterLag(): RaftInitial {
   };
 }
 
-/** `initial` starts, asks for votes, and a copy of n3's disk gives its own. */
+/** Starts a node from `initial`, runs a pre-vote, and grants it from a stale copy of n3's disk. */
 function takeVoteOfCopy(initial: RaftInitial, copy: { boot: number; endsAt: number }): RaftStatus {
   const raft = new Raft(raftConfig(ME), initial, new Prng(1));
   raft.tick(monotonic(2_000));

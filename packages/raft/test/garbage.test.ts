@@ -1,3 +1,4 @@
+/** Feeds random messages to a Raft node to check that invalid input cannot crash it. */
 import { incarnation, logIndex, monotonic, nodeId, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import {
@@ -9,7 +10,7 @@ import {
 } from "../src/index.ts";
 import { createDisk, SimNode } from "./sim-node.ts";
 
-/** Small numbers, so that nonsense is nearly plausible; sometimes a huge one. */
+/** Returns mostly small numbers, so that random messages are nearly valid, and occasionally a huge one. */
 function number(random: Prng, max = 8): number {
   return random.chance(1, 30) ? 2 ** random.between(30, 52) : random.between(0, max);
 }

@@ -1,6 +1,6 @@
 /**
- * A group on paper: nodes, messages in flight and a clock that only scripts move. `commands.ts` has one
- * handler for each script command; what happens is noted in the words of `describe.ts`.
+ * The environment of the Raft test scripts: nodes, messages in flight and a manual clock. commands.ts has a handler for
+ * each script command, and events are recorded in the format of describe.ts.
  */
 import { type MonotonicMs, monotonic, must, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import {
@@ -14,7 +14,7 @@ import {
 import { SafetyChecker } from "./safety-checker.ts";
 import { type Checkpoint, createDisk, type Disk, SimNode } from "./sim-node.ts";
 
-/** Which messages a command means; what is absent does not matter. */
+/** Selects messages in flight. An omitted field matches every message. */
 export interface MessageFilter {
   readonly from?: NodeId | undefined;
   readonly to?: NodeId | undefined;
@@ -24,24 +24,24 @@ export interface MessageFilter {
 export class InteractionEnv {
   readonly nodes = new Map<NodeId, SimNode>();
   readonly backups = new Map<NodeId, Disk>();
-  /** Snapshots that a leader was asked to send and the script has not moved yet, by target. */
+  /** The snapshots that a leader has requested and the script has not yet completed, by recipient. */
   readonly snapshots = new Map<
     NodeId,
     { readonly from: NodeId; readonly checkpoint: Checkpoint }
   >();
   readonly cut = new Set<NodeId>();
-  /** Scripts keep the safety properties, too. */
+  /** Checks the safety properties during every script. */
   readonly checker = new SafetyChecker();
   flights: RaftMessage[] = [];
   nowMs = 10_000;
-  /** How far a node's clock is ahead. */
+  /** The offset of each node's clock from the shared clock. */
   readonly #ahead = new Map<NodeId, number>();
-  /** Writes finish at once unless the script wants to finish them itself. */
+  /** If true, writes complete only on a `persist` command. Otherwise they complete immediately. */
   manualWrites = false;
   #notes: string[] = [];
   #quiet = false;
 
-  /** Voters 1 … `voters`, and blank nodes that wait to be added. */
+  /** Creates voters 1 to `voters`, and blank nodes that can be added later. */
   create(
     voters: number,
     blank: readonly NodeId[],
@@ -83,24 +83,24 @@ export class InteractionEnv {
     this.#quiet = quiet;
   }
 
-  /** What was noted since the last call. */
+  /** Returns and clears the recorded events. */
   takeNotes(): string {
     const notes = this.#notes.join("\n");
     this.#notes = [];
     return notes;
   }
 
-  /** What the node's clock shows. */
+  /** Returns the time on the node's clock. */
   clockOf(node: SimNode): MonotonicMs {
     return monotonic(this.nowMs + (this.#ahead.get(node.id) ?? 0));
   }
 
-  /** Time passes for this node alone. */
+  /** Advances only this node's clock. */
   hurry(node: SimNode, ms: number): void {
     this.#ahead.set(node.id, (this.#ahead.get(node.id) ?? 0) + ms);
   }
 
-  /** Lets a node work through what it wants, and its writes finish. */
+  /** Processes the node's pending work and completes its writes. */
   settle(node: SimNode): void {
     node.process();
     while (!this.manualWrites && node.pending.length > 0) node.finishWrite();
@@ -128,7 +128,7 @@ export class InteractionEnv {
     this.flights = this.flights.filter((message) => !gone.has(message));
   }
 
-  /** Takes `message` out of flight and to its node, unless one of the ends is cut off or down. */
+  /** Delivers `message`, or drops it if either end is partitioned or the recipient is down. */
   deliver(message: RaftMessage): void {
     this.remove([message]);
     const node = this.nodes.get(message.to);
@@ -138,7 +138,7 @@ export class InteractionEnv {
     this.settle(node);
   }
 
-  /** Delivers until nothing is in flight. */
+  /** Delivers messages until none are in flight. */
   stabilize(): void {
     for (let turn = 0; turn < 10_000; turn++) {
       const message = this.flights[0];

@@ -1,4 +1,4 @@
-/** Which copies of disks a group must notice when they are put back: `docs/guarantees.md`, section 8. */
+/** Determines which stale disk copies a group must detect when they are restored. See `docs/guarantees.md`. */
 import { must, type NodeId } from "@kqueuey/base";
 import {
   decodeMembership,
@@ -8,7 +8,7 @@ import {
 } from "../src/index.ts";
 import type { Disk, SimNode } from "./sim-node.ts";
 
-/** The nodes whose copy in `copies` is provably old. */
+/** Returns the nodes whose disk copy in `copies` is provably stale. */
 export function provablyOld(
   nodes: readonly SimNode[],
   copies: ReadonlyMap<NodeId, Disk>,
@@ -22,7 +22,7 @@ export function provablyOld(
       if (known.some((record) => record.node === node.id && isMore(record, copy))) knowing.add(id);
     }
     if (knowing.size === 0) return false;
-    // Each membership that somebody goes by could elect, and the copy has its own.
+    // Any node's membership could be used in an election, including the membership on the copy itself.
     return nodes.every((each) => {
       const { members, outgoing } = membershipOn(each === node ? copy : each.disk);
       const voters = members.filter((member) => member.role === "voter");
@@ -36,7 +36,7 @@ export function provablyOld(
   });
 }
 
-/** True when the record is of more than the copy holds: a later admission, or entries past its end. */
+/** Returns true if the record is ahead of the copy: it has a later incarnation or a match beyond the copy's log. */
 function isMore(record: RecordedMatch, { hardState, base, entries }: Disk): boolean {
   if (record.incarnation !== hardState.incarnation) {
     return record.incarnation > hardState.incarnation;
@@ -44,7 +44,7 @@ function isMore(record: RecordedMatch, { hardState, base, entries }: Disk): bool
   return record.match > base.index + entries.length;
 }
 
-/** The membership that a node goes by when it starts from `disk`. */
+/** Returns the membership that a node uses when it starts from `disk`. */
 function membershipOn(disk: Disk): Membership {
   const newest = disk.entries.findLast((entry) => entry.kind === "membership");
   if (newest === undefined) return disk.checkpoint.membership.membership;

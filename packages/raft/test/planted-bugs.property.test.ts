@@ -1,10 +1,11 @@
+/** Checks that the random schedules are strong enough to detect deliberately planted safety bugs. */
 import { describe, expect, test, vi } from "vitest";
 import { MatchRecords } from "../src/match-records.ts";
 import { Unstable } from "../src/unstable.ts";
 import { SafetyViolation } from "./safety-checker.ts";
 import { Schedule } from "./schedule.ts";
 
-/** The first violation that random schedules find, with its seed; empty when they find none. */
+/** Returns the first safety violation that random schedules find, with its seed, or an empty string. */
 function firstViolation(seedsMax: number): string {
   for (let seed = 1; seed <= seedsMax; seed++) {
     try {

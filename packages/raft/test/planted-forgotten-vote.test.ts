@@ -1,3 +1,4 @@
+/** Checks that the safety checker detects a node that forgets its vote on restart. */
 import { nodeId } from "@kqueuey/base";
 import { parseScript } from "@kqueuey/base/testing";
 import { expect, test } from "vitest";
@@ -5,7 +6,7 @@ import { runCommand } from "./commands.ts";
 import { InteractionEnv } from "./interaction-env.ts";
 import { SafetyViolation } from "./safety-checker.ts";
 
-/** n1 and n2 campaign in one term; n3 votes for n1, restarts, and is asked by n2. */
+/** n1 and n2 campaign in the same term. n3 votes for n1, restarts, and then receives n2's request. */
 const TWO_CANDIDATES = `
 nodes voters=3
 ----

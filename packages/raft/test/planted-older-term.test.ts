@@ -1,3 +1,4 @@
+/** Checks that the safety checker detects a leader that commits an earlier term's entry by counting replicas. */
 import { readFileSync } from "node:fs";
 import { parseScript } from "@kqueuey/base/testing";
 import { expect, test, vi } from "vitest";
@@ -6,7 +7,7 @@ import { runCommand } from "./commands.ts";
 import { InteractionEnv } from "./interaction-env.ts";
 import { SafetyViolation } from "./safety-checker.ts";
 
-// The bug: an entry counts as committed when a majority has it, whatever its term (paper §5.4.2).
+// The planted bug: an entry is committed once a majority has it, regardless of its term (paper §5.4.2).
 vi.mock("../src/replication.ts", async (importOriginal) => {
   const original = await importOriginal<{ advanceCommit: typeof advanceCommit }>();
   const countAnyTerm: typeof advanceCommit = (core, lead) => {

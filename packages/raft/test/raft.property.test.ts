@@ -1,8 +1,9 @@
+/** Runs Raft groups under random fault schedules and checks safety and liveness. */
 import process from "node:process";
 import { describe, expect, test } from "vitest";
 import { Schedule, type ScheduleReport } from "./schedule.ts";
 
-/** `RAFT_SEEDS=from..to` runs those; without it a fixed set that takes some ten seconds. */
+/** Returns the seed range from `RAFT_SEEDS=from..to`. The default range takes about ten seconds. */
 function seeds(): { from: number; to: number } {
   const [from = 1, to = 400] = (process.env["RAFT_SEEDS"] ?? "1..400").split("..").map(Number);
   return { from, to };

@@ -1,3 +1,4 @@
+/** Runs the scripts in testdata/ and compares their output with the transcripts. `REWRITE=1` updates them. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { runScript } from "@kqueuey/base/testing";

@@ -1,4 +1,4 @@
-/** What a driver and peers may ask of one node, beyond what scripts show. */
+/** Tests the cases of the `Raft` API that the scripts in testdata/ cannot express. */
 import { logIndex, monotonic, must, nodeId, Prng, term } from "@kqueuey/base";
 import { parseScript } from "@kqueuey/base/testing";
 import { describe, expect, test } from "vitest";
@@ -14,7 +14,7 @@ import { InteractionEnv } from "./interaction-env.ts";
 
 const ME = nodeId(1);
 
-/** A group of one, which leads in term 1. */
+/** Creates a single-node group whose node is the leader of term 1. */
 function leaderAlone(boot: number): Raft {
   const membership = { index: logIndex(0), membership: bootstrapMembership([ME]) };
   const start = { index: logIndex(0), term: term(0) };
@@ -47,7 +47,7 @@ function leaderAlone(boot: number): Raft {
   return raft;
 }
 
-/** Writes and applies at once whatever there is. */
+/** Completes all writes and applies all committed entries immediately. */
 function settle(raft: Raft): void {
   while (raft.hasReady()) {
     const { writeId, committed } = raft.ready();
@@ -56,7 +56,7 @@ function settle(raft: Raft): void {
   }
 }
 
-/** A follower needs entries 2 to 4, which the leader has asked storage for. */
+/** A follower needs entries 2 to 4, and the leader has requested them from storage. */
 const READS_FROM_STORAGE = `
 nodes voters=3 tail=0
 ----
@@ -139,7 +139,7 @@ describe("a node", () => {
     const request = must(node.reads.shift(), "a read");
     expect(request.bytesMax).toBe(100);
     raft.entriesRead(request, [must(node.entryAt(2), "an entry")]);
-    // One letter weighs 33 bytes.
+    // A one-letter entry counts as 33 bytes.
     expect(raft.ready().readEntries).toMatchObject([{ from: 3, upTo: 4, bytesMax: 67 }]);
   });
 

@@ -1,21 +1,20 @@
 /**
- * The five safety properties of Raft (paper figure 3), checked by an observer from what nodes hand to
- * their drivers. The nodes never know.
+ * Checks Raft's five safety properties (paper figure 3) by observing what the nodes pass to their drivers.
  *
- * - Election safety: at most one leader a term.
+ * - Election safety: each term has at most one leader.
  * - Leader append-only: a leader never overwrites its log.
- * - Log matching: (index, term) names one entry, and all before it.
- * - Leader completeness: what is committed in a term is in the log of every later leader.
- * - State machine safety: no two nodes apply different entries at an index.
+ * - Log matching: (index, term) identifies an entry and all entries before it.
+ * - Leader completeness: an entry committed in one term is in the log of every later leader.
+ * - State machine safety: no two nodes apply different entries at the same index.
  *
- * Of the disk: a saved commit index covers what a restart will find there, and nothing else.
- * And of reads: a linearizable read is answered at or above everything committed when it was asked.
+ * It also checks that a saved commit index covers only committed entries on disk, and that a linearizable read observes
+ * everything that was committed when it was requested.
  */
 import { equalBytes, type NodeId } from "@kqueuey/base";
 import type { Entry, ReadState, Ready } from "../src/index.ts";
 import type { SimNode } from "./sim-node.ts";
 
-/** A property was broken. */
+/** Thrown when a safety property is violated. */
 export class SafetyViolation extends Error {
   override readonly name = "SafetyViolation";
 }
@@ -27,7 +26,7 @@ interface Known {
 
 interface Committed {
   readonly term: number;
-  /** The term of the leader under which it was first seen committed. */
+  /** The term in which the entry was first observed to be committed. */
   readonly inTerm: number;
 }
 
@@ -87,7 +86,7 @@ export class SafetyChecker {
     }
   }
 
-  /** A read was asked for now. */
+  /** Records the commit index at the time of a read request. */
   onReadAsked(context: number): void {
     this.#reads.set(context, this.committedIndex);
   }
@@ -104,7 +103,7 @@ export class SafetyChecker {
   #checkAppend(node: SimNode, ready: Ready): void {
     const first = ready.entries[0];
     if (first === undefined) return;
-    // Within one turn who led may have followed another, taken its entries and missed it already.
+    // Within one `Ready`, a leader may step down, accept a new leader's entries and lose that leader again.
     const { softState } = ready;
     const leads =
       softState === undefined ? this.#leading.has(node.id) : softState.role === "leader";
@@ -119,7 +118,7 @@ export class SafetyChecker {
     }
   }
 
-  /** After a restart the node applies up to the saved index whatever its log holds there. */
+  /** A restarted node applies whatever its log contains up to the saved index, so those entries must be committed. */
   #checkSavedCommit(node: SimNode, { hardState, entries }: Ready): void {
     if (hardState === undefined) return;
     const written = (entries[0]?.index ?? Number.POSITIVE_INFINITY) - 1;
@@ -132,7 +131,7 @@ export class SafetyChecker {
     }
   }
 
-  /** `prevTerm` is undefined where the entry before is no longer in the node's log. */
+  /** `prevTerm` is undefined if the preceding entry has been compacted. */
   #checkEntry(node: SimNode, entry: Entry, prevTerm: number | undefined): void {
     const key = `${entry.index}/${entry.term}`;
     const known = this.#entries.get(key);

@@ -1,10 +1,10 @@
-/** Messages that a script puts into a node's mouth: what came late, twice, or from a life that is over. */
+/** Parses the messages that a script injects with `say`, to simulate delayed, duplicated or stale messages. */
 import { incarnation, logIndex, must, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import type { Entry, Identity, LogPosition, RaftMessage } from "../src/index.ts";
 import type { InteractionEnv } from "./interaction-env.ts";
 
-/** `n2->n1 vote-request term=2 log=1/4`, in the words of `describeMessage`; positions are term/index. */
+/** Parses `n2->n1 vote-request term=2 log=1/4`. Names follow `describeMessage`, and positions are term/index. */
 export function messageOf(env: InteractionEnv, command: ScriptCommand): RaftMessage {
   const [route = "", kind = ""] = command.words;
   const [from, to] = (route.match(/\d+/g) ?? []).map((digits) => nodeId(Number(digits)));
@@ -51,26 +51,26 @@ export function messageOf(env: InteractionEnv, command: ScriptCommand): RaftMess
   }
 }
 
-/** The sender's own, unless the script says otherwise: `incarnation=1 start=-1 ended=4`. */
+/** Returns the sender's identity, with any overrides from the script: `incarnation=1 start=-1 ended=4`. */
 function identityOf(env: InteractionEnv, from: NodeId, { values }: ScriptCommand): Identity {
   const { raft, disk } = env.node(from);
   const own = raft?.status();
   const ended = Number(values.get("ended") ?? own?.bootLastIndex ?? 0);
   return {
     incarnation: incarnation(Number(values.get("incarnation") ?? own?.incarnation ?? 1)),
-    // Starts have random numbers, so a script names one by its distance from the present one.
+    // Boot numbers are random, so a script gives one as an offset from the current boot number.
     boot: disk.boot + Number(values.get("start") ?? 0),
     bootLastIndex: logIndex(ended),
   };
 }
 
-/** Of `term/index`. */
+/** Parses `term/index`. */
 export function positionOf(text: string): LogPosition {
   const [inTerm, index] = text.split("/").map(Number);
   return { index: logIndex(index ?? 0), term: term(inTerm ?? 0) };
 }
 
-/** `(1/2,1/3)`: commands of ten bytes; `1/4:membership` is one of ten bytes that mean nothing. */
+/** Parses `(1/2,1/3)` into ten-byte `commands` entries. `1/4:membership` gives a malformed membership entry. */
 function entriesOf(text: string): Entry[] {
   return (text.match(/\d+\/\d+(:\w+)?/g) ?? []).map((word): Entry => {
     const [position = "", kind] = word.split(":");

@@ -1,4 +1,4 @@
-/** What a node writes down as committed is what its disk holds: a restart applies that and nothing else. */
+/** Tests that the saved commit index covers only committed entries on disk, since a restart applies up to it. */
 import {
   decodeUtf8,
   encodeUtf8,
@@ -22,10 +22,10 @@ function entry(index: number, at: number, text: string): Entry {
   return { term: term(at), index: logIndex(index), kind: "commands", data: encodeUtf8(text) };
 }
 
-/** Entries 3 and 4 node 1 wrote as the leader of term 2, and got them to nobody. */
+/** Node 1 wrote entries 3 and 4 as the leader of term 2 and never replicated them. */
 const LOG = [entry(1, 1, "a"), entry(2, 1, "b"), entry(3, 2, "lost"), entry(4, 2, "lost")];
 
-/** Node 1 after a restart. */
+/** Starts node 1 from a disk with these entries and this saved commit index. */
 function startWith(
   entries: Entry[],
   commit: number,
@@ -59,7 +59,7 @@ describe("the saved commit index", () => {
     const from = { from: LEADER, to: ME, term: term(3) };
     raft.step(monotonic(1_010), { kind: "heartbeat", ...from, commit: logIndex(0), round: 0 });
     finishWrites(node);
-    // In one turn: an append that replaces 3 and 4, and the last piece of a snapshot.
+    // An append that replaces entries 3 and 4 arrives in the same batch as the last chunk of a snapshot.
     const entries = [entry(3, 3, "c"), entry(4, 3, "d")];
     const prev = { prevIndex: logIndex(2), prevTerm: term(1) };
     const append = {
@@ -73,7 +73,7 @@ describe("the saved commit index", () => {
     const membership = { index: logIndex(0), membership: MEMBERSHIP };
     const snapshot = { index: logIndex(50), term: term(3), membership, recorded: [] };
     expect(node.beginInstall(snapshot)).toBe(true);
-    // A vote meanwhile writes the hard state alone.
+    // A vote during the installation writes only the hard state.
     const identity = { ...raft.status(), incarnation: MEMBERSHIP.lastIncarnation, boot: 30 };
     raft.step(monotonic(3_000), {
       kind: "vote-request",

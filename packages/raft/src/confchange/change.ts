@@ -1,21 +1,22 @@
 /**
- * What a membership becomes by a change. One voter more or less is a change of its own: every majority
- * before it meets every majority after it. More than that goes through joint consensus (paper §6).
+ * Computes the membership that results from a configuration change. Adding or removing a single voter takes one step,
+ * because every old majority overlaps every new one. Larger changes use joint consensus (paper §6).
  */
 import { type Incarnation, incarnation, type NodeId } from "@kqueuey/base";
 import type { MemberChange, MembershipChange } from "../results.ts";
 import type { Member, MemberRole, Membership } from "../types.ts";
 
 const INCARNATION_MAX = 0xffff_ffff;
-/** The leader writes a record of each into one entry, which has room for so many. */
+/** The match vector has one record per member and must fit into a single log entry. */
 const MEMBERS_MAX = 64;
 
+/** The new membership, or the reason why the change is invalid. */
 export type ChangeOutcome =
   | { readonly ok: true; readonly membership: Membership }
-  /** `detail` says what is wrong, in words for an operator. */
+  /** `detail` describes the problem for an operator. */
   | { readonly ok: false; readonly detail: string };
 
-/** The membership that a new group begins with: `ids` are voters under incarnation 1. */
+/** Returns the initial membership of a new group, in which all `ids` are voters with incarnation 1. */
 export function bootstrapMembership(ids: readonly NodeId[]): Membership {
   const members = ids.map((id): Member => ({ id, incarnation: incarnation(1), role: "voter" }));
   return { members: sorted(members), outgoing: [], lastIncarnation: incarnation(1) };
@@ -46,9 +47,9 @@ export function applyChange(membership: Membership, change: MembershipChange): C
 }
 
 /**
- * Takes the vote of a node that lost its memory: a voter becomes `joining`, everyone gets an incarnation
- * that nobody had before and that is above `claimed`, the one it speaks under. Undefined when no voter would be left to
- * decide it, or no higher incarnation is left.
+ * Readmits a node that lost its state. A voter is demoted to `joining`, and a learner stays a learner. The node gets an
+ * unused incarnation that is higher than `claimed`, the one it currently reports. Returns undefined if no voter would
+ * remain or no higher incarnation is available.
  */
 export function readmitMember(
   membership: Membership,
@@ -68,16 +69,17 @@ export function readmitMember(
   return { members, outgoing: [], lastIncarnation: last };
 }
 
-/** The end of joint consensus: the incoming voters decide alone. */
+/** Leaves joint consensus, so that only the incoming voters form quorums. */
 export function leaveJoint(membership: Membership): Membership {
   return { ...membership, outgoing: [] };
 }
 
+/** Returns true while the group is in joint consensus. */
 export function isJoint(membership: Membership): boolean {
   return membership.outgoing.length > 0;
 }
 
-/** The member `id` as a voter of either half, or undefined. */
+/** Returns member `id` if it is an incoming or outgoing voter. */
 export function findVoter(membership: Membership, id: NodeId): Member | undefined {
   return (
     membership.members.find((member) => member.id === id && member.role === "voter") ??

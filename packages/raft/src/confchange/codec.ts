@@ -1,6 +1,6 @@
 /**
- * Memberships as bytes: the data of `membership` entries, and what checkpoints keep. The whole
- * membership is written, not the difference, so the newest entry alone says who belongs to the group.
+ * Binary encoding of memberships, used in `membership` entries and in checkpoints. It stores the complete membership
+ * rather than a difference, so the newest entry alone defines the group.
  *
  *     u8 version (1) · varint lastIncarnation · list of members · list of outgoing
  *     list: varint count · count times (u16 id · varint incarnation · u8 role)
@@ -16,26 +16,27 @@ import {
 import type { Member, MemberRole, Membership, MembershipAt } from "../types.ts";
 
 const VERSION = 1;
-/** More members than any group has; keeps a garbled count from costing memory. */
+/** Larger than any valid group. Prevents a corrupt count from causing a large allocation. */
 const MEMBERS_MAX = 128;
 const INCARNATION_MAX = 0xffff_ffff;
 const ROLE_CODES: Readonly<Record<MemberRole, number>> = { voter: 0, learner: 1, joining: 2 };
 const ROLES: readonly MemberRole[] = ["voter", "learner", "joining"];
 
+/** Encodes a membership as the data of a `membership` entry. */
 export function encodeMembership(membership: Membership): Uint8Array {
   const writer = new ByteWriter();
   writeMembership(writer, membership);
   return writer.take();
 }
 
-/** The membership, or undefined for bytes that no version of this wrote. */
+/** Decodes a membership. Returns undefined if the bytes are malformed. */
 export function decodeMembership(bytes: Uint8Array): Membership | undefined {
   const reader = new ByteReader(bytes);
   const membership = readMembership(reader);
   return reader.ok && reader.remaining === 0 ? membership : undefined;
 }
 
-/** As {@link encodeMembership}, with the index of the entry that brought it: for checkpoints and snapshots. */
+/** Encodes a membership together with the index of its entry, for checkpoints and snapshots. */
 export function encodeMembershipAt(at: MembershipAt): Uint8Array {
   const writer = new ByteWriter();
   writer.u53(at.index);
@@ -43,7 +44,7 @@ export function encodeMembershipAt(at: MembershipAt): Uint8Array {
   return writer.take();
 }
 
-/** The inverse of {@link encodeMembershipAt}; undefined for anything else. */
+/** The inverse of {@link encodeMembershipAt}. Returns undefined if the bytes are malformed. */
 export function decodeMembershipAt(bytes: Uint8Array): MembershipAt | undefined {
   const reader = new ByteReader(bytes);
   const index = logIndex(reader.u53());

@@ -1,3 +1,4 @@
+/** Tests membership changes, the membership encoding and `MembershipLog`. */
 import { ByteWriter, incarnation, logIndex, nodeId, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { describeMembership } from "../describe.ts";
@@ -84,7 +85,7 @@ describe("membership changes", () => {
     const refusal = "the group would have 65 members, and 64 is the most";
     expect(outcome(full.membership, [change("add-learner", 65)])).toBe(refusal);
     expect(outcome(full.membership, [change("remove", 64), change("add", 65)])).toContain("n65@3");
-    // Who leaves in a joint change is there until its end.
+    // Outgoing voters count towards the limit until the joint change ends.
     const exchange = [change("remove", 1), change("remove", 2), change("add", 65)];
     expect(outcome(full.membership, exchange)).toBe(refusal);
   });

@@ -1,10 +1,11 @@
 /**
- * The memberships in the log. The newest is in force from the moment it is in the log, committed or not
- * (paper §6), so when the log is cut, an older one comes back.
+ * Tracks the membership entries in the Raft log. A membership takes effect as soon as it is appended, even if it is not
+ * committed (paper §6), so truncating the log can restore an earlier one.
  */
 import { assert, must } from "@kqueuey/base";
 import type { MembershipAt } from "../types.ts";
 
+/** The memberships in the log, ordered by index. */
 export class MembershipLog {
   // Ascending by index, never empty.
   readonly #entries: MembershipAt[];
@@ -13,12 +14,12 @@ export class MembershipLog {
     this.#entries = [first];
   }
 
-  /** The one in force. */
+  /** The current membership. */
   get latest(): MembershipAt {
     return must(this.#entries.at(-1), "there is always a membership");
   }
 
-  /** The one in force at `index`; the oldest known if `index` is before it. */
+  /** Returns the membership in effect at `index`, or the oldest known one if `index` precedes it. */
   at(index: number): MembershipAt {
     let found = must(this.#entries[0], "there is always a membership");
     for (const entry of this.#entries) if (entry.index <= index) found = entry;
@@ -30,13 +31,13 @@ export class MembershipLog {
     this.#entries.push(entry);
   }
 
-  /** The log was cut from `index` on: the one before that is in force again. */
+  /** Drops the memberships at or after `index`, which restores the previous one. */
   truncateFrom(index: number): void {
     assert(this.at(0).index < index, "a committed membership was cut");
     while (this.latest.index >= index) this.#entries.pop();
   }
 
-  /** Forgets those that were replaced at or before `index`. */
+  /** Drops the memberships that were superseded at or before `index`. */
   compact(index: number): void {
     this.#entries.splice(
       0,
@@ -44,7 +45,7 @@ export class MembershipLog {
     );
   }
 
-  /** A snapshot replaced the log. */
+  /** Replaces all memberships with that of an installed snapshot. */
   reset(entry: MembershipAt): void {
     this.#entries.length = 0;
     this.#entries.push(entry);

@@ -1,16 +1,17 @@
 /**
- * Decisions of a membership, joint or not: in joint consensus both the incoming and the outgoing voters
- * must agree by a majority of their own (paper §6).
+ * Quorum calculations for a membership. During joint consensus, a decision needs separate majorities of the incoming
+ * and the outgoing voters (paper §6).
  */
 import type { Member, Membership } from "../types.ts";
 import { majorityHolds, majorityIndex, majorityVote, type VoteResult } from "./majority.ts";
 
-/** The two sets of voters that must agree; `outgoing` is empty unless joint. */
+/** The two sets of voters that must agree. `outgoing` is empty except during joint consensus. */
 export interface VoterSets {
   readonly incoming: readonly Member[];
   readonly outgoing: readonly Member[];
 }
 
+/** Returns the incoming and outgoing voters of a membership. */
 export function voterSets(membership: Membership): VoterSets {
   return {
     incoming: membership.members.filter((member) => member.role === "voter"),
@@ -18,17 +19,17 @@ export function voterSets(membership: Membership): VoterSets {
   };
 }
 
-/** The highest index that both halves have. */
+/** Returns the highest index that a majority of each set has replicated. */
 export function jointIndex(sets: VoterSets, matchOf: (member: Member) => number): number {
   return Math.min(majorityIndex(sets.incoming, matchOf), majorityIndex(sets.outgoing, matchOf));
 }
 
-/** True when a majority of both halves satisfies `test`. */
+/** Returns true if a majority of each set satisfies `test`. */
 export function jointHolds(sets: VoterSets, test: (member: Member) => boolean): boolean {
   return majorityHolds(sets.incoming, test) && majorityHolds(sets.outgoing, test);
 }
 
-/** Won when both halves are won, lost as soon as one is. */
+/** Tallies an election. It is won when both sets are won, and lost as soon as either is lost. */
 export function jointVote(
   sets: VoterSets,
   voteOf: (member: Member) => boolean | undefined,

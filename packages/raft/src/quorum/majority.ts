@@ -1,20 +1,20 @@
 /**
- * Majorities: pure arithmetic over a set of voters. The set may be empty, which agrees to everything;
- * that makes joint consensus the minimum of two of these.
+ * Majority calculations over one set of voters. An empty set agrees to everything, so a joint quorum is always the
+ * minimum of two majorities.
  */
 import type { Member } from "../types.ts";
 
-/** What a vote stands at. */
+/** The state of an election. */
 export type VoteResult = "won" | "lost" | "pending";
 
-/** How many of `count` voters are a majority. */
+/** Returns the size of a majority of `count` voters. */
 export function majoritySize(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
 /**
- * The highest index that a majority of `voters` has. Infinity when there are none. Quadratic in the
- * number of voters, which is at most a handful, and allocates nothing.
+ * Returns the highest index that a majority of `voters` has replicated, or infinity if there are no voters. The
+ * algorithm is quadratic in the small number of voters and does not allocate.
  */
 export function majorityIndex(
   voters: readonly Member[],
@@ -33,7 +33,7 @@ export function majorityIndex(
   return best;
 }
 
-/** True when a majority of `voters` satisfies `test`; always for none. */
+/** Returns true if a majority of `voters` satisfies `test`, or if there are no voters. */
 export function majorityHolds(
   voters: readonly Member[],
   test: (member: Member) => boolean,
@@ -44,7 +44,7 @@ export function majorityHolds(
   return have >= majoritySize(voters.length);
 }
 
-/** The state of a vote, given each voter's answer so far (undefined: none). */
+/** Tallies an election. `voteOf` returns undefined for a voter that has not responded. */
 export function majorityVote(
   voters: readonly Member[],
   voteOf: (member: Member) => boolean | undefined,

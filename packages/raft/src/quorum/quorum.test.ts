@@ -1,3 +1,4 @@
+/** Tests commit index and vote calculations for majority and joint quorums. */
 import { incarnation, nodeId, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { Member } from "../types.ts";
@@ -18,7 +19,7 @@ function votesOf(
   return (member) => votes[member.id];
 }
 
-/** A picture of the voters' matches, longest bar first, the majority's index marked. */
+/** Draws the voters' match indexes as bars, longest first, and marks the quorum index. */
 function drawMajority(members: readonly Member[], matchOf: (member: Member) => number): string {
   if (members.length === 0) return "(no voters: everything is agreed)";
   const agreed = majorityIndex(members, matchOf);
@@ -33,7 +34,7 @@ function drawMajority(members: readonly Member[], matchOf: (member: Member) => n
     .join("\n");
 }
 
-/** Both halves, drawn. */
+/** Draws both sets of a joint quorum. */
 function drawJoint(sets: VoterSets, matchOf: (member: Member) => number): string {
   const incoming = drawMajority(sets.incoming, matchOf);
   if (sets.outgoing.length === 0) return incoming;

@@ -1,3 +1,4 @@
+/** Tests `Inflights` against a reference model. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { Inflights } from "./inflights.ts";

@@ -1,33 +1,34 @@
 /**
- * The appends sent to one follower and not yet acknowledged, the oldest first: bounded by the window in
- * entries, since an append that counts here holds at least one.
+ * Flow control for one follower: tracks the appends that were sent but not yet acknowledged. Each contains at least one
+ * entry, so `windowEntriesMax` bounds their number.
  */
 import { must } from "@kqueuey/base";
 
+/** The unacknowledged appends to one follower, oldest first. */
 export class Inflights {
-  // Parallel arrays: an object for each append would be garbage a moment later.
+  // Parallel arrays avoid allocating a short-lived object per append.
   readonly #lastIndexes: number[] = [];
   readonly #sizes: number[] = [];
   #bytes = 0;
 
-  /** Appends in flight. */
+  /** The number of appends in flight. */
   get count(): number {
     return this.#sizes.length;
   }
 
-  /** Entry bytes in flight. */
+  /** The entry bytes in flight. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** An append whose last entry is `lastIndex` was sent. */
+  /** Records a sent append whose last entry is `lastIndex`. */
   add(lastIndex: number, bytes: number): void {
     this.#lastIndexes.push(lastIndex);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
   }
 
-  /** Everything up to `index` was acknowledged. */
+  /** Removes the appends that end at or before `index`. */
   acknowledge(index: number): void {
     while ((this.#lastIndexes[0] ?? Number.POSITIVE_INFINITY) <= index) {
       this.#lastIndexes.shift();

@@ -1,5 +1,5 @@
 /**
- * How far one follower is, as its leader sees it.
+ * The leader's record of one follower's replication progress, and its states.
  *
  *     probe ---- accepted ---> replicate
  *       ^  \                     |
@@ -9,68 +9,72 @@
 import type { Incarnation, NodeId } from "@kqueuey/base";
 import { Inflights } from "./inflights.ts";
 
-/** The follower's log is not known to reach `next - 1`: one append at a time until it answers. */
+/** The follower's log is not known to match at `next - 1`, so the leader sends one append at a time. */
 export interface Probe {
   readonly kind: "probe";
-  /** An append is out; the next goes after its answer, or after a sign of life some time later. */
+  /** True while a probe is in flight. The next one follows its response or a later heartbeat response. */
   paused: boolean;
 }
 
-/** The follower keeps up: appends are sent ahead of their acknowledgements, within the window. */
+/** The logs match, so the leader pipelines appends up to the flow-control window. */
 export interface Replicate {
   readonly kind: "replicate";
   readonly inflights: Inflights;
-  /** `match` at the last sign of life if appends were in flight then: unmoved, one may be lost. */
+  /** `match` at the last heartbeat response, if appends were in flight. If it is unchanged, one may be lost. */
   waitingAt: number | undefined;
 }
 
-/** The log no longer reaches back to `next`: a snapshot is on its way. */
+/** The follower needs compacted entries, so the leader is sending a snapshot. */
 export interface Snapshotting {
   readonly kind: "snapshot";
-  /** The lowest index that will do. */
+  /** The lowest acceptable snapshot index. */
   readonly indexMin: number;
 }
 
+/** How the leader currently replicates to a follower. */
 export type ProgressState = Probe | Replicate | Snapshotting;
 
-/** Why a follower's answers are not counted, since when, and when the last of them came. */
+/** Describes a follower whose responses are being ignored, with the times of the first and the latest one. */
 export interface Suspicion {
   readonly sinceMs: number;
   readonly lastMs: number;
-  /** The process start that answers, and the incarnation it answers under. */
+  /** The boot number and the incarnation in the latest ignored response. */
   readonly boot: number;
   readonly incarnation: Incarnation;
 }
 
+/** The leader's state for one follower. */
 export interface Progress {
   readonly id: NodeId;
-  /** The admission that `match` was acknowledged under. */
+  /** The incarnation that acknowledged `match`. */
   readonly incarnation: Incarnation;
   state: ProgressState;
-  /** On the follower's disk and equal to this log. Never falls under one incarnation. */
+  /** The highest index that is durable on the follower and matches this log. It never decreases. */
   match: number;
-  /** The next entry to send; `match + 1` or more. */
+  /** The index of the next entry to send. It is at least `match + 1`. */
   next: number;
-  /** When an answer that counts last came. */
+  /** When the last trusted response arrived. */
   heardMs: number;
-  /** When the last probe left. */
+  /** When the last probe was sent. */
   probedMs: number;
-  /** Its connection closed since then: it may be dead, though not long enough for the leader to doubt itself. */
+  /**
+   * True if the connection closed after the last response. The peer still counts for check-quorum until it times out.
+   */
   isCut: boolean;
-  /** The follower's process start and where its log ended then; 0 until it answers. */
+  /** The follower's boot number, or 0 until it responds. */
   boot: number;
-  /** The process start that counted before that one: it is over, whatever of it still arrives. 0 for none. */
+  /** The follower's previous boot number, or 0. Delayed messages from that boot are ignored. */
   bootBefore: number;
-  /** The newest round of reads that the follower confirmed. */
+  /** The latest read round that the follower confirmed. */
   round: number;
-  /** Entries for it are being fetched from storage. */
+  /** True while entries for the follower are being read from storage. */
   reading: boolean;
   suspicion: Suspicion | undefined;
-  /** No longer a member, but the entry that says so is not committed yet: it may still want to know. */
+  /** True if the follower was removed by an uncommitted entry. Replication continues so that it learns of this. */
   leaving: boolean;
 }
 
-/** A follower of which nothing is known. */
+/** Creates the progress of a follower about which nothing is known yet. */
 export function createProgress(
   member: { readonly id: NodeId; readonly incarnation: Incarnation },
   next: number,
@@ -94,12 +98,13 @@ export function createProgress(
   };
 }
 
-/** Goes back to asking, from `next`. */
+/** Enters the probe state, starting at index `next`. */
 export function becomeProbe(progress: Progress, next: number): void {
   progress.state = { kind: "probe", paused: false };
   progress.next = next;
 }
 
+/** Enters the replicate state, starting after the match index. */
 export function becomeReplicate(progress: Progress): void {
   progress.state = {
     kind: "replicate",
@@ -109,6 +114,7 @@ export function becomeReplicate(progress: Progress): void {
   progress.next = progress.match + 1;
 }
 
+/** Enters the snapshot state, which pauses appends. */
 export function becomeSnapshot(progress: Progress, indexMin: number): void {
   progress.state = { kind: "snapshot", indexMin };
 }

@@ -1,21 +1,22 @@
-/** The leader's book over all peers, and the questions that quorums answer from it. */
+/** Tracks the progress of all peers on the leader and computes quorums from it. */
 import type { NodeId } from "@kqueuey/base";
 import { jointHolds, jointIndex, type VoterSets, voterSets } from "../quorum/joint.ts";
 import type { Member, Membership } from "../types.ts";
 import { createProgress, type Progress } from "./progress.ts";
 
-/** The leader itself, which has no `Progress`: it is where the log is. */
+/** The leader itself, which counts in quorums but has no `Progress`. */
 export interface Self {
   readonly id: NodeId;
-  /** Its own durable index, asked whenever a quorum is counted. */
+  /** Returns the leader's own durable index. */
   readonly durableTo: () => number;
 }
 
+/** The progress of every peer, and the voters of the current membership. */
 export class Tracker {
   readonly #self: Self;
   readonly #peers = new Map<NodeId, Progress>();
   #voters: VoterSets = { incoming: [], outgoing: [] };
-  // Made once: quorums are counted for every acknowledgement.
+  // Allocated once, because the quorum index is computed for every acknowledgement.
   readonly #matchOf = (member: Member): number => {
     if (member.id === this.#self.id) return this.#self.durableTo();
     return this.#current(member)?.match ?? 0;
@@ -37,7 +38,7 @@ export class Tracker {
     return this.#peers.get(id);
   }
 
-  /** A membership came into force: who is new, or new under its id, starts from nothing. */
+  /** Switches to a new membership. New members and new incarnations start with empty progress. */
   enter(membership: Membership, lastIndex: number, nowMs: number): void {
     this.#voters = voterSets(membership);
     for (const progress of this.#peers.values()) progress.leaving = true;
@@ -47,24 +48,24 @@ export class Tracker {
       if (known?.incarnation === member.incarnation) known.leaving = false;
       else this.#peers.set(member.id, createProgress(member, lastIndex + 1, nowMs));
     };
-    // Nobody gets a new incarnation while the group is joint, so who is in both halves is the same.
+    // Incarnations do not change during joint consensus, so a member that is in both sets is the same in each.
     membership.members.forEach(admit);
     membership.outgoing.forEach(admit);
   }
 
-  /** The membership in force is committed: who left it needs nothing any more. */
+  /** Drops the removed peers once the current membership is committed. */
   forgetLeaving(): void {
     for (const progress of this.#peers.values()) {
       if (progress.leaving) this.#peers.delete(progress.id);
     }
   }
 
-  /** The highest index on the disks of a quorum. */
+  /** Returns the highest index that is durable on a quorum. */
   quorumIndex(): number {
     return jointIndex(this.#voters, this.#matchOf);
   }
 
-  /** True when this node and the peers that satisfy `test` are a quorum. */
+  /** Returns true if this node and the peers that satisfy `test` form a quorum. */
   quorumHolds(test: (progress: Progress) => boolean): boolean {
     return jointHolds(this.#voters, (member) => {
       if (member.id === this.#self.id) return true;
@@ -73,7 +74,7 @@ export class Tracker {
     });
   }
 
-  /** The progress of this very admission of the member. */
+  /** Returns the member's progress only if it belongs to the same incarnation. */
   #current(member: Member): Progress | undefined {
     const progress = this.#peers.get(member.id);
     return progress?.incarnation === member.incarnation ? progress : undefined;
