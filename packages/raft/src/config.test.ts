@@ -3,17 +3,17 @@ import { nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type RaftConfig, raftConfig } from "./config.ts";
 
-describe("the limits of a group", () => {
+describe("raftConfig", () => {
   test.each<[string, Partial<Omit<RaftConfig, "id">>]>([
-    ["whole numbers", { readBytesMax: 1.5 }],
-    ["whole numbers", { tailBytesMax: -1 }],
+    ["non-negative integers", { readBytesMax: 1.5 }],
+    ["non-negative integers", { tailBytesMax: -1 }],
     ["heartbeatMs", { heartbeatMs: 0 }],
     ["at least two heartbeats", { heartbeatMs: 301 }],
     ["above electionTimeoutMinMs", { electionTimeoutMaxMs: 600 }],
-    ["hold something", { windowEntriesMax: 0 }],
-    ["at least one frame", { windowBytesMax: 1_000 }],
+    ["windowEntriesMax must be positive", { windowEntriesMax: 0 }],
+    ["at least frameBytesMax", { windowBytesMax: 1_000 }],
     ["readsMax", { readsMax: 0 }],
-  ])("that do not fit together are refused: %s", (message, overrides) => {
+  ])("an invalid configuration throws an error that mentions '%s'", (message, overrides) => {
     expect(() => raftConfig(nodeId(1), overrides)).toThrow(message);
   });
 });

@@ -57,7 +57,7 @@ export function raftConfig(
     ...overrides,
   };
   for (const value of Object.values(config)) {
-    assert(Number.isSafeInteger(value) && value >= 0, "raft limits are whole numbers");
+    assert(Number.isSafeInteger(value) && value >= 0, "raft limits must be non-negative integers");
   }
   assert(config.heartbeatMs > 0, "heartbeatMs must be positive");
   assert(
@@ -70,9 +70,12 @@ export function raftConfig(
   );
   assert(
     config.frameBytesMax > 0 && config.windowEntriesMax > 0,
-    "frames and windows hold something",
+    "frameBytesMax and windowEntriesMax must be positive",
   );
-  assert(config.windowBytesMax >= config.frameBytesMax, "a window holds at least one frame");
+  assert(
+    config.windowBytesMax >= config.frameBytesMax,
+    "windowBytesMax must be at least frameBytesMax",
+  );
   assert(config.readsMax > 0, "readsMax must be positive");
   return config;
 }

@@ -59,7 +59,7 @@ function describeBody(message: RaftMessage): string {
     }
     case "pre-vote-response":
     case "vote-response":
-      return `${message.granted ? " granted" : " refused"}${describeIdentity(message.identity)}`;
+      return `${message.granted ? " granted" : " rejected"}${describeIdentity(message.identity)}`;
     case "append-request": {
       const { prevTerm, prevIndex, commit } = message;
       return ` after ${prevTerm}/${prevIndex} ${describeEntries(message.entries)} commit ${commit}`;

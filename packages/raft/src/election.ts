@@ -40,7 +40,7 @@ export function startPreVote(core: Core): void {
     });
   }
   // A single voter wins without any response.
-  decide(core, votes);
+  resolveElection(core, votes);
 }
 
 /** Increments the term and requests votes. `transfer` is true if the leader requested this election. */
@@ -70,7 +70,7 @@ export function countOwnVote(core: Core): void {
   const durable = unstable.durableHardState;
   if (durable.term !== core.term || durable.vote !== core.config.id) return;
   role.votes.set(core.config.id, { granted: true, incarnation: core.incarnation });
-  decide(core, role.votes);
+  resolveElection(core, role.votes);
 }
 
 /** Responds to a pre-vote request without changing the term or the vote. */
@@ -123,10 +123,10 @@ export function takeVote(core: Core, votes: Votes, message: PreVoteResponse | Vo
   // Keep a voter's first response unless the new one comes from a later incarnation.
   if (before !== undefined && before.incarnation >= identity.incarnation) return;
   votes.set(message.from, { granted: message.granted, incarnation: identity.incarnation });
-  decide(core, votes);
+  resolveElection(core, votes);
 }
 
-function decide(core: Core, votes: Votes): void {
+function resolveElection(core: Core, votes: Votes): void {
   switch (countVotes(core, votes)) {
     case "won":
       if (core.role.kind === "pre-candidate") campaign(core, false);

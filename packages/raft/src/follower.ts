@@ -20,8 +20,8 @@ export function takeAppend(core: Core, message: AppendRequest): void {
     if (prevIndex > core.commit) reject(core, message);
     return;
   }
-  const news = entries.slice(countKnown(core, entries));
-  if (news.length > 0 && (isTooMuch(core) || !takeEntries(core, news))) return;
+  const newEntries = entries.slice(countKnown(core, entries));
+  if (newEntries.length > 0 && (isBacklogFull(core) || !appendNewEntries(core, newEntries))) return;
   core.verified = Math.max(core.verified, prevIndex + entries.length);
   commitTo(core, message.commit);
   // If a write is in flight, `acknowledgeDurable` responds when it completes.
@@ -93,7 +93,7 @@ function reject(core: Core, message: AppendRequest): void {
  * it has entries to write or apply. Any other entries are released only after they are committed or replaced, and the
  * leader may need this follower's acknowledgement for that.
  */
-function isTooMuch({ log, unstable, config, applied, commit }: Core): boolean {
+function isBacklogFull({ log, unstable, config, applied, commit }: Core): boolean {
   const isBehind = unstable.durableTo < log.lastIndex || applied < commit;
   return isBehind && log.tailBytes > config.backlogBytesMax;
 }
@@ -109,7 +109,7 @@ function countKnown(core: Core, entries: readonly Entry[]): number {
 }
 
 /** Appends new entries, truncating any conflicting suffix. Returns false if the entries are invalid. */
-function takeEntries(core: Core, entries: readonly Entry[]): boolean {
+function appendNewEntries(core: Core, entries: readonly Entry[]): boolean {
   const { log, unstable, memberships } = core;
   const from = must(entries[0], "the first new entry").index;
   if (from <= core.commit) return false;

@@ -23,11 +23,11 @@ export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "en
     ? log.slice(unstable.handedTo + 1, log.lastIndex, Number.POSITIVE_INFINITY)
     : NO_ENTRIES;
   const upTo = unstable.handedTo + entries.length;
-  const current = savedAs(core, upTo);
+  const current = hardStateToSave(core, upTo);
   const before = unstable.handedHardState;
   // The commit hint is saved only with other writes. If corruption left it too high, the first write corrects it.
-  const hasNews = !sameHardState(current, before) || current.commit !== before.commit;
-  const hardState = hasNews ? current : undefined;
+  const hasChanged = !sameHardState(current, before) || current.commit !== before.commit;
+  const hardState = hasChanged ? current : undefined;
   const writeId = unstable.handOut(upTo, hardState ?? before, core.nowMs);
   return { writeId, hardState, entries };
 }
@@ -37,7 +37,7 @@ export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "en
  * a restart applies whatever the log contains up to that index. While a snapshot installation holds new entries back,
  * the log on disk may still end in a stale suffix.
  */
-function savedAs(core: Core, upTo: number): HardState {
+function hardStateToSave(core: Core, upTo: number): HardState {
   const { term, vote, incarnation } = core;
   return { term, vote, incarnation, commit: logIndex(Math.min(core.commit, upTo)) };
 }
@@ -64,7 +64,7 @@ export function takeCommitted(core: Core): CommittedRange | undefined {
 }
 
 /** The fraction of `tailBytesMax` that a follower caches. */
-const FOLLOWER_TAIL_PART = 1 / 8;
+const FOLLOWER_TAIL_FRACTION = 1 / 8;
 
 /**
  * Evicts durable, applied entries from memory down to the cache limit. A follower uses a smaller limit because only a
@@ -72,8 +72,9 @@ const FOLLOWER_TAIL_PART = 1 / 8;
  */
 export function trimLog(core: Core): void {
   const { tailBytesMax } = core.config;
-  const restMax = core.role.kind === "leader" ? tailBytesMax : tailBytesMax * FOLLOWER_TAIL_PART;
-  core.log.trim(Math.min(core.unstable.durableTo, core.applied), restMax);
+  const cacheBytesMax =
+    core.role.kind === "leader" ? tailBytesMax : tailBytesMax * FOLLOWER_TAIL_FRACTION;
+  core.log.trim(Math.min(core.unstable.durableTo, core.applied), cacheBytesMax);
 }
 
 /** Nothing is written to the log during a snapshot installation, which is about to replace it. */

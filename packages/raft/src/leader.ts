@@ -35,7 +35,7 @@ import type { Member } from "./types.ts";
 
 /** Handles an acknowledged append, which may advance the commit index or complete a transfer. */
 export function takeAppendAccepted(core: Core, lead: Leadership, message: AppendAccepted): void {
-  const progress = countedSender(core, lead, message);
+  const progress = trustedSender(core, lead, message);
   if (progress === undefined || message.match > core.log.lastIndex) return;
   takeAccepted(lead, progress, message);
   commitMore(core, lead);
@@ -44,7 +44,7 @@ export function takeAppendAccepted(core: Core, lead: Leadership, message: Append
 
 /** Handles a rejected append by probing from an earlier index. */
 export function takeAppendRejected(core: Core, lead: Leadership, message: AppendRejected): void {
-  const progress = countedSender(core, lead, message);
+  const progress = trustedSender(core, lead, message);
   if (progress !== undefined) takeRejected(core, { lead, progress }, message);
 }
 
@@ -54,7 +54,7 @@ export function takeHeartbeatResponse(
   lead: Leadership,
   message: HeartbeatResponse,
 ): void {
-  const progress = countedSender(core, lead, message);
+  const progress = trustedSender(core, lead, message);
   if (progress === undefined) return;
   if (message.round <= lead.reads.roundNumber) {
     progress.round = Math.max(progress.round, message.round);
@@ -65,7 +65,7 @@ export function takeHeartbeatResponse(
 
 /** Advances the commit index if possible, then continues any membership change that was waiting for it. */
 export function commitMore(core: Core, lead: Leadership): void {
-  if (advanceCommit(core, lead)) settle(core, lead);
+  if (advanceCommit(core, lead)) advanceMembership(core, lead);
 }
 
 /** Runs the leader's timers: check-quorum, the transfer deadline, slow-disk detection and heartbeats. */
@@ -80,7 +80,7 @@ export function tickLeader(core: Core, lead: Leadership): void {
     const { stepDown } = lead.transfer;
     lead.transfer = undefined;
     if (stepDown) {
-      giveUpLeadership(core, lead);
+      stepDownNow(core, lead);
       return;
     }
   }
@@ -94,7 +94,7 @@ export function tickLeader(core: Core, lead: Leadership): void {
   }
   // The peer that a read round waits for may have been removed, so no further response may arrive.
   finishReads(core, lead);
-  settle(core, lead);
+  advanceMembership(core, lead);
 }
 
 /** Appends one `commands` entry per item of `batch`, unless a transfer or the uncommitted limit prevents it. */
@@ -153,26 +153,27 @@ export function changeMembership(
   lead: Leadership,
   change: MembershipChange,
 ): MembershipChangeResult {
-  const refuse = (
+  const reject = (
     reason: Exclude<MembershipChangeResult, { readonly ok: true }>["reason"],
     detail: string,
   ): MembershipChangeResult => ({ ok: false, reason, detail });
-  if (lead.transfer !== undefined) return refuse("transferring", "leadership is being handed over");
+  if (lead.transfer !== undefined)
+    return reject("transferring", "a leadership transfer is in progress");
   const { membership } = core.memberships.latest;
   // The dissertation's original algorithm lacked this check, which made single-server changes unsafe.
   if (core.commit < lead.firstIndex)
-    return refuse("not-ready", "nothing of this term is committed");
+    return reject("not-ready", "the leader has not committed an entry in its term yet");
   if (!membershipIsSettled(core) || isJoint(membership)) {
-    return refuse("in-progress", "the last change is not complete");
+    return reject("in-progress", "the previous membership change is still in progress");
   }
   const outcome = applyChange(membership, change);
-  if (!outcome.ok) return refuse("invalid", outcome.detail);
+  if (!outcome.ok) return reject("invalid", outcome.detail);
   const laggard = change.find(
     (step) => step.kind === "promote" && !hasCaughtUp(core, lead, step.id),
   );
-  if (laggard !== undefined) return refuse("lagging", `node ${laggard.id} has not caught up`);
+  if (laggard !== undefined) return reject("lagging", `node ${laggard.id} has not caught up`);
   if (!isHealthy(core, lead, outcome.membership)) {
-    return refuse("unhealthy", "the voters that would be left and answer are no majority");
+    return reject("unhealthy", "too few of the resulting voters are reachable to form a quorum");
   }
   const { index, term } = appendMembership(core, lead, outcome.membership);
   for (const step of change) {
@@ -195,7 +196,7 @@ export function peerLost(lead: Leadership, id: NodeId): void {
  * Performs the leader's automatic membership steps, one at a time: leaving joint consensus, stepping down after its own
  * removal, readmitting a node and promoting a joining member.
  */
-function settle(core: Core, lead: Leadership): void {
+function advanceMembership(core: Core, lead: Leadership): void {
   if (core.commit < lead.firstIndex || !membershipIsSettled(core)) return;
   lead.tracker.forgetLeaving();
   const { membership } = core.memberships.latest;
@@ -204,7 +205,7 @@ function settle(core: Core, lead: Leadership): void {
     return;
   }
   if (findVoter(membership, core.config.id) === undefined) {
-    giveUpLeadership(core, lead);
+    stepDownNow(core, lead);
     return;
   }
   if (lead.transfer !== undefined) return;
@@ -233,7 +234,7 @@ function hasCaughtUp(core: Core, lead: Leadership, id: NodeId): boolean {
 }
 
 /** Steps down after this node was removed or became unfit to lead, and asks the best successor to campaign. */
-function giveUpLeadership(core: Core, lead: Leadership): void {
+function stepDownNow(core: Core, lead: Leadership): void {
   const best = bestSuccessor(core, lead);
   if (best !== undefined) sendTimeoutNow(core, best.id);
   becomeFollower(core, core.term, 0);
@@ -259,7 +260,7 @@ function finishReads(core: Core, lead: Leadership): void {
 }
 
 /** Returns the sender's progress if its response counts: it is a member with the right incarnation and intact state. */
-function countedSender(
+function trustedSender(
   core: Core,
   lead: Leadership,
   message: AppendAccepted | AppendRejected | HeartbeatResponse,

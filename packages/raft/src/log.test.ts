@@ -44,11 +44,11 @@ function heapGrowth(make: () => RaftLog): number {
     made.push(make());
     return heapBytes() - before;
   });
-  return must(growths.toSorted((a, b) => a - b)[2], "the one in the middle");
+  return must(growths.toSorted((a, b) => a - b)[2], "the median");
 }
 
-describe("a log", () => {
-  test("lets go of the data of what it dropped at once", async () => {
+describe("RaftLog", () => {
+  test("evicting an entry releases its data immediately", async () => {
     const log = emptyLog();
     const data = Array.from({ length: 5 }, (_, i) => {
       const one = entry(i + 1, 1, 1_000);
@@ -64,9 +64,9 @@ describe("a log", () => {
   });
 
   test.each<[string, (log: RaftLog, upTo: number) => void]>([
-    ["are on disk alone", (log, upTo) => log.trim(upTo, 0)],
-    ["were dropped", (log, upTo) => log.compact(upTo)],
-  ])("takes no memory for entries that %s, however many there were", (_, forget) => {
+    ["were evicted", (log, upTo) => log.trim(upTo, 0)],
+    ["were compacted", (log, upTo) => log.compact(upTo)],
+  ])("the log uses no memory for entries that %s, regardless of their number", (_, forget) => {
     const one = entry(1, 1);
     const growth = heapGrowth(() => {
       const log = emptyLog();
@@ -79,7 +79,7 @@ describe("a log", () => {
     expect(growth).toBeLessThan(100_000);
   });
 
-  test("does not move all that it keeps in memory for each entry that it drops", () => {
+  test("evicting one entry does not copy the whole cache", () => {
     const log = logOf(...Array<number>(1_000).fill(1));
     const copies = vi.spyOn(Array.prototype, "slice");
     for (let upTo = 1; upTo <= 100; upTo++) log.trim(upTo, 0);
@@ -89,7 +89,7 @@ describe("a log", () => {
     expect(log.tailFirst).toBe(101);
   });
 
-  test("knows whether a term went by that left nothing in it", () => {
+  test("hasTermsAfter detects a term that has no entry in the log", () => {
     const log = logOf(1, 1, 2, 3, 5);
     expect([1, 2, 3, 4, 5].map((upTo) => log.hasTermsAfter(1, upTo))).toEqual([
       true,
@@ -103,7 +103,7 @@ describe("a log", () => {
     expect([log.hasTermsAfter(3, 3), log.hasTermsAfter(3, 5)]).toEqual([true, false]);
   });
 
-  test("begins where storage says, with the terms of what is not in memory", () => {
+  test("a log restored from storage knows the terms of entries that are not in memory", () => {
     const runs = [
       { from: logIndex(11), term: term(3) },
       { from: logIndex(15), term: term(5) },
@@ -124,7 +124,7 @@ describe("a log", () => {
     expect(() => log.slice(15, 17, 1_000)).toThrow("not in memory");
   });
 
-  test("refuses runs and tails that do not fit together", () => {
+  test("the constructor rejects inconsistent term runs and tails", () => {
     const base = { index: 1, term: 1 };
     const run = { from: logIndex(3), term: term(1) };
     expect(() => new RaftLog(base, [run], { index: 4, tail: [] })).toThrow("cover");
@@ -135,7 +135,7 @@ describe("a log", () => {
     expect(() => new RaftLog(base, [fits], { index: 2, tail: [entry(2, 2)] })).toThrow("agrees");
   });
 
-  test("cuts slices by bytes, but never to nothing", () => {
+  test("slice honours the byte limit but returns at least one entry", () => {
     const log = logOf(1, 1, 1);
     const one = entryBytes(entry(1, 1));
     expect(log.slice(1, 3, one * 2)).toHaveLength(2);
@@ -143,7 +143,7 @@ describe("a log", () => {
     expect(log.slice(2, 2, one * 9)).toHaveLength(1);
   });
 
-  test("skips whole terms when it looks for where logs part", () => {
+  test("lastWithTermAtMost skips whole terms to find where two logs diverge", () => {
     const log = logOf(1, 1, 1, 4, 4, 5, 5, 6, 6, 6);
     expect(log.lastWithTermAtMost(10, 6)).toBe(10);
     expect(log.lastWithTermAtMost(10, 5)).toBe(7);
@@ -153,7 +153,7 @@ describe("a log", () => {
     expect(log.lastWithTermAtMost(10, 0)).toBe(0);
   });
 
-  test("knows which log is more up to date", () => {
+  test("isUpToDate compares the last term first and then the last index", () => {
     const log = logOf(1, 2, 2);
     expect(log.isUpToDate(3, 2)).toBe(true);
     expect(log.isUpToDate(1, 3)).toBe(true);
@@ -161,7 +161,7 @@ describe("a log", () => {
     expect(log.isUpToDate(9, 1)).toBe(false);
   });
 
-  test("trims memory but keeps terms, and keeps what is above the limit", () => {
+  test("trim keeps all terms, the entries above its index limit, and what fits its byte limit", () => {
     const log = logOf(1, 2, 3, 4);
     log.trim(2, 0);
     expect(log.tailFirst).toBe(3);
@@ -170,7 +170,7 @@ describe("a log", () => {
     expect(log.tailFirst).toBe(4);
   });
 
-  test("starts anew after a snapshot", () => {
+  test("reset empties the log and appends continue after the snapshot", () => {
     const log = logOf(1, 1);
     log.reset(9, 3);
     expect([log.baseIndex, log.lastIndex, log.lastTerm, log.tailBytes]).toEqual([9, 9, 3, 0]);
@@ -178,14 +178,14 @@ describe("a log", () => {
     expect(log.termAt(10)).toBe(3);
   });
 
-  test("agrees with a naive log under any sequence of operations", () => {
+  test("the log matches a reference model under random operations", () => {
     const random = new Prng(7);
-    for (let round = 0; round < 25; round++) runAgainstNaive(random);
+    for (let round = 0; round < 25; round++) runAgainstModel(random);
   });
 });
 
 /** Runs random operations against the reference model: an array of terms whose index 0 precedes the first entry. */
-function runAgainstNaive(random: Prng): void {
+function runAgainstModel(random: Prng): void {
   const log = emptyLog();
   let terms = [0];
   let base = 0;
@@ -219,9 +219,9 @@ function runAgainstNaive(random: Prng): void {
     expect(log.lastTerm).toBe(terms.at(-1));
     const from = random.between(base, terms.length + 1);
     const atMost = random.between(0, (terms.at(-1) ?? 0) + 1);
-    let parting = Math.min(from, terms.length - 1);
-    while (parting > base && (terms[parting] ?? 0) > atMost) parting -= 1;
-    expect(log.lastWithTermAtMost(from, atMost)).toBe(parting);
+    let divergence = Math.min(from, terms.length - 1);
+    while (divergence > base && (terms[divergence] ?? 0) > atMost) divergence -= 1;
+    expect(log.lastWithTermAtMost(from, atMost)).toBe(divergence);
     expect(terms.every((_, at) => at < memory || log.entry(at).index === at)).toBe(true);
     expect(log.tailBytes).toBe((terms.length - memory) * entryBytes(entry(1, 1)));
   }

@@ -138,7 +138,7 @@ export class RaftLog {
   entry(index: number): Entry {
     const first = this.tailFirst;
     assert(index >= first && index <= this.#lastIndex, "entry is not in memory");
-    return must(this.#tail[this.#head + index - first], "tail hole");
+    return must(this.#tail[this.#head + index - first], "missing entry in the tail");
   }
 
   /** Returns the cached entries from `from` to `upTo`, limited to `bytesMax` but always at least one. */
@@ -150,7 +150,7 @@ export class RaftLog {
     let end = begin;
     let bytes = 0;
     for (; end <= limit; end++) {
-      bytes += entryBytes(must(this.#tail[end], "tail hole"));
+      bytes += entryBytes(must(this.#tail[end], "missing entry in the tail"));
       if (bytes > bytesMax && end > begin) break;
     }
     return this.#tail.slice(begin, end);
@@ -159,7 +159,7 @@ export class RaftLog {
   /** Appends the next entry. */
   append(entry: Entry): void {
     assert(entry.index === this.#lastIndex + 1, "append leaves a gap");
-    assert(entry.term >= this.lastTerm, "terms never fall along the log");
+    assert(entry.term >= this.lastTerm, "terms must not decrease along the log");
     if (this.#runTerm.length === 0 || entry.term !== this.lastTerm) {
       this.#runFrom.push(entry.index);
       this.#runTerm.push(entry.term);
@@ -173,7 +173,7 @@ export class RaftLog {
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.#lastIndex, "truncation outside the log");
     while (this.#tail.length > this.#head && this.#lastIndex >= index) {
-      this.#tailBytes -= entryBytes(must(this.#tail.pop(), "tail hole"));
+      this.#tailBytes -= entryBytes(must(this.#tail.pop(), "missing entry in the tail"));
       this.#lastIndex -= 1;
     }
     this.#lastIndex = index - 1;
@@ -228,7 +228,7 @@ export class RaftLog {
   }
 
   #dropFirst(): void {
-    this.#tailBytes -= entryBytes(must(this.#tail[this.#head], "tail hole"));
+    this.#tailBytes -= entryBytes(must(this.#tail[this.#head], "missing entry in the tail"));
     // The slot is reclaimed later, but release the data now: 64 batches of bodies can take tens of MiB.
     this.#tail[this.#head] = DROPPED;
     this.#head += 1;

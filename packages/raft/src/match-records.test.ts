@@ -12,30 +12,34 @@ function identity(admission: number, boot: number, bootLastIndex: number): Ident
   return { incarnation: incarnation(admission), boot, bootLastIndex: logIndex(bootLastIndex) };
 }
 
-describe("what the log remembers of a member", () => {
+describe("MatchRecords", () => {
   const records = new MatchRecords([record(2, 100, 50)]);
 
   test.each<[string, Identity, string]>([
-    ["the same start", identity(2, 100, 10), "trusted"],
-    ["a later start that has everything", identity(2, 101, 50), "trusted"],
-    ["a later start that has less: yesterday's disk", identity(2, 101, 49), "amnesiac"],
-    ["an earlier start: a late message, or yesterday's disk", identity(2, 99, 80), "stale"],
-    ["an admission that ended", identity(1, 200, 80), "stale"],
-    ["an admission that the record does not know yet", identity(3, 1, 0), "trusted"],
-  ])("%s", (_, speaker, verdict) => {
-    expect(records.judge(nodeId(3), speaker)).toBe(verdict);
+    ["the recorded boot is trusted", identity(2, 100, 10), "trusted"],
+    ["a later boot with all acknowledged entries is trusted", identity(2, 101, 50), "trusted"],
+    [
+      "a later boot with fewer entries than acknowledged is amnesiac",
+      identity(2, 101, 49),
+      "amnesiac",
+    ],
+    ["an earlier boot is stale", identity(2, 99, 80), "stale"],
+    ["an earlier incarnation is stale", identity(1, 200, 80), "stale"],
+    ["an incarnation newer than the record is trusted", identity(3, 1, 0), "trusted"],
+  ])("%s", (_, sender, verdict) => {
+    expect(records.judge(nodeId(3), sender)).toBe(verdict);
   });
 
-  test("a node of which nothing is known is trusted", () => {
+  test("a node without a record is trusted", () => {
     expect(records.judge(nodeId(4), identity(1, 1, 0))).toBe("trusted");
   });
 
-  test("all of it is told in the order of the nodes", () => {
+  test("records are listed in order of node id", () => {
     const several = [5, 2, 9].map((id) => ({ ...record(1, 1, id), node: nodeId(id) }));
     expect(new MatchRecords(several).all().map(({ node }) => node)).toEqual([2, 5, 9]);
   });
 
-  test("matches only grow within an admission and start again with the next", () => {
+  test("a match index only increases within an incarnation and resets with the next one", () => {
     const grown = new MatchRecords([record(1, 5, 10)]);
     grown.merge([record(1, 7, 9)]);
     expect(grown.all()).toEqual([record(1, 7, 10)]);
@@ -45,7 +49,7 @@ describe("what the log remembers of a member", () => {
   });
 });
 
-describe("a vector whose entry may not be committed", () => {
+describe("provenMatches", () => {
   const voters = [1, 2, 3].map((id) => {
     return { id: nodeId(id), incarnation: incarnation(1), role: "voter" as const };
   });
@@ -64,17 +68,17 @@ describe("a vector whose entry may not be committed", () => {
     return provenMatches(vector, known).map(({ match }) => match);
   };
 
-  test("proves what a majority had, and no more of anybody", () => {
+  test("an uncommitted vector is capped at the index that a quorum had", () => {
     expect(proven([88, 88, 3], 1)).toEqual([88, 88, 3]);
     expect(proven([100, 60, 3], 60)).toEqual([60, 60, 3]);
   });
 
-  test("proves nothing of earlier terms, or by other admissions", () => {
+  test("an uncommitted vector proves nothing about earlier terms or other incarnations", () => {
     expect(proven([100, 60, 3], 61)).toEqual([]);
     expect(proven([88, 88, 88], 1, { admission: 2 })).toEqual([]);
   });
 
-  test("proves who had what is known to be committed", () => {
+  test("an uncommitted vector proves matches up to the known commit index", () => {
     expect(proven([60, 60, 90], 60, { committed: 80 })).toEqual([60, 60, 80]);
     expect(proven([100, 60, 3], 61, { committed: 70 })).toEqual([70, 60, 3]);
   });

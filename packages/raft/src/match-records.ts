@@ -36,7 +36,7 @@ export function provenMatches(
   vector: readonly RecordedMatch[],
   {
     voters,
-    isOfItsTerm,
+    isOfItsTerm: isFromVectorTerm,
     committed,
   }: { voters: VoterSets; isOfItsTerm: (index: number) => boolean; committed: number },
 ): readonly RecordedMatch[] {
@@ -44,7 +44,7 @@ export function provenMatches(
     const record = vector.find((each) => each.node === id && each.incarnation === incarnation);
     return record?.match ?? 0;
   });
-  const proven = Math.max(committed, isOfItsTerm(agreed) ? agreed : 0);
+  const proven = Math.max(committed, isFromVectorTerm(agreed) ? agreed : 0);
   if (proven === 0) return [];
   return vector.map((record) => {
     return { ...record, match: logIndex(Math.min(record.match, proven)) };

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { RaftMessage } from "./message.ts";
 import { Outbox } from "./outbox.ts";
 
-test("messages wait for their write, and past 1,024 they are lost as on a network", () => {
+test("a held message is released when its write is durable, and messages beyond 1,024 are dropped", () => {
   const outbox = new Outbox();
   const message = (inTerm: number): RaftMessage => {
     return { kind: "timeout-now", from: nodeId(1), to: nodeId(2), term: term(inTerm) };

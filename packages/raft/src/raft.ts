@@ -88,7 +88,7 @@ export class Raft {
     if (message.term > TERM_MAX) return;
     if (message.term > core.term && !this.#enterTerm(message)) return;
     if (message.term < core.term && message.kind !== "pre-vote-response") {
-      this.#answerOldTerm(message);
+      this.#handleStaleTerm(message);
       return;
     }
     this.#dispatch(message);
@@ -125,26 +125,26 @@ export class Raft {
 
   /** Leader only: appends one `commands` entry for each item of `batch`, which must not be empty. */
   propose(batch: readonly Uint8Array[]): ProposeResult {
-    assert(batch.length > 0, "a proposal holds at least one entry");
-    const lead = this.#lead();
+    assert(batch.length > 0, "a proposal must contain at least one entry");
+    const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : propose(this.#core, lead, batch);
   }
 
   /** Leader only: requests a linearizable read. `context` is returned in a later `ReadState`. */
   readIndex(context: number): ReadIndexResult {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : readIndex(lead, context);
   }
 
   /** Leader only: transfers leadership to voter `to` once it has the whole log. It aborts after an election timeout. */
   transferLeadership(to: NodeId): TransferResult {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : transferLeadership(this.#core, lead, to);
   }
 
   /** Leader only: changes the membership. Changing several voters enters and then leaves joint consensus. */
   changeMembership(change: MembershipChange): MembershipChangeResult {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     if (lead === undefined) return { ok: false, reason: "not-leader", detail: "not the leader" };
     return changeMembership(this.#core, lead, change);
   }
@@ -155,7 +155,7 @@ export class Raft {
    * exits. A leader does this automatically when its own write takes longer than an election timeout.
    */
   stepDownFor(reason: StepDownReason): TransferResult {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     return lead === undefined ? NOT_LEADER : handOver(this.#core, lead, reason);
   }
 
@@ -173,7 +173,10 @@ export class Raft {
   /** Reports that the state machine has applied all entries up to `index`. */
   applied(index: LogIndex): void {
     const core = this.#core;
-    assert(index <= core.handedToApply, "more was applied than handed out");
+    assert(
+      index <= core.handedToApply,
+      "the applied index exceeds the committed entries that were returned",
+    );
     core.applied = Math.max(core.applied, index);
     trimLog(core);
   }
@@ -183,14 +186,14 @@ export class Raft {
    * `request.upTo`, or is `compacted` if the log no longer contains `request.from`.
    */
   entriesRead(request: EntriesRequest, result: readonly Entry[] | "compacted"): void {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     if (lead === undefined || request.term !== this.#core.term) return;
     takeEntriesRead(this.#core, { lead, request }, result);
   }
 
   /** Responds to `Ready.sendSnapshots` with the index of the snapshot that `to` installed, or undefined on failure. */
   snapshotSent(to: NodeId, index: LogIndex | undefined): void {
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     const progress = lead?.tracker.get(to);
     if (lead !== undefined && progress !== undefined) takeSnapshotSent(lead, progress, index);
   }
@@ -219,7 +222,7 @@ export class Raft {
   /** Reports that storage dropped the log up to and including `upTo`, which must be applied. */
   compact(upTo: LogIndex): void {
     const core = this.#core;
-    assert(upTo <= core.applied, "only what is applied may be dropped");
+    assert(upTo <= core.applied, "only applied entries may be compacted");
     if (upTo <= core.log.baseIndex) return;
     core.log.compact(upTo);
     core.memberships.compact(upTo);
@@ -232,7 +235,7 @@ export class Raft {
    */
   matchVector(): readonly RecordedMatch[] {
     const core = this.#core;
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     if (lead === undefined) return [];
     const { incarnation, boot } = core.identity;
     const match = logIndex(core.unstable.durableTo);
@@ -280,7 +283,7 @@ export class Raft {
   /** Returns true if `ready()` has work for the driver. */
   hasReady(): boolean {
     const core = this.#core;
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     return (
       !core.outbox.isEmpty ||
       mustWrite(core) ||
@@ -293,7 +296,7 @@ export class Raft {
   /** Returns all pending work. Each item is returned only once. */
   ready(): Ready {
     const core = this.#core;
-    const lead = this.#lead();
+    const lead = this.#leaderState();
     if (lead !== undefined) {
       beginReads(core, lead);
       if (lead.appendsDue) sendAppends(core, lead);
@@ -329,7 +332,7 @@ export class Raft {
     return statusOf(this.#core);
   }
 
-  #lead(): Leadership | undefined {
+  #leaderState(): Leadership | undefined {
     const { role } = this.#core;
     return role.kind === "leader" ? role.lead : undefined;
   }
@@ -369,7 +372,7 @@ export class Raft {
   }
 
   /** Responds to a stale leader or candidate with the current term, and drops other messages from earlier terms. */
-  #answerOldTerm(message: RaftMessage): void {
+  #handleStaleTerm(message: RaftMessage): void {
     const core = this.#core;
     switch (message.kind) {
       case "pre-vote-request":

@@ -50,7 +50,7 @@ export class Reads {
 
   /** Starts a round for all waiting reads at index `commit`, which must be from this leader's term. */
   beginRound(commit: number): void {
-    assert(this.roundDue, "a round of reads begins twice");
+    assert(this.roundDue, "a read round is already open or has no reads");
     this.#lastNumber += 1;
     this.#round = {
       number: this.#lastNumber,
@@ -63,7 +63,7 @@ export class Reads {
   /** Completes the open round after a quorum confirmed it, and appends its reads to `out`. */
   finishRound(out: ReadState[]): void {
     const round = this.#round;
-    assert(round !== undefined, "no round of reads is open");
+    assert(round !== undefined, "no read round is open");
     for (const context of round.contexts) out.push({ context, index: round.index });
     this.#round = undefined;
   }

@@ -28,7 +28,7 @@ export function acceptIdentity(
   identity: Identity,
 ): boolean {
   const { progress } = context;
-  if (isOwn(core, progress, identity)) {
+  if (isTrustedIdentity(core, progress, identity)) {
     progress.suspicion = undefined;
     progress.heardMs = core.nowMs;
     progress.isCut = false;
@@ -50,7 +50,7 @@ export function acceptIdentity(
   if (identity.boot === progress.boot && !isSameAdmission) return false;
   // A delayed message from the previous boot. Boot numbers are random, so a restored disk cannot reuse it.
   if (identity.boot === progress.bootBefore) return false;
-  if (!offer(core, context, identity)) {
+  if (!offerAdmission(core, context, identity)) {
     const sinceMs = progress.suspicion?.sinceMs ?? core.nowMs;
     const { boot, incarnation } = identity;
     progress.suspicion = { sinceMs, lastMs: core.nowMs, boot, incarnation };
@@ -91,14 +91,14 @@ export function expectNewcomer(core: Core, lead: Leadership, id: NodeId): void {
   lead.admissions.set(id, { incarnation: member.incarnation, boot: undefined, index });
 }
 
-function isOwn(core: Core, progress: Progress, identity: Identity): boolean {
+function isTrustedIdentity(core: Core, progress: Progress, identity: Identity): boolean {
   if (identity.incarnation !== progress.incarnation) return false;
   if (core.records.judge(progress.id, identity) !== "trusted") return false;
   return judge(identity, progress) === "trusted";
 }
 
 /** Sends `readmit` once the admission of this boot is committed. Returns true if this boot has an admission. */
-function offer(
+function offerAdmission(
   core: Core,
   context: { readonly lead: Leadership; readonly progress: Progress },
   identity: Identity,

@@ -100,8 +100,8 @@ export function takeRejected(
       if (message.rejected >= progress.next) return;
       break;
   }
-  const parting = core.log.lastWithTermAtMost(message.hintIndex, message.hintTerm);
-  becomeProbe(progress, Math.max(progress.match, Math.min(parting, message.rejected - 1)) + 1);
+  const divergence = core.log.lastWithTermAtMost(message.hintIndex, message.hintTerm);
+  becomeProbe(progress, Math.max(progress.match, Math.min(divergence, message.rejected - 1)) + 1);
   lead.appendsDue = true;
 }
 
@@ -143,7 +143,7 @@ export function takeEntriesRead(
     requestSnapshot(core, progress);
     return;
   }
-  assert(result.length > 0, "a read for a follower gave nothing");
+  assert(result.length > 0, "storage returned no entries for a follower");
   sendFrames(core, { progress, state }, result);
 }
 
@@ -174,7 +174,7 @@ function sendTo(core: Core, progress: Progress): void {
     progress.probedMs = core.nowMs;
     return;
   }
-  while (progress.next <= core.log.lastIndex && hasRoom(core, progress, state)) {
+  while (progress.next <= core.log.lastIndex && hasWindowSpace(core, progress, state)) {
     if (progress.next < core.log.tailFirst) {
       requestEntries(core, progress, state);
       return;
@@ -198,7 +198,7 @@ function sendFrame(core: Core, progress: Progress, state: Replicate): void {
   const upTo = Math.min(log.lastIndex, progress.match + config.windowEntriesMax);
   const entries = log.slice(progress.next, upTo, config.frameBytesMax);
   sendAppend(core, progress, entries);
-  noteSent(progress, state, entries);
+  recordSent(progress, state, entries);
 }
 
 /** Splits entries that were read from storage into frames and sends them. */
@@ -211,12 +211,12 @@ function sendFrames(
   let bytes = 0;
   const flush = (): void => {
     sendAppend(core, to.progress, frame);
-    noteSent(to.progress, to.state, frame);
+    recordSent(to.progress, to.state, frame);
     frame = [];
     bytes = 0;
   };
   for (const entry of entries) {
-    assert(entry.index === to.progress.next + frame.length, "a read for a follower has a gap");
+    assert(entry.index === to.progress.next + frame.length, "storage returned entries with a gap");
     if (frame.length > 0 && bytes + entryBytes(entry) > core.config.frameBytesMax) flush();
     frame.push(entry);
     bytes += entryBytes(entry);
@@ -224,10 +224,10 @@ function sendFrames(
   flush();
 }
 
-function noteSent(progress: Progress, state: Replicate, entries: readonly Entry[]): void {
+function recordSent(progress: Progress, state: Replicate, entries: readonly Entry[]): void {
   let bytes = 0;
   for (const entry of entries) bytes += entryBytes(entry);
-  const last = must(entries.at(-1), "a frame holds entries").index;
+  const last = must(entries.at(-1), "a non-empty frame").index;
   state.inflights.add(last, bytes);
   progress.next = last + 1;
 }
@@ -249,10 +249,10 @@ function sendAppend(core: Core, progress: Progress, entries: readonly Entry[]): 
 }
 
 function termOf(core: Core, index: number): Term {
-  return term(must(core.log.termAt(index), "an append builds on an entry of the log"));
+  return term(must(core.log.termAt(index), "the entry that precedes an append"));
 }
 
-function hasRoom(core: Core, progress: Progress, state: Replicate): boolean {
+function hasWindowSpace(core: Core, progress: Progress, state: Replicate): boolean {
   const { windowBytesMax, windowEntriesMax } = core.config;
   if (state.inflights.bytes >= windowBytesMax) return false;
   return progress.next - 1 - progress.match < windowEntriesMax;
@@ -274,8 +274,8 @@ function requestEntries(core: Core, progress: Progress, state: Replicate): void 
 
 /** Requests a snapshot for a follower that needs compacted entries, but only if the follower is responsive. */
 function requestSnapshot(core: Core, progress: Progress): void {
-  const heardLately = core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
-  if (!heardLately) {
+  const isResponsive = core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
+  if (!isResponsive) {
     progress.state = { kind: "probe", paused: true };
     return;
   }

@@ -148,20 +148,26 @@ export function provenBy(
 /** Creates the state of a recovered node: a follower that knows no leader. */
 export function createCore(config: RaftConfig, initial: RaftInitial, random: Random): Core {
   const { hardState } = initial;
-  const admission = initial.probation ? incarnation(0) : hardState.incarnation;
+  const ownIncarnation = initial.probation ? incarnation(0) : hardState.incarnation;
   const log = new RaftLog(initial.base, initial.termRuns, {
     index: initial.lastIndex,
     tail: initial.tail,
   });
   const memberships = new MembershipLog(initial.membership);
-  assert(initial.membership.index <= initial.applied, "the membership is in force at applied");
+  assert(
+    initial.membership.index <= initial.applied,
+    "the initial membership must not be newer than the applied index",
+  );
   for (const entry of initial.membershipEntries) {
     if (entry.index <= initial.applied) continue;
-    const membership = must(decodeMembership(entry.data), "a membership entry of our own log");
+    const membership = must(
+      decodeMembership(entry.data),
+      "a valid membership entry in the local log",
+    );
     memberships.push({ index: entry.index, membership });
   }
-  assert(initial.applied >= log.baseIndex, "the log has a gap after what is applied");
-  assert(initial.applied <= log.lastIndex, "more is applied than logged");
+  assert(initial.applied >= log.baseIndex, "the log has a gap after the applied index");
+  assert(initial.applied <= log.lastIndex, "the applied index is beyond the end of the log");
   assert(Number.isSafeInteger(initial.boot) && initial.boot > 0, "boot must be 1 or more");
   const commit = Math.max(initial.applied, Math.min(hardState.commit, log.lastIndex));
   // If corruption lost the hard state, the term must still be at least that of the last entry.
@@ -170,7 +176,10 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
   const { newestVector } = initial;
   if (newestVector !== undefined) {
     const { index, vector } = newestVector;
-    const entry = { index, term: must(log.termAt(index), "the vector of an entry in the log") };
+    const entry = {
+      index,
+      term: must(log.termAt(index), "the term of the newest match vector's entry"),
+    };
     records.merge(provenBy(vector, entry, { log, memberships, commit, term: ownTerm }));
   }
   const core: Core = {
@@ -187,7 +196,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     nowMs: initial.nowMs,
     term: ownTerm,
     vote: ownTerm === hardState.term ? hardState.vote : 0,
-    incarnation: admission,
+    incarnation: ownIncarnation,
     leader: 0,
     role: { kind: "follower" },
     commit,
@@ -199,7 +208,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     electionTimeoutMs: config.electionTimeoutMaxMs,
     electionDueMs: initial.nowMs,
     installing: undefined,
-    identity: { incarnation: admission, boot: initial.boot, bootLastIndex: initial.lastIndex },
+    identity: { incarnation: ownIncarnation, boot: initial.boot, bootLastIndex: initial.lastIndex },
   };
   drawElectionTimeout(core);
   return core;
@@ -237,7 +246,7 @@ function isOwnVoter(core: Core, membership: Membership): boolean {
 }
 
 /** The maximum time that slow disks may add to the election timeout. */
-const DISKS_MS_MAX = 5_000;
+const DISK_ALLOWANCE_MS_MAX = 5_000;
 
 /**
  * Restarts the election timer with a new random timeout. A vote needs two writes before it counts, one on the candidate
@@ -246,8 +255,8 @@ const DISKS_MS_MAX = 5_000;
 export function drawElectionTimeout(core: Core): void {
   const { electionTimeoutMinMs, electionTimeoutMaxMs } = core.config;
   core.electionTimeoutMs = between(core.random, electionTimeoutMinMs, electionTimeoutMaxMs);
-  const disksMs = Math.min(2 * core.unstable.writeMs(core.nowMs), DISKS_MS_MAX);
-  core.electionDueMs = core.nowMs + core.electionTimeoutMs + disksMs;
+  const diskAllowanceMs = Math.min(2 * core.unstable.writeMs(core.nowMs), DISK_ALLOWANCE_MS_MAX);
+  core.electionDueMs = core.nowMs + core.electionTimeoutMs + diskAllowanceMs;
 }
 
 /** Restarts the election timer after hearing from the leader. */

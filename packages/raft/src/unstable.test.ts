@@ -13,8 +13,8 @@ function hardState(inTerm: number, vote = 0): HardState {
   };
 }
 
-describe("writes under way", () => {
-  test("make durable what they were handed, in order", () => {
+describe("Unstable", () => {
+  test("completed writes advance the durable index and hard state in order", () => {
     const unstable = new Unstable(5, hardState(1));
     expect(unstable.writeMs(100)).toBe(0);
     const first = unstable.handOut(7, hardState(1), 100);
@@ -23,7 +23,7 @@ describe("writes under way", () => {
     unstable.persisted(first, 130);
     expect([unstable.durableTo, unstable.waitingSinceMs]).toEqual([7, 120]);
     expect(unstable.writeMs(10_130)).toBe(30);
-    expect(unstable.writeMs(10_131), "the disk may be quick again").toBe(0);
+    expect(unstable.writeMs(10_131), "an old latency sample is ignored").toBe(0);
     expect(unstable.durableHardState.term).toBe(1);
     unstable.persisted(second, 130);
     expect([unstable.durableTo, unstable.waitingSinceMs]).toEqual([9, undefined]);
@@ -32,7 +32,7 @@ describe("writes under way", () => {
     expect(unstable.durableTo).toBe(9);
   });
 
-  test("do not speak for entries that were replaced meanwhile", () => {
+  test("a write does not cover entries that were truncated while it was in flight", () => {
     const unstable = new Unstable(5, hardState(1));
     const first = unstable.handOut(8, hardState(1), 0);
     unstable.truncatedFrom(7);
@@ -43,7 +43,7 @@ describe("writes under way", () => {
     expect(unstable.durableTo).toBe(7);
   });
 
-  test("do not speak for an entry that was replaced and came back, until the last write is done", () => {
+  test("an entry that was replaced and appended again is durable only after its last write", () => {
     // 1/6 is written, replaced by 2/6, and appended again by a later leader. After the first write completes, the
     // second may still put 2/6 on disk, so a crash would lose an entry that was acknowledged too early.
     const unstable = new Unstable(5, hardState(1));
@@ -60,7 +60,7 @@ describe("writes under way", () => {
     expect(unstable.durableTo).toBe(6);
   });
 
-  test("of before a snapshot say nothing about the log after it", () => {
+  test("a write submitted before a snapshot does not advance the durable index after it", () => {
     const unstable = new Unstable(5, hardState(1));
     const before = unstable.handOut(50, hardState(1), 0);
     unstable.resetTo(20);

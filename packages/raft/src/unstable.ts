@@ -27,9 +27,9 @@ const RECENT_MS = 10_000;
 
 /** The writes in flight and the durable prefix of the log. */
 export class Unstable {
-  #handedTo: number;
+  #submittedTo: number;
   #durableTo: number;
-  #handed: HardState;
+  #submitted: HardState;
   #durable: HardState;
   #lastWriteId = 0;
   // The writes in flight, oldest first. There are only a few.
@@ -39,15 +39,15 @@ export class Unstable {
 
   /** Starts from the recovered state, which storage has already made durable. */
   constructor(lastIndex: number, hardState: HardState) {
-    this.#handedTo = lastIndex;
+    this.#submittedTo = lastIndex;
     this.#durableTo = lastIndex;
-    this.#handed = hardState;
+    this.#submitted = hardState;
     this.#durable = hardState;
   }
 
   /** The highest index that was submitted for writing. */
   get handedTo(): number {
-    return this.#handedTo;
+    return this.#submittedTo;
   }
 
   /** The highest durable index. */
@@ -57,7 +57,7 @@ export class Unstable {
 
   /** The hard state that was last submitted for writing. */
   get handedHardState(): HardState {
-    return this.#handed;
+    return this.#submitted;
   }
 
   /** The durable hard state. */
@@ -88,23 +88,23 @@ export class Unstable {
   /** Records a truncation at `index`. No earlier write covers the entries from there on. */
   truncatedFrom(index: number): void {
     const kept = index - 1;
-    this.#handedTo = Math.min(this.#handedTo, kept);
+    this.#submittedTo = Math.min(this.#submittedTo, kept);
     this.#durableTo = Math.min(this.#durableTo, kept);
     for (const write of this.#writes) write.speaksFor = Math.min(write.speaksFor, kept);
   }
 
   /** Records that a durable snapshot at `index` replaced the log. */
   resetTo(index: number): void {
-    this.#handedTo = index;
+    this.#submittedTo = index;
     this.#durableTo = index;
     for (const write of this.#writes) write.speaksFor = 0;
   }
 
   /** Records a write of `hardState` and the entries up to `lastIndex`, and returns its id. */
   handOut(lastIndex: number, hardState: HardState, nowMs: number): number {
-    assert(lastIndex >= this.#handedTo, "a write covers what was handed out before");
-    this.#handedTo = lastIndex;
-    this.#handed = hardState;
+    assert(lastIndex >= this.#submittedTo, "a write must not end before the previous one");
+    this.#submittedTo = lastIndex;
+    this.#submitted = hardState;
     this.#lastWriteId += 1;
     this.#writes.push({ id: this.#lastWriteId, speaksFor: lastIndex, hardState, sinceMs: nowMs });
     return this.#lastWriteId;
@@ -112,7 +112,7 @@ export class Unstable {
 
   /** Records that write `id` and all earlier ones are durable. Repeated ids are ignored. */
   persisted(id: number, nowMs: number): void {
-    assert(id <= this.#lastWriteId, "a write that was never handed out is durable");
+    assert(id <= this.#lastWriteId, "a write that was never submitted was reported as durable");
     while ((this.#writes[0]?.id ?? id + 1) <= id) {
       const write = must(this.#writes.shift(), "write");
       this.#durableTo = Math.max(this.#durableTo, write.speaksFor);

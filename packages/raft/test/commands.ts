@@ -21,10 +21,10 @@ type Handler = (env: InteractionEnv, command: ScriptCommand) => string | undefin
 export function runCommand(env: InteractionEnv, command: ScriptCommand): string {
   const handler = must(HANDLERS[command.name], `unknown command ${command.name}`);
   env.setQuiet(command.words.includes("quiet"));
-  const answer = handler(env, command);
+  const result = handler(env, command);
   env.setQuiet(false);
   const notes = env.takeNotes();
-  return [notes, answer ?? ""].filter((text) => text !== "").join("\n");
+  return [notes, result ?? ""].filter((text) => text !== "").join("\n");
 }
 
 const HANDLERS: Readonly<Record<string, Handler>> = {
@@ -149,9 +149,12 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const texts = command.words.filter((word) => !/^n\d+$|^quiet$/.test(word));
     const result = raft.propose(texts.map(encodeUtf8));
     env.settle(node);
-    if (!result.ok) return `refused: ${result.reason}`;
-    const first = must(node.entryAt(result.firstIndex), "the entry that the answer names");
-    assert(first.term === result.term && decodeUtf8(first.data) === texts[0], "another's entry");
+    if (!result.ok) return `rejected: ${result.reason}`;
+    const first = must(node.entryAt(result.firstIndex), "the entry at the returned index");
+    assert(
+      first.term === result.term && decodeUtf8(first.data) === texts[0],
+      "the returned index holds a different entry",
+    );
     return undefined;
   },
 
@@ -180,7 +183,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const result = raft.readIndex(context);
     if (result.ok) env.checker.onReadAsked(context);
     env.settle(node);
-    return result.ok ? undefined : `refused: ${result.reason}`;
+    return result.ok ? undefined : `rejected: ${result.reason}`;
   },
 
   /** transfer n1 to=2: transfers leadership. */
@@ -188,7 +191,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const { raft, node } = raftOf(env, command);
     const result = raft.transferLeadership(nodeId(Number(command.values.get("to"))));
     env.settle(node);
-    return result.ok ? undefined : `refused: ${result.reason}`;
+    return result.ok ? undefined : `rejected: ${result.reason}`;
   },
 
   /** step-down n1 reason=loop-delay: asks the leader to step down. */
@@ -198,7 +201,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const reason = reasons.find((each) => each === command.values.get("reason"));
     const result = raft.stepDownFor(must(reason, "a reason"));
     env.settle(node);
-    return result.ok ? `hands over to n${result.to}` : `refused: ${result.reason}`;
+    return result.ok ? `transfers to n${result.to}` : `rejected: ${result.reason}`;
   },
 
   /** change n1 add:4 remove:2 promote:3 demote:1 add-learner:5: changes the membership. */
@@ -207,7 +210,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const steps = command.words.filter((word) => word.includes(":")).map(parseChange);
     const result = raft.changeMembership(steps);
     env.settle(node);
-    return result.ok ? undefined : `refused: ${result.reason}: ${result.detail}`;
+    return result.ok ? undefined : `rejected: ${result.reason}: ${result.detail}`;
   },
 
   /** persist n1 [writes=1]: completes that many pending writes, or all of them by default. */
@@ -285,16 +288,16 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   /** snapshot-arrives n2: completes the transfer of the snapshot that is in flight to n2. */
   "snapshot-arrives"(env, command) {
     const node = nodeOf(env, command);
-    const { checkpoint } = must(env.snapshots.get(node.id), "no snapshot is on its way");
+    const { checkpoint } = must(env.snapshots.get(node.id), "no snapshot is in flight");
     const begun = node.beginInstall(checkpoint);
     env.settle(node);
-    return begun ? `n${node.id} installs ${checkpoint.term}/${checkpoint.index}` : "not wanted";
+    return begun ? `n${node.id} installs ${checkpoint.term}/${checkpoint.index}` : "not needed";
   },
 
   /** offer n2 at=3/50 [voters=(1,2)] [from=1]: offers n2 a made-up snapshot at that position. */
   offer(env, command) {
     const node = nodeOf(env, command);
-    const at = positionOf(must(command.values.get("at"), "where it ends"));
+    const at = positionOf(must(command.values.get("at"), "the snapshot's position"));
     const membership = bootstrapMembership(idList(command.values.get("voters") ?? "1,2,3"));
     const first = { index: logIndex(0), membership };
     const checkpoint = { ...at, membership: first, recorded: [] };
@@ -302,7 +305,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const from = nodeId(Number(command.values.get("from") ?? node.id));
     if (begun) env.snapshots.set(node.id, { from, checkpoint });
     env.settle(node);
-    return begun ? "installs it" : "not wanted";
+    return begun ? "installs it" : "not needed";
   },
 
   /** snapshot-installed n2: completes the installation and notifies the sender. */
@@ -361,7 +364,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 };
 
 function finishSnapshot(env: InteractionEnv, node: SimNode, ok: boolean): undefined {
-  const { from, checkpoint } = must(env.snapshots.get(node.id), "no snapshot is on its way");
+  const { from, checkpoint } = must(env.snapshots.get(node.id), "no snapshot is in flight");
   env.snapshots.delete(node.id);
   if (node.installing !== undefined) node.finishInstall(ok);
   env.settle(node);
@@ -440,10 +443,10 @@ function detailsLine(node: SimNode): string {
   const { firstIndex, applied, durable, bootLastIndex, tailBytes, uncommittedBytes } = status;
   const log = `log from ${firstIndex}, applied ${applied}, durable ${durable}`;
   const bytes = `${tailBytes} B in memory, ${uncommittedBytes} B uncommitted`;
-  const transfer = status.transferTo === 0 ? "" : `, hands over to n${status.transferTo}`;
+  const transfer = status.transferTo === 0 ? "" : `, transfers to n${status.transferTo}`;
   const { amnesiacs } = status;
-  const doubts = amnesiacs.length === 0 ? "" : `, counts no vote of n${amnesiacs.join(", n")}`;
-  return `n${node.id} ${log}, began with ${bootLastIndex}, ${bytes}${transfer}${doubts}`;
+  const ignored = amnesiacs.length === 0 ? "" : `, ignores votes of n${amnesiacs.join(", n")}`;
+  return `n${node.id} ${log}, booted with ${bootLastIndex}, ${bytes}${transfer}${ignored}`;
 }
 
 function statusLines(node: SimNode): string {

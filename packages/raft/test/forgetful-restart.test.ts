@@ -68,7 +68,7 @@ stabilize
 `;
 
 /** Builds the recovered state of a node whose last entry holds a match vector and that has applied nothing. */
-function found(disk: Disk): RaftInitial {
+function recoveredState(disk: Disk): RaftInitial {
   const last = must(disk.entries.at(-1), "an entry");
   const vector: unknown = JSON.parse(must(decodeUtf8(last.data), "text").slice(1));
   return {
@@ -91,7 +91,7 @@ function found(disk: Disk): RaftInitial {
 }
 
 /** Builds a recovered state whose vector shows n3 ahead of the other nodes, and whose entries are all committed. */
-function foundAfterLag(): RaftInitial {
+function recoveredStateAfterLag(): RaftInitial {
   const [index, first] = [logIndex(6), { index: logIndex(0), term: term(0) }];
   const vector = [2, 2, 4].map((match, at) => {
     return { node: nodeId(at + 1), incarnation: incarnation(1), boot: 1, match: logIndex(match) };
@@ -114,26 +114,29 @@ function foundAfterLag(): RaftInitial {
 }
 
 /** Starts a node from `initial`, runs a pre-vote, and grants it from a stale copy of n3's disk. */
-function takeVoteOfCopy(initial: RaftInitial, copy: { boot: number; endsAt: number }): RaftStatus {
+function receiveVoteFromStaleCopy(
+  initial: RaftInitial,
+  copy: { boot: number; endsAt: number },
+): RaftStatus {
   const raft = new Raft(raftConfig(ME), initial, new Prng(1));
   raft.tick(monotonic(2_000));
   expect(raft.status()).toMatchObject({ role: "pre-candidate", applied: 0 });
   const bootLastIndex = logIndex(copy.endsAt);
   const identity = { incarnation: raft.status().incarnation, boot: copy.boot, bootLastIndex };
-  const answer = { kind: "pre-vote-response", from: OLD, to: ME, granted: true } as const;
-  raft.step(monotonic(2_001), { ...answer, term: term(raft.status().term + 1), identity });
+  const response = { kind: "pre-vote-response", from: OLD, to: ME, granted: true } as const;
+  raft.step(monotonic(2_001), { ...response, term: term(raft.status().term + 1), identity });
   return raft.status();
 }
 
-test("an old copy's vote does not count at a node that just started, whoever led since its node went away", () => {
+test("a restarted node ignores the vote of a stale disk copy, even if the leader changed while that node was down", () => {
   const env = new InteractionEnv();
   for (const command of parseScript(LED_WITHOUT_N3)) runCommand(env, command);
   const copy = { boot: env.node(OLD).disk.boot + 1, endsAt: 2 };
-  const status = takeVoteOfCopy(found(env.node(ME).disk), copy);
+  const status = receiveVoteFromStaleCopy(recoveredState(env.node(ME).disk), copy);
   expect(status).toMatchObject({ role: "pre-candidate", amnesiacs: [OLD] });
 });
 
-test("an old copy's vote does not count at a node that just started, though it holds as much as the others had", () => {
-  const status = takeVoteOfCopy(foundAfterLag(), { boot: 2, endsAt: 3 });
+test("a restarted node ignores the vote of a stale disk copy, even if the copy has as many entries as the others had", () => {
+  const status = receiveVoteFromStaleCopy(recoveredStateAfterLag(), { boot: 2, endsAt: 3 });
   expect(status).toMatchObject({ role: "pre-candidate", amnesiacs: [OLD] });
 });

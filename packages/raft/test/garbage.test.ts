@@ -76,8 +76,8 @@ function randomAppend(random: Prng, head: Pick<RaftMessage, "from" | "to" | "ter
   return { kind: "append-request", ...head, prevIndex, prevTerm, entries, commit };
 }
 
-describe("nonsense from peers", () => {
-  test("never throws and never moves the commit index back", () => {
+describe("random messages from peers", () => {
+  test("random messages never cause an exception or decrease the commit index", () => {
     for (let seed = 1; seed <= 200; seed++) {
       const random = new Prng(seed);
       const ids = [1, 2, 3].map(nodeId);

@@ -140,11 +140,11 @@ export class InteractionEnv {
 
   /** Delivers messages until none are in flight. */
   stabilize(): void {
-    for (let turn = 0; turn < 10_000; turn++) {
+    for (let step = 0; step < 10_000; step++) {
       const message = this.flights[0];
       if (message === undefined) return;
       this.deliver(message);
     }
-    throw new Error("the group does not come to rest");
+    throw new Error("the group did not stabilize");
   }
 }

@@ -19,7 +19,8 @@ export function provablyOld(
     if (copy === undefined || copy.probation) return false;
     const knowing = new Set<NodeId>();
     for (const [id, known] of records) {
-      if (known.some((record) => record.node === node.id && isMore(record, copy))) knowing.add(id);
+      if (known.some((record) => record.node === node.id && isAheadOf(record, copy)))
+        knowing.add(id);
     }
     if (knowing.size === 0) return false;
     // Any node's membership could be used in an election, including the membership on the copy itself.
@@ -37,7 +38,7 @@ export function provablyOld(
 }
 
 /** Returns true if the record is ahead of the copy: it has a later incarnation or a match beyond the copy's log. */
-function isMore(record: RecordedMatch, { hardState, base, entries }: Disk): boolean {
+function isAheadOf(record: RecordedMatch, { hardState, base, entries }: Disk): boolean {
   if (record.incarnation !== hardState.incarnation) {
     return record.incarnation > hardState.incarnation;
   }

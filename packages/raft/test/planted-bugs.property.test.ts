@@ -17,19 +17,19 @@ function firstViolation(seedsMax: number): string {
   return "";
 }
 
-describe("random schedules catch a planted bug", () => {
-  test("a node that acknowledges what is not on its disk yet", () => {
-    const lie = vi.spyOn(Unstable.prototype, "durableTo", "get");
-    lie.mockImplementation(function (this: Unstable) {
+describe("planted bugs", () => {
+  test("random schedules catch a node that acknowledges entries before they are durable", () => {
+    const spy = vi.spyOn(Unstable.prototype, "durableTo", "get");
+    spy.mockImplementation(function (this: Unstable) {
       return this.handedTo;
     });
     const found = firstViolation(300);
-    lie.mockRestore();
+    spy.mockRestore();
     expect(found).toMatch(/leader completeness|state machine safety/);
   });
 
-  test("a group that believes a node whose disk was put back from an old copy", () => {
-    const trust = vi.spyOn(MatchRecords.prototype, "judge").mockReturnValue("trusted");
+  test("random schedules catch a group that trusts a node restored from a stale disk copy", () => {
+    const trust = vi.spyOn(MatchRecords.prototype, "checkIdentity").mockReturnValue("trusted");
     const found = firstViolation(300);
     trust.mockRestore();
     expect(found).toMatch(/leader completeness|state machine safety/);

@@ -52,7 +52,7 @@ function play(env: InteractionEnv, forget: boolean): void {
   }
 }
 
-test("a node that forgets its vote when it restarts makes two leaders of a term, and that is caught", () => {
+test("a node that forgets its vote on restart causes two leaders in one term, which the checker detects", () => {
   expect(() => play(new InteractionEnv(), true)).toThrow(SafetyViolation);
   const honest = new InteractionEnv();
   play(honest, false);

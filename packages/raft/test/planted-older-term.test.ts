@@ -19,7 +19,7 @@ vi.mock("../src/replication.ts", async (importOriginal) => {
   return { ...original, advanceCommit: countAnyTerm };
 });
 
-test("a leader that commits an older term by counting is caught in paper figure 8", () => {
+test("committing an earlier term's entry by counting replicas fails the scenario of paper figure 8", () => {
   const script = readFileSync(new URL("../testdata/commit_figure_8.txt", import.meta.url), "utf8");
   const env = new InteractionEnv();
   expect(() => {

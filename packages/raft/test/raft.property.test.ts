@@ -10,7 +10,7 @@ function seeds(): { from: number; to: number } {
 }
 
 describe("random schedules over 3 to 7 nodes", () => {
-  test("keep the five safety properties and get work done once healed", {
+  test("random fault schedules preserve the five safety properties, and the group makes progress after healing", {
     timeout: 600_000,
   }, () => {
     const { from, to } = seeds();

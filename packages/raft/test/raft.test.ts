@@ -83,32 +83,35 @@ heartbeat n1
 ----
 `;
 
-test("each kind of entry keeps the byte that it has on disks and on the wire", () => {
+test("the entry kind codes used on disk and on the wire are stable", () => {
   expect(ENTRY_KIND_CODES).toEqual({ noop: 0, commands: 1, membership: 2 });
   expect([0, 1, 2, 3].map(entryKindOf)).toEqual(["noop", "commands", "membership", undefined]);
 });
 
-describe("a node", () => {
+describe("Raft", () => {
   test.each<[string, number, "read" | "compacted", string[]]>([
-    ["are there", 1, "read", ["append-request"]],
-    ["were dropped right after they were read", 3, "read", ["snapshot of 3"]],
-    ["were dropped before, which this node is not told yet", 0, "compacted", ["snapshot of 0"]],
-  ])("sends entries that storage read, or a snapshot: they %s", (_, dropped, answer, sent) => {
-    const env = new InteractionEnv();
-    for (const command of parseScript(READS_FROM_STORAGE)) runCommand(env, command);
-    const node = env.node(ME);
-    const raft = must(node.raft, "the leader");
-    const request = must(node.reads.shift(), "a read");
-    expect(request).toMatchObject({ to: 3, from: 2, upTo: 4, bytesMax: 1_048_576 });
-    const entries = [2, 3, 4].map((index) => must(node.entryAt(index), "an entry"));
-    raft.compact(logIndex(dropped));
-    raft.entriesRead(request, answer === "read" ? entries : answer);
-    const { messages, sendSnapshots } = raft.ready();
-    const snapshots = sendSnapshots.map(({ indexMin }) => `snapshot of ${indexMin}`);
-    expect([...messages.map(({ kind }) => kind), ...snapshots]).toEqual(sent);
-  });
+    ["are available", 1, "read", ["append-request"]],
+    ["were compacted right after the read", 3, "read", ["snapshot of 3"]],
+    ["were compacted before Raft was notified", 0, "compacted", ["snapshot of 0"]],
+  ])(
+    "the leader sends the entries read from storage, or else a snapshot, when they %s",
+    (_, dropped, outcome, sent) => {
+      const env = new InteractionEnv();
+      for (const command of parseScript(READS_FROM_STORAGE)) runCommand(env, command);
+      const node = env.node(ME);
+      const raft = must(node.raft, "the leader");
+      const request = must(node.reads.shift(), "a read");
+      expect(request).toMatchObject({ to: 3, from: 2, upTo: 4, bytesMax: 1_048_576 });
+      const entries = [2, 3, 4].map((index) => must(node.entryAt(index), "an entry"));
+      raft.compact(logIndex(dropped));
+      raft.entriesRead(request, outcome === "read" ? entries : outcome);
+      const { messages, sendSnapshots } = raft.ready();
+      const snapshots = sendSnapshots.map(({ indexMin }) => `snapshot of ${indexMin}`);
+      expect([...messages.map(({ kind }) => kind), ...snapshots]).toEqual(sent);
+    },
+  );
 
-  test("sends nothing to a silent node whose entries are dropped while storage reads them", () => {
+  test("the leader sends no snapshot to an unresponsive follower whose entries were compacted during a read", () => {
     const env = new InteractionEnv();
     const silence = "\ncut n3\n----\n\npass n1 ms=1300\n----\n";
     for (const command of parseScript(READS_FROM_STORAGE + silence)) runCommand(env, command);
@@ -119,7 +122,7 @@ describe("a node", () => {
     expect(raft.status()).toMatchObject({ role: "leader" });
   });
 
-  test("sends no snapshot that it wanted to send while it led", () => {
+  test("a pending snapshot request is dropped when the leader steps down", () => {
     const env = new InteractionEnv();
     for (const command of parseScript(READS_FROM_STORAGE)) runCommand(env, command);
     const node = env.node(ME);
@@ -130,7 +133,7 @@ describe("a node", () => {
     expect(raft.ready()).toMatchObject({ softState: { role: "follower" }, sendSnapshots: [] });
   });
 
-  test("asks storage for no more than the follower's window has room for", () => {
+  test("a storage read for a follower is limited to the free space in its window", () => {
     const env = new InteractionEnv();
     const script = READS_FROM_STORAGE.replace("tail=0", "tail=0 frame=1 window-bytes=100");
     for (const command of parseScript(script)) runCommand(env, command);
@@ -143,7 +146,7 @@ describe("a node", () => {
     expect(raft.ready().readEntries).toMatchObject([{ from: 3, upTo: 4, bytesMax: 67 }]);
   });
 
-  test("has voted for nobody in the term of its log when damage left an older one beside it", () => {
+  test("a node whose hard state is older than its log adopts the log's term with no vote", () => {
     const env = new InteractionEnv();
     for (const command of parseScript(READS_FROM_STORAGE)) runCommand(env, command);
     const node = env.node(nodeId(2));
@@ -153,7 +156,7 @@ describe("a node", () => {
     expect(node.raft?.status()).toMatchObject({ term: 1, vote: 0, role: "follower" });
   });
 
-  test("takes no message that is for another, or from itself", () => {
+  test("a node ignores messages that are addressed to another node or sent by itself", () => {
     const raft = leaderAlone(7);
     const before = raft.status();
     expect(before.role).toBe("leader");
@@ -168,11 +171,11 @@ describe("a node", () => {
   test.each([
     [2 ** 48 - 1, 1],
     [2 ** 48, 0],
-  ])("records what it has under start %i, if records have room for that number", (boot, count) => {
+  ])("the match vector includes boot number %i only if it fits into 48 bits", (boot, count) => {
     expect(leaderAlone(boot).matchVector()).toHaveLength(count);
   });
 
-  test("forgets the log and the memberships that storage dropped, told as often as it likes", () => {
+  test("compact drops old entries and memberships, and tolerates repeated or lower indexes", () => {
     const raft = leaderAlone(7);
     const change = raft.changeMembership([{ kind: "add-learner", id: nodeId(2) }]);
     settle(raft);

@@ -93,7 +93,8 @@ export class SafetyChecker {
 
   onRead(node: SimNode, read: ReadState): void {
     const floor = this.#reads.get(read.context);
-    if (floor === undefined) this.#fail("reads", `n${node.id} answers ${read.context} twice`);
+    if (floor === undefined)
+      this.#fail("reads", `n${node.id} completes read ${read.context} twice`);
     if (read.index < floor) {
       this.#fail("reads", `n${node.id} reads at ${read.index} though ${floor} was committed`);
     }
@@ -141,7 +142,10 @@ export class SafetyChecker {
     }
     const differs = prevTerm !== undefined && (known.prevTerm ?? prevTerm) !== prevTerm;
     if (differs || !equalBytes(known.data, entry.data)) {
-      this.#fail("log matching", `n${node.id} has another ${entry.term}/${entry.index}`);
+      this.#fail(
+        "log matching",
+        `n${node.id} has a different entry at ${entry.term}/${entry.index}`,
+      );
     }
   }
 

@@ -47,7 +47,7 @@ export function messageOf(env: InteractionEnv, command: ScriptCommand): RaftMess
     case "readmit":
       return { kind, ...head, incarnation: identity.incarnation, boot: identity.boot };
     default:
-      throw new Error(`no message is called ${kind}`);
+      throw new Error(`unknown message kind ${kind}`);
   }
 }
 

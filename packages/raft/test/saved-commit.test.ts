@@ -53,7 +53,7 @@ function finishWrites(node: SimNode): void {
 }
 
 describe("the saved commit index", () => {
-  test("does not cover entries that wait for a snapshot to be installed", () => {
+  test("the saved commit index excludes entries that are held back by a snapshot installation", () => {
     const { node, applied } = startWith([...LOG], 2);
     const raft = must(node.raft, "raft");
     const from = { from: LEADER, to: ME, term: term(3) };
@@ -92,7 +92,7 @@ describe("the saved commit index", () => {
     expect(applied).toEqual(["1 a", "2 b", "1 a", "2 b"]);
   });
 
-  test("is corrected by the first write when damage left it beyond the log", () => {
+  test("the first write corrects a saved commit index that corruption left beyond the end of the log", () => {
     const { node, applied } = startWith([], 900);
     const raft = must(node.raft, "raft");
     const from = { from: LEADER, to: ME, term: term(2) };

@@ -29,21 +29,22 @@ export function applyChange(membership: Membership, change: MembershipChange): C
   const touched = new Set<NodeId>();
   let last: number = membership.lastIncarnation;
   for (const step of change) {
-    if (touched.has(step.id)) return { ok: false, detail: `node ${step.id} is changed twice` };
+    if (touched.has(step.id))
+      return { ok: false, detail: `node ${step.id} appears more than once in the change` };
     touched.add(step.id);
     const known = members.get(step.id);
-    const problem = findProblem(step, known);
+    const problem = validateStep(step, known);
     if (problem !== undefined) return { ok: false, detail: problem };
     if (step.kind === "remove") members.delete(step.id);
     else if (known !== undefined) members.set(step.id, { ...known, role: roleAfter(step) });
     else if (last >= INCARNATION_MAX) {
-      return { ok: false, detail: `no incarnation is left for node ${step.id}` };
+      return { ok: false, detail: `cannot add node ${step.id}: all incarnation numbers are used` };
     } else {
       last += 1;
       members.set(step.id, { id: step.id, incarnation: incarnation(last), role: roleAfter(step) });
     }
   }
-  return finish(membership, [...members.values()], last);
+  return buildMembership(membership, [...members.values()], last);
 }
 
 /**
@@ -87,17 +88,17 @@ export function findVoter(membership: Membership, id: NodeId): Member | undefine
   );
 }
 
-function findProblem(step: MemberChange, known: Member | undefined): string | undefined {
+function validateStep(step: MemberChange, known: Member | undefined): string | undefined {
   switch (step.kind) {
     case "add":
     case "add-learner":
-      return known === undefined ? undefined : `node ${step.id} is a member already`;
+      return known === undefined ? undefined : `node ${step.id} is already a member`;
     case "promote":
       if (known === undefined) return `node ${step.id} is not a member`;
-      return known.role === "voter" ? `node ${step.id} is a voter already` : undefined;
+      return known.role === "voter" ? `node ${step.id} is already a voter` : undefined;
     case "demote":
       if (known === undefined) return `node ${step.id} is not a member`;
-      return known.role === "learner" ? `node ${step.id} is a learner already` : undefined;
+      return known.role === "learner" ? `node ${step.id} is already a learner` : undefined;
     case "remove":
       return known === undefined ? `node ${step.id} is not a member` : undefined;
   }
@@ -115,7 +116,11 @@ function roleAfter(step: Exclude<MemberChange, { readonly kind: "remove" }>): Me
   }
 }
 
-function finish(before: Membership, members: readonly Member[], last: number): ChangeOutcome {
+function buildMembership(
+  before: Membership,
+  members: readonly Member[],
+  last: number,
+): ChangeOutcome {
   const isVoter = (member: Member): boolean => member.role === "voter";
   const votersBefore = before.members.filter(isVoter);
   const votersAfter = members.filter(isVoter);
@@ -126,7 +131,7 @@ function finish(before: Membership, members: readonly Member[], last: number): C
   const outgoing = gained + lost > 1 ? votersBefore : [];
   const size = new Set([...members, ...outgoing].map(({ id }) => id)).size;
   if (size > MEMBERS_MAX) {
-    const detail = `the group would have ${size} members, and ${MEMBERS_MAX} is the most`;
+    const detail = `the group would have ${size} members, but the maximum is ${MEMBERS_MAX}`;
     return { ok: false, detail };
   }
   const lastIncarnation = incarnation(last);

@@ -87,12 +87,12 @@ function readMembers(reader: ByteReader): Member[] | undefined {
   let previous = 0;
   for (let i = 0; i < count; i++) {
     const id = reader.u16();
-    const admission = readIncarnation(reader);
+    const memberIncarnation = readIncarnation(reader);
     const role = ROLES[reader.u8()];
-    if (!reader.ok || id <= previous || admission === undefined || admission === 0)
+    if (!reader.ok || id <= previous || memberIncarnation === undefined || memberIncarnation === 0)
       return undefined;
     if (role === undefined) return undefined;
-    members.push({ id: nodeId(id), incarnation: admission, role });
+    members.push({ id: nodeId(id), incarnation: memberIncarnation, role });
     previous = id;
   }
   return members;

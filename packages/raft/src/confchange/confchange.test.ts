@@ -33,26 +33,30 @@ function outcome(membership: Membership, steps: MembershipChange): string {
 
 describe("membership changes", () => {
   test.each<[string, MembershipChange, string]>([
-    ["adds a joining node", [change("add", 4)], "(n1@1, n2@1, n3@1, n4@2 joining)"],
-    ["adds a learner", [change("add-learner", 4)], "(n1@1, n2@1, n3@1, n4@2 learner)"],
-    ["demotes a voter", [change("demote", 3)], "(n1@1, n2@1, n3@1 learner)"],
-    ["removes a voter", [change("remove", 3)], "(n1@1, n2@1)"],
+    ["an add creates a joining member", [change("add", 4)], "(n1@1, n2@1, n3@1, n4@2 joining)"],
     [
-      "goes through joint consensus when two voters change",
+      "an add-learner creates a learner",
+      [change("add-learner", 4)],
+      "(n1@1, n2@1, n3@1, n4@2 learner)",
+    ],
+    ["a demote turns a voter into a learner", [change("demote", 3)], "(n1@1, n2@1, n3@1 learner)"],
+    ["a remove drops a voter", [change("remove", 3)], "(n1@1, n2@1)"],
+    [
+      "changing two voters enters joint consensus",
       [change("remove", 2), change("demote", 3)],
       "(n1@1, n3@1 learner) leaving (n1@1, n2@1, n3@1)",
     ],
-    ["refuses to add twice", [change("add", 3)], "node 3 is a member already"],
-    ["refuses to remove a stranger", [change("remove", 9)], "node 9 is not a member"],
-    ["refuses to promote a voter", [change("promote", 3)], "node 3 is a voter already"],
-    ["refuses an empty change", [], "the change is empty"],
+    ["adding an existing member is rejected", [change("add", 3)], "node 3 is already a member"],
+    ["removing a non-member is rejected", [change("remove", 9)], "node 9 is not a member"],
+    ["promoting a voter is rejected", [change("promote", 3)], "node 3 is already a voter"],
+    ["an empty change is rejected", [], "the change is empty"],
     [
-      "refuses two steps for one node",
+      "two steps for the same node are rejected",
       [change("demote", 3), change("remove", 3)],
-      "node 3 is changed twice",
+      "node 3 appears more than once in the change",
     ],
     [
-      "refuses to leave nobody",
+      "a change that leaves no voter is rejected",
       [change("remove", 1), change("remove", 2), change("demote", 3)],
       "no voter would be left",
     ],
@@ -61,16 +65,16 @@ describe("membership changes", () => {
   });
 
   test.each<[string, MembershipChange, string]>([
-    ["adds a node before the others", [change("add", 1)], "(n1@3 joining, n2@1, n5@2 learner)"],
-    ["refuses to promote a stranger", [change("promote", 9)], "node 9 is not a member"],
-    ["refuses to demote a stranger", [change("demote", 9)], "node 9 is not a member"],
-    ["refuses to demote a learner", [change("demote", 5)], "node 5 is a learner already"],
+    ["an added node is sorted by id", [change("add", 1)], "(n1@3 joining, n2@1, n5@2 learner)"],
+    ["promoting a non-member is rejected", [change("promote", 9)], "node 9 is not a member"],
+    ["demoting a non-member is rejected", [change("demote", 9)], "node 9 is not a member"],
+    ["demoting a learner is rejected", [change("demote", 5)], "node 5 is already a learner"],
     [
-      "replaces the only voter through joint consensus",
+      "replacing the only voter enters joint consensus",
       [change("remove", 2), change("promote", 5)],
       "(n5@2) leaving (n2@1)",
     ],
-  ])("of a voter and a learner: %s", (_, steps, expected) => {
+  ])("with one voter and one learner, %s", (_, steps, expected) => {
     const begun = applyChange(bootstrapMembership([nodeId(2)]), [change("add-learner", 5)]);
     if (!begun.ok) throw new Error(begun.detail);
     expect(outcome(begun.membership, steps)).toBe(expected);
@@ -78,26 +82,28 @@ describe("membership changes", () => {
     expect(result.ok && isJoint(result.membership)).toBe(expected.includes("leaving"));
   });
 
-  test("refuses a member more than the leader can note the acknowledgements of", () => {
+  test("a change that exceeds 64 members is rejected", () => {
     const many = bootstrapMembership(Array.from({ length: 63 }, (_, at) => nodeId(at + 1)));
     const full = applyChange(many, [change("add", 64)]);
     if (!full.ok) throw new Error(full.detail);
-    const refusal = "the group would have 65 members, and 64 is the most";
-    expect(outcome(full.membership, [change("add-learner", 65)])).toBe(refusal);
+    const rejection = "the group would have 65 members, but the maximum is 64";
+    expect(outcome(full.membership, [change("add-learner", 65)])).toBe(rejection);
     expect(outcome(full.membership, [change("remove", 64), change("add", 65)])).toContain("n65@3");
     // Outgoing voters count towards the limit until the joint change ends.
     const exchange = [change("remove", 1), change("remove", 2), change("add", 65)];
-    expect(outcome(full.membership, exchange)).toBe(refusal);
+    expect(outcome(full.membership, exchange)).toBe(rejection);
   });
 
-  test("refuses a new member when every incarnation was given", () => {
+  test("adding a member is rejected when all incarnation numbers are used", () => {
     const last = readmitMember(three, nodeId(3), incarnation(0xffff_fffe));
-    if (last === undefined) throw new Error("the last incarnation was to be had");
-    expect(outcome(last, [change("add", 4)])).toBe("no incarnation is left for node 4");
+    if (last === undefined) throw new Error("expected the last incarnation to be available");
+    expect(outcome(last, [change("add", 4)])).toBe(
+      "cannot add node 4: all incarnation numbers are used",
+    );
     expect(outcome(last, [change("remove", 3)])).toBe("(n1@1, n2@1)");
   });
 
-  test("a voter is one of the members or of those that leave", () => {
+  test("findVoter includes outgoing voters until the group leaves joint consensus", () => {
     const result = applyChange(three, [change("remove", 1), change("demote", 2)]);
     if (!result.ok) throw new Error(result.detail);
     const { membership } = result;
@@ -116,7 +122,7 @@ describe("membership changes", () => {
     ]);
   });
 
-  test("gives no incarnation twice, not even to a node that left and came back", () => {
+  test("a node that is removed and added again gets a new incarnation", () => {
     const without = applyChange(three, [change("remove", 3)]);
     if (!without.ok) throw new Error(without.detail);
     const back = applyChange(without.membership, [change("add", 3)]);
@@ -124,7 +130,7 @@ describe("membership changes", () => {
     expect(describeMembership(back.membership)).toBe("(n1@1, n2@1, n3@2 joining)");
   });
 
-  test("readmission takes the vote and gives an incarnation above all known ones", () => {
+  test("readmission demotes a voter and assigns an incarnation above all known ones", () => {
     const once = readmitMember(three, nodeId(3), incarnation(0));
     expect(once && describeMembership(once)).toBe("(n1@1, n2@1, n3@2 joining)");
     const claimed = readmitMember(three, nodeId(3), incarnation(9));
@@ -134,7 +140,7 @@ describe("membership changes", () => {
     expect(readmitMember(alone, nodeId(1), incarnation(0))).toBeUndefined();
   });
 
-  test("every majority before a change meets every majority after it, or the change is joint", () => {
+  test("a change is either joint, or every old majority overlaps every new majority", () => {
     const random = new Prng(3);
     for (let round = 0; round < 1_000; round++) {
       const size = random.between(1, 6);
@@ -155,11 +161,11 @@ describe("membership changes", () => {
   });
 });
 
-describe("memberships as bytes", () => {
+describe("membership encoding", () => {
   const joint = applyChange(three, [change("add", 9), change("remove", 1), change("remove", 2)]);
   const membership = joint.ok ? joint.membership : three;
 
-  test("come back as they were", () => {
+  test("a membership survives an encoding round trip", () => {
     expect(decodeMembership(encodeMembership(membership))).toEqual(membership);
     const at = { index: logIndex(77), membership };
     expect(decodeMembershipAt(encodeMembershipAt(at))).toEqual(at);
@@ -167,43 +173,51 @@ describe("memberships as bytes", () => {
 
   test.each([
     ["alone", decodeMembership, encodeMembership(membership)],
-    ["with an index", decodeMembershipAt, encodeMembershipAt({ index: logIndex(7), membership })],
-  ])("%s are nothing when cut, lengthened or of another version", (_, decode, bytes) => {
-    expect(decode(bytes)).toBeDefined();
-    for (let cut = 0; cut < bytes.length; cut++) {
-      expect(decode(bytes.subarray(0, cut))).toBeUndefined();
-    }
-    expect(decode(new Uint8Array([...bytes, 0]))).toBeUndefined();
-    const version = bytes.length - encodeMembership(membership).length;
-    expect(decode(bytes.map((byte, at) => (at === version ? 2 : byte)))).toBeUndefined();
-  });
+    ["with its index", decodeMembershipAt, encodeMembershipAt({ index: logIndex(7), membership })],
+  ])(
+    "a membership encoded %s fails to decode if truncated, extended or of an unknown version",
+    (_, decode, bytes) => {
+      expect(decode(bytes)).toBeDefined();
+      for (let cut = 0; cut < bytes.length; cut++) {
+        expect(decode(bytes.subarray(0, cut))).toBeUndefined();
+      }
+      expect(decode(new Uint8Array([...bytes, 0]))).toBeUndefined();
+      const version = bytes.length - encodeMembership(membership).length;
+      expect(decode(bytes.map((byte, at) => (at === version ? 2 : byte)))).toBeUndefined();
+    },
+  );
 
-  test("have at most 128 members and incarnations of 32 bits", () => {
-    const crowd = (size: number): Membership =>
+  test("decoding rejects more than 128 members, invalid ids or roles, and incarnations above 32 bits", () => {
+    const groupOfSize = (size: number): Membership =>
       bootstrapMembership(Array.from({ length: size }, (_, at) => nodeId(at + 1)));
-    expect(decodeMembership(encodeMembership(crowd(128)))).toEqual(crowd(128));
-    expect(decodeMembership(encodeMembership(crowd(129)))).toBeUndefined();
-    const bytesOf = (last: number, id: number, admission: number, role: number): Uint8Array => {
+    expect(decodeMembership(encodeMembership(groupOfSize(128)))).toEqual(groupOfSize(128));
+    expect(decodeMembership(encodeMembership(groupOfSize(129)))).toBeUndefined();
+    const bytesOf = (
+      last: number,
+      id: number,
+      memberIncarnation: number,
+      role: number,
+    ): Uint8Array => {
       const writer = new ByteWriter();
       writer.u8(1);
       writer.varint(last);
       writer.varint(1);
       writer.u16(id);
-      writer.varint(admission);
+      writer.varint(memberIncarnation);
       writer.u8(role);
       writer.varint(0);
       return writer.take();
     };
-    const most = 0xffff_ffff;
-    expect(decodeMembership(bytesOf(most, 7, most, 0))?.members[0]?.incarnation).toBe(most);
-    expect(decodeMembership(bytesOf(most + 1, 7, 1, 0))).toBeUndefined();
-    expect(decodeMembership(bytesOf(most, 7, most + 1, 0))).toBeUndefined();
+    const max = 0xffff_ffff;
+    expect(decodeMembership(bytesOf(max, 7, max, 0))?.members[0]?.incarnation).toBe(max);
+    expect(decodeMembership(bytesOf(max + 1, 7, 1, 0))).toBeUndefined();
+    expect(decodeMembership(bytesOf(max, 7, max + 1, 0))).toBeUndefined();
     expect(decodeMembership(bytesOf(1, 7, 0, 0))).toBeUndefined();
     expect(decodeMembership(bytesOf(1, 0, 1, 0))).toBeUndefined();
     expect(decodeMembership(bytesOf(1, 7, 1, 3))).toBeUndefined();
   });
 
-  test("name each node once, in order", () => {
+  test("decoding rejects members that are duplicated or out of order", () => {
     const [one, two] = three.members;
     if (one === undefined || two === undefined) return;
     for (const list of [
@@ -218,7 +232,7 @@ describe("memberships as bytes", () => {
     }
   });
 
-  test("of any kind never throw", () => {
+  test("decoding corrupt bytes never throws", () => {
     const random = new Prng(5);
     for (let round = 0; round < 5_000; round++) {
       const bytes = encodeMembership(membership);
@@ -229,8 +243,8 @@ describe("memberships as bytes", () => {
   });
 });
 
-describe("memberships in the log", () => {
-  test("an older one comes back when the log is cut", () => {
+describe("MembershipLog", () => {
+  test("truncating a membership entry restores the previous membership", () => {
     const log = new MembershipLog({ index: logIndex(0), membership: three });
     const next = { ...three, lastIncarnation: incarnation(2) };
     log.push({ index: logIndex(5), membership: next });
@@ -242,7 +256,7 @@ describe("memberships in the log", () => {
     expect(log.latest.membership).toBe(three);
   });
 
-  test("each is in force from its entry to the next", () => {
+  test("each membership applies from its own index up to the next membership entry", () => {
     const memberships = [0, 5, 9, 12].map((index) => ({
       index: logIndex(index),
       membership: { ...three, lastIncarnation: incarnation(index) },
@@ -259,7 +273,7 @@ describe("memberships in the log", () => {
     expect(at()).toEqual([7, 7, 7, 7, 7, 7, 7]);
   });
 
-  test("those that were replaced go when the log is compacted past their successor", () => {
+  test("compaction drops a membership once the log is compacted up to its successor", () => {
     const log = new MembershipLog({ index: logIndex(0), membership: three });
     const next = { ...three, lastIncarnation: incarnation(2) };
     log.push({ index: logIndex(5), membership: next });

@@ -27,13 +27,13 @@ export class MembershipLog {
   }
 
   push(entry: MembershipAt): void {
-    assert(entry.index > this.latest.index, "memberships ascend");
+    assert(entry.index > this.latest.index, "membership indexes must increase");
     this.#entries.push(entry);
   }
 
   /** Drops the memberships at or after `index`, which restores the previous one. */
   truncateFrom(index: number): void {
-    assert(this.at(0).index < index, "a committed membership was cut");
+    assert(this.at(0).index < index, "a committed membership must not be truncated");
     while (this.latest.index >= index) this.#entries.pop();
   }
 

@@ -42,8 +42,8 @@ function drawJoint(sets: VoterSets, matchOf: (member: Member) => number): string
   return `incoming\n${incoming}\noutgoing\n${outgoing}\nagreed ${jointIndex(sets, matchOf)}`;
 }
 
-describe("a majority", () => {
-  test("has the index that more than half reach", () => {
+describe("majority quorum", () => {
+  test("the quorum index is the highest index that more than half of the voters have", () => {
     const picture = drawMajority(voters(1, 2, 3), matchesOf({ 1: 10, 2: 7, 3: 2 }));
     expect(picture).toBe(
       [
@@ -54,7 +54,7 @@ describe("a majority", () => {
     );
   });
 
-  test("of four needs three", () => {
+  test("a quorum of four voters needs three", () => {
     const picture = drawMajority(voters(1, 2, 3, 4), matchesOf({ 1: 8, 2: 8, 3: 4, 4: 0 }));
     expect(picture).toBe(
       [
@@ -66,14 +66,14 @@ describe("a majority", () => {
     );
   });
 
-  test("of one is that one, and of none agrees to everything", () => {
+  test("a single voter is its own quorum, and an empty set agrees to everything", () => {
     expect(majorityIndex(voters(1), matchesOf({ 1: 3 }))).toBe(3);
     expect(majorityIndex([], matchesOf({}))).toBe(Number.POSITIVE_INFINITY);
     expect(majorityVote([], votesOf({}))).toBe("won");
     expect(drawMajority([], matchesOf({}))).toBe("(no voters: everything is agreed)");
   });
 
-  test("decides a vote as soon as the missing answers can't change it", () => {
+  test("an election is decided as soon as the missing votes cannot change the result", () => {
     const five = voters(1, 2, 3, 4, 5);
     expect(majorityVote(five, votesOf({ 1: true, 2: true }))).toBe("pending");
     expect(majorityVote(five, votesOf({ 1: true, 2: true, 3: true }))).toBe("won");
@@ -82,7 +82,7 @@ describe("a majority", () => {
     expect(majorityVote(voters(1, 2), votesOf({ 1: true, 2: false }))).toBe("lost");
   });
 
-  test("is the middle of the sorted matches", () => {
+  test("the quorum index is the median of the match indexes", () => {
     const random = new Prng(1);
     for (let round = 0; round < 2_000; round++) {
       const count = random.between(1, 9);
@@ -98,7 +98,7 @@ describe("a majority", () => {
 describe("joint consensus", () => {
   const sets = { incoming: voters(1, 4, 5), outgoing: voters(1, 2, 3) };
 
-  test("agrees where both halves do", () => {
+  test("the joint quorum index is the lower of the two majority indexes", () => {
     const picture = drawJoint(sets, matchesOf({ 1: 10, 2: 10, 3: 0, 4: 5, 5: 1 }));
     expect(picture).toBe(
       [
@@ -115,13 +115,13 @@ describe("joint consensus", () => {
     );
   });
 
-  test("is won by both halves and lost by one", () => {
+  test("a joint election is won only in both sets and is lost in either", () => {
     expect(jointVote(sets, votesOf({ 1: true, 4: true }))).toBe("pending");
     expect(jointVote(sets, votesOf({ 1: true, 4: true, 3: true }))).toBe("won");
     expect(jointVote(sets, votesOf({ 4: true, 5: true, 2: false, 3: false }))).toBe("lost");
   });
 
-  test("with an empty half is the other half alone", () => {
+  test("a joint quorum with an empty set behaves like a simple majority", () => {
     const alone = { incoming: voters(1, 2, 3), outgoing: [] };
     expect(jointIndex(alone, matchesOf({ 1: 3, 2: 2, 3: 1 }))).toBe(2);
     expect(jointHolds(alone, (member) => member.id !== 1)).toBe(true);

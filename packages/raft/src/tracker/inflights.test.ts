@@ -3,8 +3,8 @@ import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { Inflights } from "./inflights.ts";
 
-describe("appends in flight", () => {
-  test("agree with a plain list", () => {
+describe("Inflights", () => {
+  test("the count and bytes in flight match a plain list under random sends and acknowledgements", () => {
     const random = new Prng(11);
     const inflights = new Inflights();
     let list: { last: number; bytes: number }[] = [];
