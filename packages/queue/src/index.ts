@@ -24,7 +24,7 @@ export {
   bodyRecordLength,
   decodeBodyRecord,
   encodeBodyRecord,
-  isWholeBodyRecord,
+  isIntactBodyRecord,
   PLAIN_SENDER_START,
   readBodyRecord,
   readPlainRecord,
@@ -56,7 +56,7 @@ export type {
 } from "./commands/command.ts";
 export {
   attemptKeyBytes,
-  BURIED,
+  DEAD_LETTER_NOW,
   encodeAccept,
   encodeCancelMove,
   encodeConfirmQueue,
@@ -88,7 +88,7 @@ export {
   SENDS,
 } from "./commands/command.ts";
 export type { ValidateResult } from "./commands/command-walk.ts";
-export { promptMessages, validateCommand } from "./commands/command-walk.ts";
+export { countUndelayedMessages, validateCommand } from "./commands/command-walk.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
@@ -107,8 +107,8 @@ export type {
   MoveOutcome,
   Outcome,
   OutcomeSink,
-  RefusalReason,
-  RefusedOutcome,
+  RejectedOutcome,
+  RejectionReason,
   ReservedOutcome,
   SentOutcome,
   SessionOutcome,

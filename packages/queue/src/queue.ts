@@ -8,7 +8,7 @@ import {
   decodeTexts,
   encodeAttributes,
   encodeTexts,
-  presentTexts,
+  textsWithoutRemovals,
 } from "./commands/attributes.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
@@ -156,8 +156,8 @@ export function decodeQueue(
   queue.name = reader.text();
   queue.placement = reader.u32();
   queue.attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
-  const extra = presentTexts(decodeTexts(reader));
-  const tags = presentTexts(decodeTexts(reader));
+  const extra = textsWithoutRemovals(decodeTexts(reader));
+  const tags = textsWithoutRemovals(decodeTexts(reader));
   if (extra === undefined || tags === undefined) return undefined;
   queue.extra = extra;
   queue.tags = tags;

@@ -1,7 +1,7 @@
 /** A machine with many messages looks at few of them for what concerns few. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { BURIED, queueId } from "../src/index.ts";
+import { DEAD_LETTER_NOW, queueId } from "../src/index.ts";
 import { Page } from "../src/pages/page.ts";
 import { PageList } from "../src/pages/page-list.ts";
 import { PagePool } from "../src/pages/page-pool.ts";
@@ -58,7 +58,7 @@ test("dead letters that come back to their groups find their places in one walk"
   driver.run([{ op: "sendFifo", queue: 1, messages }]);
   // They go in the order of their sequences, one of each group in turn.
   const leases = leasesOf(driver, 1, 500, HOUR).sort(([a], [b]) => a - b);
-  const buried = leases.map(([sequence, token]): TestLease => [sequence, token, BURIED]);
+  const buried = leases.map(([sequence, token]): TestLease => [sequence, token, DEAD_LETTER_NOW]);
   driver.run([{ op: "fail", queue: 1, leases: buried }]);
   expect(driver.machine.describe(queueId(1))?.outbox).toBe(500);
   const looks = vi.spyOn(PagePool.prototype, "pageOf");

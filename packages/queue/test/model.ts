@@ -3,7 +3,7 @@
  * nothing of pages, wheels, bitmaps or bytes; only of messages and rules.
  */
 import type { QueueAttributes } from "../src/index.ts";
-import { BURIED, DEFAULT_ATTRIBUTES } from "../src/index.ts";
+import { DEAD_LETTER_NOW, DEFAULT_ATTRIBUTES } from "../src/index.ts";
 import { sizeClassOf, sizeOfClass } from "../src/pages/size-class.ts";
 import { failureOf, recordBytes, type TestCommand } from "./commands.ts";
 import type { PlainOutcome } from "./driver.ts";
@@ -547,7 +547,7 @@ export class Model {
     }
     if (op === "release") message.failure = "";
     if (op === "fail") message.failure = failureOf(lease.token);
-    const isBuried = op === "fail" && lease.ms === BURIED;
+    const isBuried = op === "fail" && lease.ms === DEAD_LETTER_NOW;
     const ms = isBuried ? 0 : lease.ms;
     const isExhausted = queue.fifo === undefined && this.#exhausted(queue, message);
     if (isExhausted || (isBuried && this.#policy(queue) !== undefined)) this.#move(queue, message);

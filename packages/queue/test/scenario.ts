@@ -4,7 +4,7 @@
  */
 import { groupId } from "@kqueuey/base";
 import fc from "fast-check";
-import { BURIED, type QueueAttributeChanges, queueId } from "../src/index.ts";
+import { DEAD_LETTER_NOW, type QueueAttributeChanges, queueId } from "../src/index.ts";
 import type { TestCommand, TestLease, TestRequest } from "./commands.ts";
 import { type PlainOutcome, WALL_AHEAD_MS } from "./driver.ts";
 
@@ -363,7 +363,15 @@ export class Scenario {
   /** Mostly leases given lately, by one queue; now and then ones that never were. */
   #settle(draw: Draw, op: Settling): TestCommand {
     const { a, b } = draw;
-    const times = [0, 1, 1_000, 1_500, 30_000, 43_200_000, ...(op === "fail" ? [BURIED] : [])];
+    const times = [
+      0,
+      1,
+      1_000,
+      1_500,
+      30_000,
+      43_200_000,
+      ...(op === "fail" ? [DEAD_LETTER_NOW] : []),
+    ];
     const recent = this.#leases.slice(-40);
     const first = recent[a % Math.max(1, recent.length)];
     if (first === undefined || b % 29 === 0) {

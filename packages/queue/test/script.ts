@@ -26,8 +26,8 @@
 import { groupId, logIndex } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import {
-  BURIED,
   bodyRecordsOf,
+  DEAD_LETTER_NOW,
   type QueueAttributeChanges,
   type QueueAttributes,
   QueueMachine,
@@ -243,7 +243,10 @@ export class Script {
       case "extend":
       case "release":
       case "fail": {
-        const leases = readLeases(words, words.includes("buried") ? BURIED : (ms("ms") ?? 0));
+        const leases = readLeases(
+          words,
+          words.includes("buried") ? DEAD_LETTER_NOW : (ms("ms") ?? 0),
+        );
         const revives = words.includes("revives");
         return { op: command.name, queue, leases, revives, failure: values.get("why") ?? "" };
       }

@@ -12,17 +12,17 @@ import { jointVote, voterSets } from "./quorum/joint.ts";
 import type { VoteResult } from "./quorum/majority.ts";
 import { becomeFollower, sendWhenDurable } from "./role.ts";
 import {
-  type Core,
-  drawElectionTimeout,
+  hasRecentLeader,
   inProbation,
   isPromotable,
-  leaderIsFresh,
+  type RaftCore,
+  resetElectionTimer,
   type Votes,
 } from "./state.ts";
 import type { Identity, Member } from "./types.ts";
 
 /** Starts a pre-vote, which checks whether this node could win an election. */
-export function startPreVote(core: Core): void {
+export function startPreVote(core: RaftCore): void {
   becomeFollower(core, core.term, 0);
   if (!isPromotable(core)) return;
   const votes: Votes = new Map([
@@ -44,7 +44,7 @@ export function startPreVote(core: Core): void {
 }
 
 /** Increments the term and requests votes. `transfer` is true if the leader requested this election. */
-export function campaign(core: Core, transfer: boolean): void {
+export function campaign(core: RaftCore, transfer: boolean): void {
   if (!isPromotable(core)) return;
   becomeFollower(core, term(core.term + 1), 0);
   core.vote = core.config.id;
@@ -64,7 +64,7 @@ export function campaign(core: Core, transfer: boolean): void {
 }
 
 /** Counts the candidate's own vote once it is durable. */
-export function countOwnVote(core: Core): void {
+export function countOwnVote(core: RaftCore): void {
   const { role, unstable } = core;
   if (role.kind !== "candidate" || role.votes.has(core.config.id)) return;
   const durable = unstable.durableHardState;
@@ -74,11 +74,11 @@ export function countOwnVote(core: Core): void {
 }
 
 /** Responds to a pre-vote request without changing the term or the vote. */
-export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {
+export function handlePreVoteRequest(core: RaftCore, message: PreVoteRequest): void {
   if (inProbation(core)) return;
   const granted =
     message.term > core.term &&
-    !leaderIsFresh(core) &&
+    !hasRecentLeader(core) &&
     core.log.isUpToDate(message.lastIndex, message.lastTerm) &&
     isTrusted(core, message.from, message.identity);
   sendWhenDurable(core, {
@@ -92,7 +92,7 @@ export function takePreVoteRequest(core: Core, message: PreVoteRequest): void {
 }
 
 /** Responds to a vote request. If the request had a higher term, the caller has already adopted it. */
-export function takeVoteRequest(core: Core, message: VoteRequest): void {
+export function handleVoteRequest(core: RaftCore, message: VoteRequest): void {
   if (inProbation(core)) return;
   const mayVote = core.vote === message.from || (core.vote === 0 && core.leader === 0);
   const granted =
@@ -103,7 +103,7 @@ export function takeVoteRequest(core: Core, message: VoteRequest): void {
   if (granted) {
     core.vote = message.from;
     // Restart the election timer so that the candidate has time to win.
-    drawElectionTimeout(core);
+    resetElectionTimer(core);
   }
   sendWhenDurable(core, {
     kind: "vote-response",
@@ -116,7 +116,11 @@ export function takeVoteRequest(core: Core, message: VoteRequest): void {
 }
 
 /** Records a vote or pre-vote response. The caller has checked the role and the term. */
-export function takeVote(core: Core, votes: Votes, message: PreVoteResponse | VoteResponse): void {
+export function recordVote(
+  core: RaftCore,
+  votes: Votes,
+  message: PreVoteResponse | VoteResponse,
+): void {
   const { identity } = message;
   if (!isTrusted(core, message.from, identity)) return;
   const before = votes.get(message.from);
@@ -126,7 +130,7 @@ export function takeVote(core: Core, votes: Votes, message: PreVoteResponse | Vo
   resolveElection(core, votes);
 }
 
-function resolveElection(core: Core, votes: Votes): void {
+function resolveElection(core: RaftCore, votes: Votes): void {
   switch (countVotes(core, votes)) {
     case "won":
       if (core.role.kind === "pre-candidate") campaign(core, false);
@@ -141,7 +145,7 @@ function resolveElection(core: Core, votes: Votes): void {
 }
 
 /** A vote counts only for the incarnation that cast it, which excludes votes cast before a disk was wiped. */
-function countVotes(core: Core, votes: Votes): VoteResult {
+function countVotes(core: RaftCore, votes: Votes): VoteResult {
   const sets = voterSets(core.memberships.latest.membership);
   return jointVote(sets, (member: Member) => {
     const vote = votes.get(member.id);
@@ -150,18 +154,18 @@ function countVotes(core: Core, votes: Votes): VoteResult {
 }
 
 /** Returns false if the log shows that the sender lost state. Such a node can neither vote nor be elected. */
-function isTrusted(core: Core, from: NodeId, identity: Identity): boolean {
+function isTrusted(core: RaftCore, from: NodeId, identity: Identity): boolean {
   const { members } = core.memberships.latest.membership;
   const member = members.find((candidate) => candidate.id === from);
   // A newer incarnation is acceptable: it means that this node's log is behind.
   if (member !== undefined && identity.incarnation < member.incarnation) return false;
-  const verdict = core.records.judge(from, identity);
+  const verdict = core.records.checkIdentity(from, identity);
   if (verdict === "amnesiac") core.amnesiacs.add(from);
   else core.amnesiacs.delete(from);
   return verdict === "trusted";
 }
 
-function otherVoters(core: Core): NodeId[] {
+function otherVoters(core: RaftCore): NodeId[] {
   const { incoming, outgoing } = voterSets(core.memberships.latest.membership);
   const ids = new Set<NodeId>();
   for (const member of [...incoming, ...outgoing]) ids.add(member.id);
@@ -169,7 +173,7 @@ function otherVoters(core: Core): NodeId[] {
   return [...ids].sort((a, b) => a - b);
 }
 
-function lastPosition(core: Core): Pick<VoteRequest, "lastIndex" | "lastTerm"> {
+function lastPosition(core: RaftCore): Pick<VoteRequest, "lastIndex" | "lastTerm"> {
   return {
     lastIndex: core.log.lastIndex as VoteRequest["lastIndex"],
     lastTerm: core.log.lastTerm as Term,

@@ -6,12 +6,12 @@ import { type LogIndex, logIndex, must, type Term } from "@kqueuey/base";
 import { decodeMembership } from "./confchange/codec.ts";
 import type { AppendRequest, Heartbeat, Readmit } from "./message.ts";
 import { sendWhenDurable } from "./role.ts";
-import { type Core, noteLeaderAlive } from "./state.ts";
+import { type RaftCore, recordLeaderContact } from "./state.ts";
 import type { Entry, MembershipAt } from "./types.ts";
 
 /** Handles AppendEntries: runs the consistency check, appends new entries and advances the commit index. */
-export function takeAppend(core: Core, message: AppendRequest): void {
-  noteLeaderAlive(core);
+export function handleAppendRequest(core: RaftCore, message: AppendRequest): void {
+  recordLeaderContact(core);
   if (core.installing !== undefined || !isWellFormed(message)) return;
   const { log } = core;
   const { prevIndex, entries } = message;
@@ -29,8 +29,8 @@ export function takeAppend(core: Core, message: AppendRequest): void {
 }
 
 /** Handles a heartbeat: resets the election timer, advances the commit index and responds. */
-export function takeHeartbeat(core: Core, message: Heartbeat): void {
-  noteLeaderAlive(core);
+export function handleHeartbeat(core: RaftCore, message: Heartbeat): void {
+  recordLeaderContact(core);
   commitTo(core, message.commit);
   sendWhenDurable(core, {
     kind: "heartbeat-response",
@@ -43,25 +43,25 @@ export function takeHeartbeat(core: Core, message: Heartbeat): void {
 }
 
 /** Adopts the incarnation that the leader assigned to this boot. It is persisted before any message carries it. */
-export function takeReadmit(core: Core, message: Readmit): void {
-  noteLeaderAlive(core);
+export function handleReadmit(core: RaftCore, message: Readmit): void {
+  recordLeaderContact(core);
   if (message.boot !== core.boot || message.incarnation <= core.incarnation) return;
   core.incarnation = message.incarnation;
   core.identity = { ...core.identity, incarnation: message.incarnation };
 }
 
 /** Acknowledges newly durable entries, once per write regardless of how many appends the write contained. */
-export function acknowledgeDurable(core: Core): void {
+export function acknowledgeDurable(core: RaftCore): void {
   const match = durableMatch(core);
   if (match > core.acknowledged) acknowledge(core, match);
 }
 
 /** Returns the highest index that is both durable and known to match the leader's log. */
-function durableMatch(core: Core): number {
+function durableMatch(core: RaftCore): number {
   return Math.min(core.verified, core.unstable.durableTo);
 }
 
-function acknowledge(core: Core, match: number): void {
+function acknowledge(core: RaftCore, match: number): void {
   if (core.leader === 0) return;
   core.acknowledged = match;
   sendWhenDurable(core, {
@@ -74,7 +74,7 @@ function acknowledge(core: Core, match: number): void {
   });
 }
 
-function reject(core: Core, message: AppendRequest): void {
+function reject(core: RaftCore, message: AppendRequest): void {
   const hint = core.log.lastWithTermAtMost(message.prevIndex, message.prevTerm);
   sendWhenDurable(core, {
     kind: "append-rejected",
@@ -93,13 +93,13 @@ function reject(core: Core, message: AppendRequest): void {
  * it has entries to write or apply. Any other entries are released only after they are committed or replaced, and the
  * leader may need this follower's acknowledgement for that.
  */
-function isBacklogFull({ log, unstable, config, applied, commit }: Core): boolean {
+function isBacklogFull({ log, unstable, config, applied, commit }: RaftCore): boolean {
   const isBehind = unstable.durableTo < log.lastIndex || applied < commit;
   return isBehind && log.tailBytes > config.backlogBytesMax;
 }
 
 /** Returns the length of the prefix of `entries` that the log already contains. */
-function countKnown(core: Core, entries: readonly Entry[]): number {
+function countKnown(core: RaftCore, entries: readonly Entry[]): number {
   let at = 0;
   for (const entry of entries) {
     if (entry.index >= core.log.baseIndex && !core.log.matches(entry.index, entry.term)) break;
@@ -109,7 +109,7 @@ function countKnown(core: Core, entries: readonly Entry[]): number {
 }
 
 /** Appends new entries, truncating any conflicting suffix. Returns false if the entries are invalid. */
-function appendNewEntries(core: Core, entries: readonly Entry[]): boolean {
+function appendNewEntries(core: RaftCore, entries: readonly Entry[]): boolean {
   const { log, unstable, memberships } = core;
   const from = must(entries[0], "the first new entry").index;
   if (from <= core.commit) return false;
@@ -137,7 +137,7 @@ function readMemberships(entries: readonly Entry[]): MembershipAt[] | undefined 
 }
 
 /** Advances the commit index, but only over verified entries, since an old suffix may differ from the leader's log. */
-function commitTo(core: Core, index: number): void {
+function commitTo(core: RaftCore, index: number): void {
   core.commit = Math.max(core.commit, Math.min(index, core.verified));
 }
 

@@ -1,7 +1,7 @@
 /** Builds the parts of a `Ready`, the next write and the next committed range, and trims the entry cache. */
 import { logIndex } from "@kqueuey/base";
 import type { CommittedRange, Ready } from "./ready.ts";
-import { type Core, hardStateOf } from "./state.ts";
+import { hardStateOf, type RaftCore } from "./state.ts";
 import type { Entry, HardState } from "./types.ts";
 import { sameHardState } from "./unstable.ts";
 
@@ -9,26 +9,26 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NOTHING_TO_WRITE = { writeId: undefined, hardState: undefined, entries: NO_ENTRIES } as const;
 
 /** Returns true if there are entries or a changed hard state to persist. */
-export function mustWrite(core: Core): boolean {
+export function mustWrite(core: RaftCore): boolean {
   return (
-    hasEntriesToWrite(core) || !sameHardState(hardStateOf(core), core.unstable.handedHardState)
+    hasEntriesToWrite(core) || !sameHardState(hardStateOf(core), core.unstable.submittedHardState)
   );
 }
 
 /** Returns the next write, if any, and marks it as in flight. */
-export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "entries"> {
+export function takeWrite(core: RaftCore): Pick<Ready, "writeId" | "hardState" | "entries"> {
   if (!mustWrite(core)) return NOTHING_TO_WRITE;
   const { unstable, log } = core;
   const entries = hasEntriesToWrite(core)
-    ? log.slice(unstable.handedTo + 1, log.lastIndex, Number.POSITIVE_INFINITY)
+    ? log.slice(unstable.submittedTo + 1, log.lastIndex, Number.POSITIVE_INFINITY)
     : NO_ENTRIES;
-  const upTo = unstable.handedTo + entries.length;
+  const upTo = unstable.submittedTo + entries.length;
   const current = hardStateToSave(core, upTo);
-  const before = unstable.handedHardState;
+  const before = unstable.submittedHardState;
   // The commit hint is saved only with other writes. If corruption left it too high, the first write corrects it.
   const hasChanged = !sameHardState(current, before) || current.commit !== before.commit;
   const hardState = hasChanged ? current : undefined;
-  const writeId = unstable.handOut(upTo, hardState ?? before, core.nowMs);
+  const writeId = unstable.submit(upTo, hardState ?? before, core.nowMs);
   return { writeId, hardState, entries };
 }
 
@@ -37,29 +37,29 @@ export function takeWrite(core: Core): Pick<Ready, "writeId" | "hardState" | "en
  * a restart applies whatever the log contains up to that index. While a snapshot installation holds new entries back,
  * the log on disk may still end in a stale suffix.
  */
-function hardStateToSave(core: Core, upTo: number): HardState {
+function hardStateToSave(core: RaftCore, upTo: number): HardState {
   const { term, vote, incarnation } = core;
   return { term, vote, incarnation, commit: logIndex(Math.min(core.commit, upTo)) };
 }
 
 /** Returns true if committed entries are ready to be passed to the driver. */
-export function mayApply(core: Core): boolean {
-  return core.installing === undefined && core.handedToApply < core.commit;
+export function mayApply(core: RaftCore): boolean {
+  return core.installing === undefined && core.applying < core.commit;
 }
 
 /** Returns the next committed range, if any. Its entries are empty if the driver must read them from storage. */
-export function takeCommitted(core: Core): CommittedRange | undefined {
+export function takeCommitted(core: RaftCore): CommittedRange | undefined {
   if (!mayApply(core)) return undefined;
   const { log, config } = core;
-  const from = logIndex(core.handedToApply + 1);
+  const from = logIndex(core.applying + 1);
   if (from < log.tailFirst) {
     const upTo = logIndex(Math.min(core.commit, log.tailFirst - 1));
-    core.handedToApply = upTo;
+    core.applying = upTo;
     return { from, upTo, entries: NO_ENTRIES };
   }
   const entries = log.slice(from, core.commit, config.applyBytesMax);
   const upTo = logIndex(from + entries.length - 1);
-  core.handedToApply = upTo;
+  core.applying = upTo;
   return { from, upTo, entries };
 }
 
@@ -70,7 +70,7 @@ const FOLLOWER_TAIL_FRACTION = 1 / 8;
  * Evicts durable, applied entries from memory down to the cache limit. A follower uses a smaller limit because only a
  * leader sends cached entries to other nodes.
  */
-export function trimLog(core: Core): void {
+export function trimLog(core: RaftCore): void {
   const { tailBytesMax } = core.config;
   const cacheBytesMax =
     core.role.kind === "leader" ? tailBytesMax : tailBytesMax * FOLLOWER_TAIL_FRACTION;
@@ -78,6 +78,6 @@ export function trimLog(core: Core): void {
 }
 
 /** Nothing is written to the log during a snapshot installation, which is about to replace it. */
-function hasEntriesToWrite(core: Core): boolean {
-  return core.installing === undefined && core.unstable.handedTo < core.log.lastIndex;
+function hasEntriesToWrite(core: RaftCore): boolean {
+  return core.installing === undefined && core.unstable.submittedTo < core.log.lastIndex;
 }

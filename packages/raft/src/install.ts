@@ -1,13 +1,13 @@
 /** Snapshot installation on a follower that is too far behind to catch up from the log (paper §7). */
 import { assert } from "@kqueuey/base";
-import { becomeFollower, forgetMatch } from "./role.ts";
-import type { Core } from "./state.ts";
+import { becomeFollower, resetMatch } from "./role.ts";
+import type { RaftCore } from "./state.ts";
 import type { SnapshotMeta } from "./types.ts";
 
 /**
  * Returns true if the snapshot is needed. Appending, applying and campaigning then pause until the installation ends.
  */
-export function beginInstall(core: Core, meta: SnapshotMeta): boolean {
+export function beginInstall(core: RaftCore, meta: SnapshotMeta): boolean {
   if (core.installing !== undefined || meta.index <= core.commit) return false;
   if (core.role.kind === "leader") return false;
   if (core.log.matches(meta.index, meta.term)) {
@@ -21,7 +21,7 @@ export function beginInstall(core: Core, meta: SnapshotMeta): boolean {
 }
 
 /** Replaces the log with the snapshot. No acknowledgement is sent: the leader probes from the snapshot's index. */
-export function finishInstall(core: Core): void {
+export function finishInstall(core: RaftCore): void {
   const meta = core.installing;
   assert(meta !== undefined, "no snapshot is being installed");
   core.installing = undefined;
@@ -32,6 +32,6 @@ export function finishInstall(core: Core): void {
   core.records.merge(meta.recorded);
   core.commit = meta.index;
   core.applied = meta.index;
-  core.handedToApply = meta.index;
-  forgetMatch(core);
+  core.applying = meta.index;
+  resetMatch(core);
 }

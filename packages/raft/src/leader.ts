@@ -5,20 +5,20 @@ import {
   appendMembership,
   bestSuccessor,
   broadcastHeartbeats,
+  hasReachableQuorum,
   isActive,
-  isHealthy,
-  membershipIsSettled,
+  membershipIsCommitted,
   sendTimeoutNow,
   tryTransfer,
 } from "./leadership.ts";
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from "./message.ts";
-import { acceptIdentity, expectNewcomer, proposeReadmission } from "./readmission.ts";
+import { acceptIdentity, expectNewMember, proposeReadmission } from "./readmission.ts";
 import {
   advanceCommit,
-  appendOwn,
-  takeAccepted,
-  takeRejected,
-  takeSignOfLife,
+  appendAsLeader,
+  recordAccepted,
+  recordRejected,
+  resumeAfterHeartbeat,
 } from "./replication.ts";
 import type {
   MembershipChange,
@@ -29,29 +29,37 @@ import type {
   TransferResult,
 } from "./results.ts";
 import { becomeFollower } from "./role.ts";
-import type { Core, Leadership } from "./state.ts";
+import type { LeaderState, RaftCore } from "./state.ts";
 import { becomeProbe, type Progress } from "./tracker/progress.ts";
 import type { Member } from "./types.ts";
 
 /** Handles an acknowledged append, which may advance the commit index or complete a transfer. */
-export function takeAppendAccepted(core: Core, lead: Leadership, message: AppendAccepted): void {
+export function handleAppendAccepted(
+  core: RaftCore,
+  lead: LeaderState,
+  message: AppendAccepted,
+): void {
   const progress = trustedSender(core, lead, message);
   if (progress === undefined || message.match > core.log.lastIndex) return;
-  takeAccepted(lead, progress, message);
-  commitMore(core, lead);
+  recordAccepted(lead, progress, message);
+  maybeCommit(core, lead);
   if (core.role.kind === "leader") tryTransfer(core, lead);
 }
 
 /** Handles a rejected append by probing from an earlier index. */
-export function takeAppendRejected(core: Core, lead: Leadership, message: AppendRejected): void {
+export function handleAppendRejected(
+  core: RaftCore,
+  lead: LeaderState,
+  message: AppendRejected,
+): void {
   const progress = trustedSender(core, lead, message);
-  if (progress !== undefined) takeRejected(core, { lead, progress }, message);
+  if (progress !== undefined) recordRejected(core, { lead, progress }, message);
 }
 
 /** Handles a heartbeat response, which confirms a read round and resumes stalled replication. */
-export function takeHeartbeatResponse(
-  core: Core,
-  lead: Leadership,
+export function handleHeartbeatResponse(
+  core: RaftCore,
+  lead: LeaderState,
   message: HeartbeatResponse,
 ): void {
   const progress = trustedSender(core, lead, message);
@@ -60,16 +68,16 @@ export function takeHeartbeatResponse(
     progress.round = Math.max(progress.round, message.round);
   }
   finishReads(core, lead);
-  takeSignOfLife(core, lead, progress);
+  resumeAfterHeartbeat(core, lead, progress);
 }
 
 /** Advances the commit index if possible, then continues any membership change that was waiting for it. */
-export function commitMore(core: Core, lead: Leadership): void {
+export function maybeCommit(core: RaftCore, lead: LeaderState): void {
   if (advanceCommit(core, lead)) advanceMembership(core, lead);
 }
 
 /** Runs the leader's timers: check-quorum, the transfer deadline, slow-disk detection and heartbeats. */
-export function tickLeader(core: Core, lead: Leadership): void {
+export function tickLeader(core: RaftCore, lead: LeaderState): void {
   const { config } = core;
   if (!lead.tracker.quorumHolds((progress) => isActive(core, progress))) {
     // Check-quorum: a leader that cannot reach a majority would only block clients (dissertation §6.2).
@@ -86,7 +94,7 @@ export function tickLeader(core: Core, lead: Leadership): void {
   }
   const waitingSinceMs = core.unstable.waitingSinceMs;
   if (waitingSinceMs !== undefined && core.nowMs - waitingSinceMs > config.electionTimeoutMaxMs) {
-    handOver(core, lead, "slow-disk");
+    transferToBestSuccessor(core, lead, "slow-disk");
   }
   if (core.nowMs >= lead.heartbeatDueMs) {
     lead.heartbeatDueMs = core.nowMs + config.heartbeatMs;
@@ -98,22 +106,26 @@ export function tickLeader(core: Core, lead: Leadership): void {
 }
 
 /** Appends one `commands` entry per item of `batch`, unless a transfer or the uncommitted limit prevents it. */
-export function propose(core: Core, lead: Leadership, batch: readonly Uint8Array[]): ProposeResult {
+export function propose(
+  core: RaftCore,
+  lead: LeaderState,
+  batch: readonly Uint8Array[],
+): ProposeResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
   if (lead.uncommittedBytes >= core.config.uncommittedBytesMax)
     return { ok: false, reason: "full" };
   const firstIndex = logIndex(core.log.lastIndex + 1);
-  for (const data of batch) appendOwn(core, lead, { kind: "commands", data });
+  for (const data of batch) appendAsLeader(core, lead, { kind: "commands", data });
   return { ok: true, firstIndex, term: core.term };
 }
 
 /** Queues a linearizable read for the next heartbeat round. */
-export function readIndex(lead: Leadership, context: number): ReadIndexResult {
+export function readIndex(lead: LeaderState, context: number): ReadIndexResult {
   return lead.reads.add(context) ? { ok: true } : { ok: false, reason: "full" };
 }
 
 /** Starts a heartbeat round for the queued reads, provided that an entry of this term is committed. */
-export function beginReads(core: Core, lead: Leadership): void {
+export function beginReads(core: RaftCore, lead: LeaderState): void {
   if (!lead.reads.roundDue || core.commit < lead.firstIndex) return;
   lead.reads.beginRound(core.commit);
   broadcastHeartbeats(core, lead);
@@ -121,12 +133,12 @@ export function beginReads(core: Core, lead: Leadership): void {
 }
 
 /** Returns true if `beginReads` would start a round. */
-export function readsAreDue(core: Core, lead: Leadership): boolean {
+export function readsAreDue(core: RaftCore, lead: LeaderState): boolean {
   return lead.reads.roundDue && core.commit >= lead.firstIndex;
 }
 
 /** Starts a leadership transfer to voter `to` (dissertation §3.10). */
-export function transferLeadership(core: Core, lead: Leadership, to: NodeId): TransferResult {
+export function transferLeadership(core: RaftCore, lead: LeaderState, to: NodeId): TransferResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
   if (to === core.config.id) return { ok: true, to };
   const isVoter = lead.tracker.voters.incoming.some((member) => member.id === to);
@@ -136,7 +148,11 @@ export function transferLeadership(core: Core, lead: Leadership, to: NodeId): Tr
 }
 
 /** Transfers leadership to the best successor. Except on shutdown, the leader steps down even if the transfer fails. */
-export function handOver(core: Core, lead: Leadership, reason: StepDownReason): TransferResult {
+export function transferToBestSuccessor(
+  core: RaftCore,
+  lead: LeaderState,
+  reason: StepDownReason,
+): TransferResult {
   if (lead.transfer !== undefined) return { ok: false, reason: "transferring" };
   // Unless the followers have committed entries that are not yet durable here, their disks are just as slow.
   if (reason === "slow-disk" && core.commit <= core.unstable.durableTo)
@@ -149,8 +165,8 @@ export function handOver(core: Core, lead: Leadership, reason: StepDownReason): 
 
 /** Validates a membership change and appends its entry. Only one change may be in progress. */
 export function changeMembership(
-  core: Core,
-  lead: Leadership,
+  core: RaftCore,
+  lead: LeaderState,
   change: MembershipChange,
 ): MembershipChangeResult {
   const reject = (
@@ -163,7 +179,7 @@ export function changeMembership(
   // The dissertation's original algorithm lacked this check, which made single-server changes unsafe.
   if (core.commit < lead.firstIndex)
     return reject("not-ready", "the leader has not committed an entry in its term yet");
-  if (!membershipIsSettled(core) || isJoint(membership)) {
+  if (!membershipIsCommitted(core) || isJoint(membership)) {
     return reject("in-progress", "the previous membership change is still in progress");
   }
   const outcome = applyChange(membership, change);
@@ -172,21 +188,21 @@ export function changeMembership(
     (step) => step.kind === "promote" && !hasCaughtUp(core, lead, step.id),
   );
   if (laggard !== undefined) return reject("lagging", `node ${laggard.id} has not caught up`);
-  if (!isHealthy(core, lead, outcome.membership)) {
+  if (!hasReachableQuorum(core, lead, outcome.membership)) {
     return reject("unhealthy", "too few of the resulting voters are reachable to form a quorum");
   }
   const { index, term } = appendMembership(core, lead, outcome.membership);
   for (const step of change) {
-    if (step.kind === "add" || step.kind === "add-learner") expectNewcomer(core, lead, step.id);
+    if (step.kind === "add" || step.kind === "add-learner") expectNewMember(core, lead, step.id);
   }
   return { ok: true, index, term, joint: isJoint(outcome.membership) };
 }
 
 /** Handles a closed connection to a follower. Appends in flight are lost, so the leader goes back to probing. */
-export function peerLost(lead: Leadership, id: NodeId): void {
+export function handlePeerDisconnected(lead: LeaderState, id: NodeId): void {
   const progress = lead.tracker.get(id);
   if (progress === undefined) return;
-  progress.isCut = true;
+  progress.isDisconnected = true;
   if (progress.state.kind !== "replicate") return;
   becomeProbe(progress, progress.match + 1);
   progress.state = { kind: "probe", paused: true };
@@ -196,9 +212,9 @@ export function peerLost(lead: Leadership, id: NodeId): void {
  * Performs the leader's automatic membership steps, one at a time: leaving joint consensus, stepping down after its own
  * removal, readmitting a node and promoting a joining member.
  */
-function advanceMembership(core: Core, lead: Leadership): void {
-  if (core.commit < lead.firstIndex || !membershipIsSettled(core)) return;
-  lead.tracker.forgetLeaving();
+function advanceMembership(core: RaftCore, lead: LeaderState): void {
+  if (core.commit < lead.firstIndex || !membershipIsCommitted(core)) return;
+  lead.tracker.dropLeaving();
   const { membership } = core.memberships.latest;
   if (isJoint(membership)) {
     appendMembership(core, lead, leaveJoint(membership));
@@ -212,7 +228,7 @@ function advanceMembership(core: Core, lead: Leadership): void {
   if (!proposeReadmission(core, lead)) promoteJoining(core, lead);
 }
 
-function promoteJoining(core: Core, lead: Leadership): void {
+function promoteJoining(core: RaftCore, lead: LeaderState): void {
   const { membership } = core.memberships.latest;
   const ready = membership.members.find(
     (member) => member.role === "joining" && hasCaughtUp(core, lead, member.id),
@@ -224,7 +240,7 @@ function promoteJoining(core: Core, lead: Leadership): void {
   appendMembership(core, lead, { ...membership, members });
 }
 
-function hasCaughtUp(core: Core, lead: Leadership, id: NodeId): boolean {
+function hasCaughtUp(core: RaftCore, lead: LeaderState, id: NodeId): boolean {
   const progress = lead.tracker.get(id);
   if (progress?.state.kind !== "replicate" || !isActive(core, progress)) return false;
   // Its responses no longer count, so as a voter it would only raise the quorum size.
@@ -234,7 +250,7 @@ function hasCaughtUp(core: Core, lead: Leadership, id: NodeId): boolean {
 }
 
 /** Steps down after this node was removed or became unfit to lead, and asks the best successor to campaign. */
-function stepDownNow(core: Core, lead: Leadership): void {
+function stepDownNow(core: RaftCore, lead: LeaderState): void {
   const best = bestSuccessor(core, lead);
   if (best !== undefined) sendTimeoutNow(core, best.id);
   becomeFollower(core, core.term, 0);
@@ -243,8 +259,8 @@ function stepDownNow(core: Core, lead: Leadership): void {
 }
 
 function beginTransfer(
-  core: Core,
-  lead: Leadership,
+  core: RaftCore,
+  lead: LeaderState,
   target: { readonly to: NodeId; readonly stepDown: boolean },
 ): void {
   const deadlineMs = core.nowMs + core.config.electionTimeoutMaxMs;
@@ -252,7 +268,7 @@ function beginTransfer(
   tryTransfer(core, lead);
 }
 
-function finishReads(core: Core, lead: Leadership): void {
+function finishReads(core: RaftCore, lead: LeaderState): void {
   const open = lead.reads.openRound;
   if (open === undefined) return;
   if (!lead.tracker.quorumHolds((progress) => progress.round >= open)) return;
@@ -261,8 +277,8 @@ function finishReads(core: Core, lead: Leadership): void {
 
 /** Returns the sender's progress if its response counts: it is a member with the right incarnation and intact state. */
 function trustedSender(
-  core: Core,
-  lead: Leadership,
+  core: RaftCore,
+  lead: LeaderState,
   message: AppendAccepted | AppendRejected | HeartbeatResponse,
 ): Progress | undefined {
   const progress = lead.tracker.get(message.from);

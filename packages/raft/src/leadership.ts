@@ -2,25 +2,25 @@
 import type { LogIndex, NodeId, Term } from "@kqueuey/base";
 import { encodeMembership } from "./confchange/codec.ts";
 import { jointHolds, voterSets } from "./quorum/joint.ts";
-import { Reads } from "./read-index.ts";
-import { appendOwn } from "./replication.ts";
+import { ReadIndexQueue } from "./read-index.ts";
+import { appendAsLeader } from "./replication.ts";
 import { send } from "./role.ts";
-import type { Core, Leadership } from "./state.ts";
+import type { LeaderState, RaftCore } from "./state.ts";
 import type { Progress } from "./tracker/progress.ts";
-import { Tracker } from "./tracker/tracker.ts";
+import { ProgressTracker } from "./tracker/tracker.ts";
 import type { Membership } from "./types.ts";
 
 const NO_DATA = new Uint8Array(0);
 
 /** Becomes leader and appends a no-op entry, whose commit establishes the commit index for this term (paper §8). */
-export function becomeLeader(core: Core): Leadership {
-  const tracker = new Tracker({
+export function becomeLeader(core: RaftCore): LeaderState {
+  const tracker = new ProgressTracker({
     id: core.config.id,
     durableTo: () => core.unstable.durableTo,
   });
-  const lead: Leadership = {
+  const lead: LeaderState = {
     tracker,
-    reads: new Reads(core.config.readsMax),
+    reads: new ReadIndexQueue(core.config.readsMax),
     admissions: new Map(),
     firstIndex: core.log.lastIndex + 1,
     heartbeatDueMs: core.nowMs,
@@ -28,36 +28,36 @@ export function becomeLeader(core: Core): Leadership {
     appendsDue: true,
     uncommittedBytes: 0,
   };
-  tracker.enter(core.memberships.latest.membership, core.log.lastIndex, core.nowMs);
+  tracker.applyMembership(core.memberships.latest.membership, core.log.lastIndex, core.nowMs);
   core.role = { kind: "leader", lead };
   core.leader = core.config.id;
-  appendOwn(core, lead, { kind: "noop", data: NO_DATA });
+  appendAsLeader(core, lead, { kind: "noop", data: NO_DATA });
   return lead;
 }
 
 /** Appends a membership entry, which takes effect immediately (paper §6). */
 export function appendMembership(
-  core: Core,
-  lead: Leadership,
+  core: RaftCore,
+  lead: LeaderState,
   membership: Membership,
 ): { readonly index: LogIndex; readonly term: Term } {
   const before = core.log.lastIndex;
-  const entry = appendOwn(core, lead, {
+  const entry = appendAsLeader(core, lead, {
     kind: "membership",
     data: encodeMembership(membership),
   });
   core.memberships.push({ index: entry.index, membership });
-  lead.tracker.enter(membership, before, core.nowMs);
+  lead.tracker.applyMembership(membership, before, core.nowMs);
   return { index: entry.index, term: entry.term };
 }
 
 /** Returns true if the latest membership entry is committed. */
-export function membershipIsSettled(core: Core): boolean {
+export function membershipIsCommitted(core: RaftCore): boolean {
   return core.memberships.latest.index <= core.commit;
 }
 
 /** Sends a heartbeat to every peer. It carries the number of the latest read round. */
-export function broadcastHeartbeats(core: Core, lead: Leadership): void {
+export function broadcastHeartbeats(core: RaftCore, lead: LeaderState): void {
   for (const progress of lead.tracker.peers) {
     send(core, {
       kind: "heartbeat",
@@ -71,7 +71,7 @@ export function broadcastHeartbeats(core: Core, lead: Leadership): void {
 }
 
 /** Sends TimeoutNow once the transfer target has the whole log. It is called again after each acknowledgement. */
-export function tryTransfer(core: Core, lead: Leadership): void {
+export function tryTransfer(core: RaftCore, lead: LeaderState): void {
   const { transfer } = lead;
   if (transfer === undefined || transfer.sent) return;
   const progress = lead.tracker.get(transfer.to);
@@ -81,36 +81,40 @@ export function tryTransfer(core: Core, lead: Leadership): void {
 }
 
 /** Tells `to` to start an election immediately. */
-export function sendTimeoutNow(core: Core, to: NodeId): void {
+export function sendTimeoutNow(core: RaftCore, to: NodeId): void {
   send(core, { kind: "timeout-now", from: core.config.id, to, term: core.term });
 }
 
 /** Returns the connected, recently active voter with the highest match index, if there is one. */
-export function bestSuccessor(core: Core, lead: Leadership): Progress | undefined {
+export function bestSuccessor(core: RaftCore, lead: LeaderState): Progress | undefined {
   let best: Progress | undefined;
   for (const { id } of lead.tracker.voters.incoming) {
     const progress = lead.tracker.get(id);
-    if (progress === undefined || progress.isCut || !isActive(core, progress)) continue;
+    if (progress === undefined || progress.isDisconnected || !isActive(core, progress)) continue;
     if (best === undefined || progress.match > best.match) best = progress;
   }
   return best;
 }
 
 /** Returns true if the peer responded within the maximum election timeout. */
-export function isActive(core: Core, progress: Progress): boolean {
+export function isActive(core: RaftCore, progress: Progress): boolean {
   return core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
 }
 
 /** Returns true if the reachable voters form a quorum of `membership`, so that a change to it can commit. */
-export function isHealthy(core: Core, lead: Leadership, membership: Membership): boolean {
+export function hasReachableQuorum(
+  core: RaftCore,
+  lead: LeaderState,
+  membership: Membership,
+): boolean {
   return jointHolds(voterSets(membership), (member) => {
     if (member.id === core.config.id) return true;
     const progress = lead.tracker.get(member.id);
     if (progress === undefined || progress.suspicion !== undefined) return false;
-    return !progress.isCut && isActive(core, progress);
+    return !progress.isDisconnected && isActive(core, progress);
   });
 }
 
-function heartbeatCommit(core: Core, progress: Progress): LogIndex {
+function heartbeatCommit(core: RaftCore, progress: Progress): LogIndex {
   return Math.min(core.commit, progress.match) as LogIndex;
 }

@@ -27,11 +27,11 @@ describe("MatchRecords", () => {
     ["an earlier incarnation is stale", identity(1, 200, 80), "stale"],
     ["an incarnation newer than the record is trusted", identity(3, 1, 0), "trusted"],
   ])("%s", (_, sender, verdict) => {
-    expect(records.judge(nodeId(3), sender)).toBe(verdict);
+    expect(records.checkIdentity(nodeId(3), sender)).toBe(verdict);
   });
 
   test("a node without a record is trusted", () => {
-    expect(records.judge(nodeId(4), identity(1, 1, 0))).toBe("trusted");
+    expect(records.checkIdentity(nodeId(4), identity(1, 1, 0))).toBe("trusted");
   });
 
   test("records are listed in order of node id", () => {

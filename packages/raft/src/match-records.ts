@@ -15,13 +15,13 @@ import type { Identity, Member, RecordedMatch } from "./types.ts";
  * - `stale`: it is from an earlier boot, which indicates a delayed message or a disk restored from an old copy.
  * - `amnesiac`: the node restarted with fewer entries than it had acknowledged.
  */
-export type Verdict = "trusted" | "stale" | "amnesiac";
+export type IdentityVerdict = "trusted" | "stale" | "amnesiac";
 
 /** Checks an identity against the recorded boot and match index of the same incarnation. */
-export function judge(
+export function checkIdentity(
   identity: Identity,
   known: { readonly boot: number; readonly match: number },
-): Verdict {
+): IdentityVerdict {
   if (identity.boot < known.boot) return "stale";
   if (identity.boot > known.boot && identity.bootLastIndex < known.match) return "amnesiac";
   return "trusted";
@@ -36,9 +36,9 @@ export function provenMatches(
   vector: readonly RecordedMatch[],
   {
     voters,
-    isOfItsTerm: isFromVectorTerm,
+    isFromVectorTerm,
     committed,
-  }: { voters: VoterSets; isOfItsTerm: (index: number) => boolean; committed: number },
+  }: { voters: VoterSets; isFromVectorTerm: (index: number) => boolean; committed: number },
 ): readonly RecordedMatch[] {
   const agreed = jointIndex(voters, ({ id, incarnation }) => {
     const record = vector.find((each) => each.node === id && each.incarnation === incarnation);
@@ -83,11 +83,11 @@ export class MatchRecords {
   }
 
   /** Checks the identity that `node` reports against its record. */
-  judge(node: NodeId, identity: Identity): Verdict {
+  checkIdentity(node: NodeId, identity: Identity): IdentityVerdict {
     const known = this.#records.get(node);
     if (known === undefined || identity.incarnation > known.incarnation) return "trusted";
     if (identity.incarnation < known.incarnation) return "stale";
-    return judge(identity, known);
+    return checkIdentity(identity, known);
   }
 
   /** Returns all records, ordered by node id. */

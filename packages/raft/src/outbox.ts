@@ -40,7 +40,7 @@ export class Outbox {
   }
 
   /** Drops pending reads and snapshots for followers on step-down, so they cannot interfere with the new leader's. */
-  dropForFollowers(): void {
+  dropFollowerRequests(): void {
     this.readEntries = [];
     this.sendSnapshots = [];
   }

@@ -11,30 +11,35 @@ import {
   type Random,
   unreachable,
 } from "@kqueuey/base";
-import { takePreVoteResponse, takeTimeoutNow, takeVoteResponse } from "./candidate.ts";
+import { handlePreVoteResponse, handleTimeoutNow, handleVoteResponse } from "./candidate.ts";
 import type { RaftConfig } from "./config.ts";
-import { countOwnVote, startPreVote, takePreVoteRequest, takeVoteRequest } from "./election.ts";
-import { acknowledgeDurable, takeAppend, takeHeartbeat, takeReadmit } from "./follower.ts";
+import { countOwnVote, handlePreVoteRequest, handleVoteRequest, startPreVote } from "./election.ts";
+import {
+  acknowledgeDurable,
+  handleAppendRequest,
+  handleHeartbeat,
+  handleReadmit,
+} from "./follower.ts";
 import { mayApply, mustWrite, takeCommitted, takeWrite, trimLog } from "./handout.ts";
 import { beginInstall, finishInstall } from "./install.ts";
 import {
   beginReads,
   changeMembership,
-  commitMore,
-  handOver,
-  peerLost,
+  handleAppendAccepted,
+  handleAppendRejected,
+  handleHeartbeatResponse,
+  handlePeerDisconnected,
+  maybeCommit,
   propose,
   readIndex,
   readsAreDue,
-  takeAppendAccepted,
-  takeAppendRejected,
-  takeHeartbeatResponse,
   tickLeader,
   transferLeadership,
+  transferToBestSuccessor,
 } from "./leader.ts";
 import type { RaftMessage } from "./message.ts";
 import type { EntriesRequest, Ready, SoftState } from "./ready.ts";
-import { sendAppends, takeEntriesRead, takeSnapshotSent } from "./replication.ts";
+import { handleEntriesRead, handleSnapshotSent, sendAppends } from "./replication.ts";
 import type {
   MembershipChange,
   MembershipChangeResult,
@@ -46,15 +51,15 @@ import type {
 } from "./results.ts";
 import { becomeFollower, followLeader, sendWhenDurable } from "./role.ts";
 import {
-  type Core,
   createCore,
-  type Leadership,
-  leaderIsFresh,
-  noteLeaderAlive,
-  provenBy,
+  hasRecentLeader,
+  type LeaderState,
+  provenRecords,
+  type RaftCore,
+  recordLeaderContact,
 } from "./state.ts";
 import { statusOf } from "./status.ts";
-import { successionRank } from "./succession.ts";
+import { failoverRank } from "./succession.ts";
 import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } from "./types.ts";
 
 /** A higher term from a peer must be corrupt: reaching it takes 8,900 years at one election per millisecond. */
@@ -64,7 +69,7 @@ const RECORDED_BOOT_MAX = 2 ** 48 - 1;
 
 /** One node's consensus state machine for one group. See index.ts for the driver's contract. */
 export class Raft {
-  readonly #core: Core;
+  readonly #core: RaftCore;
   #softState: SoftState;
 
   constructor(config: RaftConfig, initial: RaftInitial, random: Random) {
@@ -98,7 +103,7 @@ export class Raft {
   heardFrom(nowMs: MonotonicMs, id: NodeId): void {
     this.#advanceClock(nowMs);
     if (this.#core.leader === id && this.#core.role.kind === "follower")
-      noteLeaderAlive(this.#core);
+      recordLeaderContact(this.#core);
   }
 
   /**
@@ -109,11 +114,11 @@ export class Raft {
     const core = this.#core;
     this.#advanceClock(nowMs);
     if (core.role.kind === "leader") {
-      peerLost(core.role.lead, id);
+      handlePeerDisconnected(core.role.lead, id);
       return;
     }
     if (core.role.kind !== "follower" || core.leader !== id) return;
-    const rank = successionRank(core, id);
+    const rank = failoverRank(core, id);
     if (rank === undefined) return;
     core.leader = 0;
     // This node cannot campaign during an installation, but it has cleared the leader so that it can vote.
@@ -156,7 +161,7 @@ export class Raft {
    */
   stepDownFor(reason: StepDownReason): TransferResult {
     const lead = this.#leaderState();
-    return lead === undefined ? NOT_LEADER : handOver(this.#core, lead, reason);
+    return lead === undefined ? NOT_LEADER : transferToBestSuccessor(this.#core, lead, reason);
   }
 
   /** Reports that the write of `Ready.writeId` is durable. Writes complete in order, so all earlier ones are too. */
@@ -165,7 +170,7 @@ export class Raft {
     core.unstable.persisted(writeId, core.nowMs);
     core.outbox.release(writeId);
     countOwnVote(core);
-    if (core.role.kind === "leader") commitMore(core, core.role.lead);
+    if (core.role.kind === "leader") maybeCommit(core, core.role.lead);
     else acknowledgeDurable(core);
     trimLog(core);
   }
@@ -174,7 +179,7 @@ export class Raft {
   applied(index: LogIndex): void {
     const core = this.#core;
     assert(
-      index <= core.handedToApply,
+      index <= core.applying,
       "the applied index exceeds the committed entries that were returned",
     );
     core.applied = Math.max(core.applied, index);
@@ -188,14 +193,14 @@ export class Raft {
   entriesRead(request: EntriesRequest, result: readonly Entry[] | "compacted"): void {
     const lead = this.#leaderState();
     if (lead === undefined || request.term !== this.#core.term) return;
-    takeEntriesRead(this.#core, { lead, request }, result);
+    handleEntriesRead(this.#core, { lead, request }, result);
   }
 
   /** Responds to `Ready.sendSnapshots` with the index of the snapshot that `to` installed, or undefined on failure. */
   snapshotSent(to: NodeId, index: LogIndex | undefined): void {
     const lead = this.#leaderState();
     const progress = lead?.tracker.get(to);
-    if (lead !== undefined && progress !== undefined) takeSnapshotSent(lead, progress, index);
+    if (lead !== undefined && progress !== undefined) handleSnapshotSent(lead, progress, index);
   }
 
   /**
@@ -261,8 +266,8 @@ export class Raft {
    * wait, because a node on a stale disk may request or cast a vote before the entry is applied. Call it again when the
    * entry is applied, since the vector may prove more by then.
    */
-  noteVector(entry: Pick<Entry, "index" | "term">, vector: readonly RecordedMatch[]): void {
-    this.#core.records.merge(provenBy(vector, entry, this.#core));
+  recordMatchVector(entry: Pick<Entry, "index" | "term">, vector: readonly RecordedMatch[]): void {
+    this.#core.records.merge(provenRecords(vector, entry, this.#core));
   }
 
   /** Returns the accumulated match records, ordered by node id. Checkpoints store them for the next start. */
@@ -332,7 +337,7 @@ export class Raft {
     return statusOf(this.#core);
   }
 
-  #leaderState(): Leadership | undefined {
+  #leaderState(): LeaderState | undefined {
     const { role } = this.#core;
     return role.kind === "leader" ? role.lead : undefined;
   }
@@ -353,7 +358,7 @@ export class Raft {
         break;
       case "vote-request":
         // A node that cannot hear the leader must not be able to depose it (dissertation §4.2.3).
-        if (leaderIsFresh(core) && !message.transfer) return false;
+        if (hasRecentLeader(core) && !message.transfer) return false;
         break;
       case "append-request":
       case "heartbeat":
@@ -376,10 +381,10 @@ export class Raft {
     const core = this.#core;
     switch (message.kind) {
       case "pre-vote-request":
-        takePreVoteRequest(core, message);
+        handlePreVoteRequest(core, message);
         return;
       case "vote-request":
-        takeVoteRequest(core, message);
+        handleVoteRequest(core, message);
         return;
       case "append-request":
       case "heartbeat":
@@ -409,16 +414,16 @@ export class Raft {
     const { role } = core;
     switch (message.kind) {
       case "pre-vote-request":
-        takePreVoteRequest(core, message);
+        handlePreVoteRequest(core, message);
         return;
       case "pre-vote-response":
-        takePreVoteResponse(core, message);
+        handlePreVoteResponse(core, message);
         return;
       case "vote-request":
-        takeVoteRequest(core, message);
+        handleVoteRequest(core, message);
         return;
       case "vote-response":
-        takeVoteResponse(core, message);
+        handleVoteResponse(core, message);
         return;
       case "append-request":
       case "heartbeat":
@@ -426,21 +431,21 @@ export class Raft {
         // A term has only one leader, so a leader ignores any other node that claims its term.
         if (role.kind === "leader") return;
         followLeader(core, message.from);
-        if (message.kind === "append-request") takeAppend(core, message);
-        else if (message.kind === "heartbeat") takeHeartbeat(core, message);
-        else takeReadmit(core, message);
+        if (message.kind === "append-request") handleAppendRequest(core, message);
+        else if (message.kind === "heartbeat") handleHeartbeat(core, message);
+        else handleReadmit(core, message);
         return;
       case "timeout-now":
-        if (role.kind !== "leader" && core.installing === undefined) takeTimeoutNow(core);
+        if (role.kind !== "leader" && core.installing === undefined) handleTimeoutNow(core);
         return;
       case "append-accepted":
-        if (role.kind === "leader") takeAppendAccepted(core, role.lead, message);
+        if (role.kind === "leader") handleAppendAccepted(core, role.lead, message);
         return;
       case "append-rejected":
-        if (role.kind === "leader") takeAppendRejected(core, role.lead, message);
+        if (role.kind === "leader") handleAppendRejected(core, role.lead, message);
         return;
       case "heartbeat-response":
-        if (role.kind === "leader") takeHeartbeatResponse(core, role.lead, message);
+        if (role.kind === "leader") handleHeartbeatResponse(core, role.lead, message);
         return;
     }
     unreachable(message);

@@ -14,7 +14,7 @@ interface Round {
 }
 
 /** Batches a leader's pending reads into heartbeat rounds, one round at a time. */
-export class Reads {
+export class ReadIndexQueue {
   readonly #max: number;
   #waiting: number[] = [];
   #round: Round | undefined;

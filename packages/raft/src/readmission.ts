@@ -14,28 +14,28 @@
  */
 import { must, type NodeId } from "@kqueuey/base";
 import { readmitMember } from "./confchange/change.ts";
-import { appendMembership, isHealthy } from "./leadership.ts";
-import { judge } from "./match-records.ts";
+import { appendMembership, hasReachableQuorum } from "./leadership.ts";
+import { checkIdentity } from "./match-records.ts";
 import { send } from "./role.ts";
-import type { Core, Leadership } from "./state.ts";
+import type { LeaderState, RaftCore } from "./state.ts";
 import { becomeProbe, type Progress } from "./tracker/progress.ts";
 import type { Identity } from "./types.ts";
 
 /** Returns true if a response with this identity counts. Otherwise it may mark the sender as suspect. */
 export function acceptIdentity(
-  core: Core,
-  context: { readonly lead: Leadership; readonly progress: Progress },
+  core: RaftCore,
+  context: { readonly lead: LeaderState; readonly progress: Progress },
   identity: Identity,
 ): boolean {
   const { progress } = context;
   if (isTrustedIdentity(core, progress, identity)) {
     progress.suspicion = undefined;
     progress.heardMs = core.nowMs;
-    progress.isCut = false;
+    progress.isDisconnected = false;
     if (progress.boot !== identity.boot) {
       // The follower restarted, so the appends in flight are lost and its log must be probed again.
       const isFirst = progress.boot === 0;
-      progress.bootBefore = progress.boot;
+      progress.previousBoot = progress.boot;
       progress.boot = identity.boot;
       const { state, match, next } = progress;
       // A probe continues from its position, because `match` is meaningless before the first acknowledgement.
@@ -49,7 +49,7 @@ export function acceptIdentity(
   const isSameAdmission = identity.incarnation === progress.incarnation;
   if (identity.boot === progress.boot && !isSameAdmission) return false;
   // A delayed message from the previous boot. Boot numbers are random, so a restored disk cannot reuse it.
-  if (identity.boot === progress.bootBefore) return false;
+  if (identity.boot === progress.previousBoot) return false;
   if (!offerAdmission(core, context, identity)) {
     const sinceMs = progress.suspicion?.sinceMs ?? core.nowMs;
     const { boot, incarnation } = identity;
@@ -59,7 +59,7 @@ export function acceptIdentity(
 }
 
 /** Proposes a new incarnation for one member that has been suspect long enough. Returns false if there is none. */
-export function proposeReadmission(core: Core, lead: Leadership): boolean {
+export function proposeReadmission(core: RaftCore, lead: LeaderState): boolean {
   const { membership } = core.memberships.latest;
   for (const progress of lead.tracker.peers) {
     const { suspicion } = progress;
@@ -71,7 +71,7 @@ export function proposeReadmission(core: Core, lead: Leadership): boolean {
     const next = readmitMember(membership, progress.id, suspicion.incarnation);
     // The entry takes effect before it commits. Without a quorum, it would stop a node that is trusted again from
     // voting.
-    if (next === undefined || !isHealthy(core, lead, next)) continue;
+    if (next === undefined || !hasReachableQuorum(core, lead, next)) continue;
     const { index } = appendMembership(core, lead, next);
     lead.admissions.set(progress.id, {
       incarnation: next.lastIncarnation,
@@ -84,23 +84,23 @@ export function proposeReadmission(core: Core, lead: Leadership): boolean {
 }
 
 /** Prepares the admission of a new member. Its boot number is unknown, so the first boot that responds gets it. */
-export function expectNewcomer(core: Core, lead: Leadership, id: NodeId): void {
+export function expectNewMember(core: RaftCore, lead: LeaderState, id: NodeId): void {
   const { index, membership } = core.memberships.latest;
   const known = membership.members.find((candidate) => candidate.id === id);
   const member = must(known, "the member that was just added");
   lead.admissions.set(id, { incarnation: member.incarnation, boot: undefined, index });
 }
 
-function isTrustedIdentity(core: Core, progress: Progress, identity: Identity): boolean {
+function isTrustedIdentity(core: RaftCore, progress: Progress, identity: Identity): boolean {
   if (identity.incarnation !== progress.incarnation) return false;
-  if (core.records.judge(progress.id, identity) !== "trusted") return false;
-  return judge(identity, progress) === "trusted";
+  if (core.records.checkIdentity(progress.id, identity) !== "trusted") return false;
+  return checkIdentity(identity, progress) === "trusted";
 }
 
 /** Sends `readmit` once the admission of this boot is committed. Returns true if this boot has an admission. */
 function offerAdmission(
-  core: Core,
-  context: { readonly lead: Leadership; readonly progress: Progress },
+  core: RaftCore,
+  context: { readonly lead: LeaderState; readonly progress: Progress },
   identity: Identity,
 ): boolean {
   const { lead, progress } = context;

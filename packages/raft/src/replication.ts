@@ -8,7 +8,7 @@ import { entryBytes } from "./log.ts";
 import type { AppendAccepted, AppendRejected } from "./message.ts";
 import type { EntriesRequest } from "./ready.ts";
 import { send } from "./role.ts";
-import type { Core, Leadership } from "./state.ts";
+import type { LeaderState, RaftCore } from "./state.ts";
 import {
   becomeProbe,
   becomeReplicate,
@@ -19,9 +19,9 @@ import {
 import type { Entry, EntryKind } from "./types.ts";
 
 /** Appends an entry of the current term to the leader's log. */
-export function appendOwn(
-  core: Core,
-  lead: Leadership,
+export function appendAsLeader(
+  core: RaftCore,
+  lead: LeaderState,
   content: { readonly kind: EntryKind; readonly data: Uint8Array },
 ): Entry {
   const entry: Entry = {
@@ -37,7 +37,7 @@ export function appendOwn(
 }
 
 /** Sends each follower as many entries as its flow-control window allows. */
-export function sendAppends(core: Core, lead: Leadership): void {
+export function sendAppends(core: RaftCore, lead: LeaderState): void {
   lead.appendsDue = false;
   for (const progress of lead.tracker.peers) sendTo(core, progress);
 }
@@ -47,7 +47,7 @@ export function sendAppends(core: Core, lead: Leadership): void {
  * current term. Entries of earlier terms are only committed indirectly (paper §5.4.2, figure 8). Returns true if the
  * commit index changed.
  */
-export function advanceCommit(core: Core, lead: Leadership): boolean {
+export function advanceCommit(core: RaftCore, lead: LeaderState): boolean {
   const index = lead.tracker.quorumIndex();
   if (index <= core.commit || core.log.termAt(index) !== core.term) return false;
   for (let at = Math.max(core.commit + 1, lead.firstIndex); at <= index; at++) {
@@ -58,8 +58,8 @@ export function advanceCommit(core: Core, lead: Leadership): boolean {
 }
 
 /** Updates a follower's progress after it acknowledged the entries up to `match`. */
-export function takeAccepted(
-  lead: Leadership,
+export function recordAccepted(
+  lead: LeaderState,
   progress: Progress,
   { match }: AppendAccepted,
 ): void {
@@ -82,9 +82,9 @@ export function takeAccepted(
 }
 
 /** Moves a follower's `next` index back after it rejected an append, ignoring stale rejections. */
-export function takeRejected(
-  core: Core,
-  context: { readonly lead: Leadership; readonly progress: Progress },
+export function recordRejected(
+  core: RaftCore,
+  context: { readonly lead: LeaderState; readonly progress: Progress },
   message: AppendRejected,
 ): void {
   const { lead, progress } = context;
@@ -106,7 +106,7 @@ export function takeRejected(
 }
 
 /** Resumes stalled replication after a heartbeat response, by which time earlier appends have arrived or are lost. */
-export function takeSignOfLife(core: Core, lead: Leadership, progress: Progress): void {
+export function resumeAfterHeartbeat(core: RaftCore, lead: LeaderState, progress: Progress): void {
   const { state } = progress;
   if (state.kind === "probe") {
     // Reads trigger frequent heartbeats. A probe after each would flood the link while the first is being written.
@@ -127,9 +127,9 @@ export function takeSignOfLife(core: Core, lead: Leadership, progress: Progress)
 }
 
 /** Sends the entries that storage read for a lagging follower, or requests a snapshot if they were compacted. */
-export function takeEntriesRead(
-  core: Core,
-  context: { readonly lead: Leadership; readonly request: EntriesRequest },
+export function handleEntriesRead(
+  core: RaftCore,
+  context: { readonly lead: LeaderState; readonly request: EntriesRequest },
   result: readonly Entry[] | "compacted",
 ): void {
   const { lead, request } = context;
@@ -148,8 +148,8 @@ export function takeEntriesRead(
 }
 
 /** Resumes probing after a snapshot transfer. `index` is the installed index, or undefined if the transfer failed. */
-export function takeSnapshotSent(
-  lead: Leadership,
+export function handleSnapshotSent(
+  lead: LeaderState,
   progress: Progress,
   index: number | undefined,
 ): void {
@@ -160,7 +160,7 @@ export function takeSnapshotSent(
   lead.appendsDue = true;
 }
 
-function sendTo(core: Core, progress: Progress): void {
+function sendTo(core: RaftCore, progress: Progress): void {
   const { state } = progress;
   if (state.kind === "snapshot") return;
   if (state.kind === "probe" && state.paused) return;
@@ -184,7 +184,7 @@ function sendTo(core: Core, progress: Progress): void {
 }
 
 /** Sends one append to test whether the logs match. It includes entries if they are cached. */
-function sendProbe(core: Core, progress: Progress): void {
+function sendProbe(core: RaftCore, progress: Progress): void {
   const { log, config } = core;
   if (progress.next > log.lastIndex || progress.next < log.tailFirst) {
     sendAppend(core, progress, NO_ENTRIES);
@@ -193,7 +193,7 @@ function sendProbe(core: Core, progress: Progress): void {
   sendAppend(core, progress, log.slice(progress.next, log.lastIndex, config.frameBytesMax));
 }
 
-function sendFrame(core: Core, progress: Progress, state: Replicate): void {
+function sendFrame(core: RaftCore, progress: Progress, state: Replicate): void {
   const { log, config } = core;
   const upTo = Math.min(log.lastIndex, progress.match + config.windowEntriesMax);
   const entries = log.slice(progress.next, upTo, config.frameBytesMax);
@@ -203,7 +203,7 @@ function sendFrame(core: Core, progress: Progress, state: Replicate): void {
 
 /** Splits entries that were read from storage into frames and sends them. */
 function sendFrames(
-  core: Core,
+  core: RaftCore,
   to: { readonly progress: Progress; readonly state: Replicate },
   entries: readonly Entry[],
 ): void {
@@ -234,7 +234,7 @@ function recordSent(progress: Progress, state: Replicate, entries: readonly Entr
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-function sendAppend(core: Core, progress: Progress, entries: readonly Entry[]): void {
+function sendAppend(core: RaftCore, progress: Progress, entries: readonly Entry[]): void {
   const prevIndex = progress.next - 1;
   send(core, {
     kind: "append-request",
@@ -248,17 +248,17 @@ function sendAppend(core: Core, progress: Progress, entries: readonly Entry[]): 
   });
 }
 
-function termOf(core: Core, index: number): Term {
+function termOf(core: RaftCore, index: number): Term {
   return term(must(core.log.termAt(index), "the entry that precedes an append"));
 }
 
-function hasWindowSpace(core: Core, progress: Progress, state: Replicate): boolean {
+function hasWindowSpace(core: RaftCore, progress: Progress, state: Replicate): boolean {
   const { windowBytesMax, windowEntriesMax } = core.config;
   if (state.inflights.bytes >= windowBytesMax) return false;
   return progress.next - 1 - progress.match < windowEntriesMax;
 }
 
-function requestEntries(core: Core, progress: Progress, state: Replicate): void {
+function requestEntries(core: RaftCore, progress: Progress, state: Replicate): void {
   if (progress.reading) return;
   progress.reading = true;
   const { config, log } = core;
@@ -273,7 +273,7 @@ function requestEntries(core: Core, progress: Progress, state: Replicate): void 
 }
 
 /** Requests a snapshot for a follower that needs compacted entries, but only if the follower is responsive. */
-function requestSnapshot(core: Core, progress: Progress): void {
+function requestSnapshot(core: RaftCore, progress: Progress): void {
   const isResponsive = core.nowMs - progress.heardMs < core.config.electionTimeoutMaxMs;
   if (!isResponsive) {
     progress.state = { kind: "probe", paused: true };

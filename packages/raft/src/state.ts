@@ -24,8 +24,8 @@ import { RaftLog } from "./log.ts";
 import { MatchRecords, provenMatches } from "./match-records.ts";
 import { Outbox } from "./outbox.ts";
 import { voterSets } from "./quorum/joint.ts";
-import type { Reads } from "./read-index.ts";
-import type { Tracker } from "./tracker/tracker.ts";
+import type { ReadIndexQueue } from "./read-index.ts";
+import type { ProgressTracker } from "./tracker/tracker.ts";
 import type {
   HardState,
   Identity,
@@ -65,9 +65,9 @@ export interface Admission {
 }
 
 /** The state that only a leader has. It is discarded on step-down. */
-export interface Leadership {
-  readonly tracker: Tracker;
-  readonly reads: Reads;
+export interface LeaderState {
+  readonly tracker: ProgressTracker;
+  readonly reads: ReadIndexQueue;
   readonly admissions: Map<NodeId, Admission>;
   /** The index of this term's no-op entry. Reads and membership changes wait until it is committed. */
   readonly firstIndex: number;
@@ -84,10 +84,10 @@ export type Role =
   | { readonly kind: "follower" }
   | { readonly kind: "pre-candidate"; readonly votes: Votes }
   | { readonly kind: "candidate"; readonly votes: Votes }
-  | { readonly kind: "leader"; readonly lead: Leadership };
+  | { readonly kind: "leader"; readonly lead: LeaderState };
 
 /** The complete Raft state of one node. */
-export interface Core {
+export interface RaftCore {
   readonly config: RaftConfig;
   readonly random: Random;
   readonly boot: number;
@@ -110,7 +110,7 @@ export interface Core {
   /** The applied index, as reported by the driver. */
   applied: number;
   /** The highest committed index that was passed to the driver to apply. */
-  handedToApply: number;
+  applying: number;
   /** The highest index known to match the current leader's log. A follower never commits beyond it. */
   verified: number;
   /** The highest index that was acknowledged to the current leader. */
@@ -131,14 +131,14 @@ export interface Core {
  * committed vector needs this check. A leader that lacked the entry may have overwritten entries that the vector covers
  * before a later leader committed it, so a healthy node may have restarted with a shorter log.
  */
-export function provenBy(
+export function provenRecords(
   vector: readonly RecordedMatch[],
   entry: { readonly index: number; readonly term: number },
-  { log, memberships, commit, term }: Pick<Core, "log" | "memberships" | "commit" | "term">,
+  { log, memberships, commit, term }: Pick<RaftCore, "log" | "memberships" | "commit" | "term">,
 ): readonly RecordedMatch[] {
   return provenMatches(vector, {
     voters: voterSets(memberships.at(entry.index).membership),
-    isOfItsTerm: (at) => log.termAt(at) === entry.term,
+    isFromVectorTerm: (at) => log.termAt(at) === entry.term,
     // The commit index proves nothing if the entry was replaced here, or if a later leader may have lacked it.
     committed:
       log.matches(entry.index, entry.term) && log.hasTermsAfter(entry.term, term) ? commit : 0,
@@ -146,7 +146,7 @@ export function provenBy(
 }
 
 /** Creates the state of a recovered node: a follower that knows no leader. */
-export function createCore(config: RaftConfig, initial: RaftInitial, random: Random): Core {
+export function createCore(config: RaftConfig, initial: RaftInitial, random: Random): RaftCore {
   const { hardState } = initial;
   const ownIncarnation = initial.probation ? incarnation(0) : hardState.incarnation;
   const log = new RaftLog(initial.base, initial.termRuns, {
@@ -180,9 +180,9 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
       index,
       term: must(log.termAt(index), "the term of the newest match vector's entry"),
     };
-    records.merge(provenBy(vector, entry, { log, memberships, commit, term: ownTerm }));
+    records.merge(provenRecords(vector, entry, { log, memberships, commit, term: ownTerm }));
   }
-  const core: Core = {
+  const core: RaftCore = {
     config,
     random,
     boot: initial.boot,
@@ -201,7 +201,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     role: { kind: "follower" },
     commit,
     applied: initial.applied,
-    handedToApply: initial.applied,
+    applying: initial.applied,
     verified: 0,
     acknowledged: 0,
     leaderHeardMs: Number.NEGATIVE_INFINITY,
@@ -210,12 +210,12 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     installing: undefined,
     identity: { incarnation: ownIncarnation, boot: initial.boot, bootLastIndex: initial.lastIndex },
   };
-  drawElectionTimeout(core);
+  resetElectionTimer(core);
   return core;
 }
 
 /** Returns the current in-memory hard state. */
-export function hardStateOf(core: Core): HardState {
+export function hardStateOf(core: RaftCore): HardState {
   return {
     term: core.term,
     vote: core.vote,
@@ -225,7 +225,7 @@ export function hardStateOf(core: Core): HardState {
 }
 
 /** Returns true while this node has no incarnation, and therefore neither votes nor counts towards a quorum. */
-export function inProbation(core: Core): boolean {
+export function inProbation(core: RaftCore): boolean {
   return core.incarnation === 0;
 }
 
@@ -234,14 +234,14 @@ export function inProbation(core: Core): boolean {
  * may while the entry that demotes or removes it is uncommitted, without counting its own vote: it may have the only
  * up-to-date log, and the group then needs it to complete the change (dissertation §4.2.2).
  */
-export function isPromotable(core: Core): boolean {
+export function isPromotable(core: RaftCore): boolean {
   const { latest } = core.memberships;
   if (isOwnVoter(core, latest.membership)) return true;
   if (latest.index <= core.commit) return false;
   return isOwnVoter(core, core.memberships.at(latest.index - 1).membership);
 }
 
-function isOwnVoter(core: Core, membership: Membership): boolean {
+function isOwnVoter(core: RaftCore, membership: Membership): boolean {
   return findVoter(membership, core.config.id)?.incarnation === core.incarnation;
 }
 
@@ -252,7 +252,7 @@ const DISK_ALLOWANCE_MS_MAX = 5_000;
  * Restarts the election timer with a new random timeout. A vote needs two writes before it counts, one on the candidate
  * and one on the voter, so the deadline is extended by twice the recent write latency.
  */
-export function drawElectionTimeout(core: Core): void {
+export function resetElectionTimer(core: RaftCore): void {
   const { electionTimeoutMinMs, electionTimeoutMaxMs } = core.config;
   core.electionTimeoutMs = between(core.random, electionTimeoutMinMs, electionTimeoutMaxMs);
   const diskAllowanceMs = Math.min(2 * core.unstable.writeMs(core.nowMs), DISK_ALLOWANCE_MS_MAX);
@@ -260,13 +260,13 @@ export function drawElectionTimeout(core: Core): void {
 }
 
 /** Restarts the election timer after hearing from the leader. */
-export function noteLeaderAlive(core: Core): void {
+export function recordLeaderContact(core: RaftCore): void {
   core.leaderHeardMs = core.nowMs;
   core.electionDueMs = core.nowMs + core.electionTimeoutMs;
 }
 
 /** Returns true if a leader was heard from so recently that vote requests must be ignored (dissertation §4.2.3). */
-export function leaderIsFresh(core: Core): boolean {
+export function hasRecentLeader(core: RaftCore): boolean {
   if (core.role.kind === "leader") return true;
   return core.leader !== 0 && core.nowMs - core.leaderHeardMs < core.config.electionTimeoutMinMs;
 }

@@ -1,13 +1,13 @@
 /** Builds the `RaftStatus` report from a node's state. */
 import { logIndex } from "@kqueuey/base";
-import { isActive, membershipIsSettled } from "./leadership.ts";
+import { isActive, membershipIsCommitted } from "./leadership.ts";
 import type { PeerStatus, RaftStatus } from "./results.ts";
-import { type Core, hardStateOf, inProbation } from "./state.ts";
+import { hardStateOf, inProbation, type RaftCore } from "./state.ts";
 import type { Progress } from "./tracker/progress.ts";
 import { sameHardState } from "./unstable.ts";
 
 /** Returns a copy of the node's current status. */
-export function statusOf(core: Core): RaftStatus {
+export function statusOf(core: RaftCore): RaftStatus {
   const { role, log, unstable } = core;
   const lead = role.kind === "leader" ? role.lead : undefined;
   const peers = lead === undefined ? [] : [...lead.tracker.peers].map((p) => peerStatus(core, p));
@@ -27,7 +27,7 @@ export function statusOf(core: Core): RaftStatus {
     durable: logIndex(unstable.durableTo),
     bootLastIndex: core.identity.bootLastIndex,
     membership: core.memberships.latest.membership,
-    membershipCommitted: membershipIsSettled(core),
+    membershipCommitted: membershipIsCommitted(core),
     amnesiacs: [...core.amnesiacs],
     transferTo: lead?.transfer?.to ?? 0,
     tailBytes: log.tailBytes,
@@ -36,7 +36,7 @@ export function statusOf(core: Core): RaftStatus {
   };
 }
 
-function peerStatus(core: Core, progress: Progress): PeerStatus {
+function peerStatus(core: RaftCore, progress: Progress): PeerStatus {
   const { members, outgoing } = core.memberships.latest.membership;
   const member = members.find((candidate) => candidate.id === progress.id);
   const isOutgoing = outgoing.some((candidate) => candidate.id === progress.id);

@@ -1,10 +1,10 @@
 /** The order in which followers campaign when they all see the leader's connection close. It avoids split votes. */
 import type { NodeId } from "@kqueuey/base";
 import { voterSets } from "./quorum/joint.ts";
-import { type Core, isPromotable } from "./state.ts";
+import { isPromotable, type RaftCore } from "./state.ts";
 
 /** Returns this node's zero-based rank by id among the voters other than `lost`, or undefined if it may not lead. */
-export function successionRank(core: Core, lost: NodeId): number | undefined {
+export function failoverRank(core: RaftCore, lost: NodeId): number | undefined {
   if (!isPromotable(core)) return undefined;
   const { incoming, outgoing } = voterSets(core.memberships.latest.membership);
   const before = new Set<NodeId>();

@@ -17,8 +17,8 @@ describe("Unstable", () => {
   test("completed writes advance the durable index and hard state in order", () => {
     const unstable = new Unstable(5, hardState(1));
     expect(unstable.writeMs(100)).toBe(0);
-    const first = unstable.handOut(7, hardState(1), 100);
-    const second = unstable.handOut(9, hardState(2, 3), 120);
+    const first = unstable.submit(7, hardState(1), 100);
+    const second = unstable.submit(9, hardState(2, 3), 120);
     expect([unstable.durableTo, unstable.waitingSinceMs]).toEqual([5, 100]);
     unstable.persisted(first, 130);
     expect([unstable.durableTo, unstable.waitingSinceMs]).toEqual([7, 120]);
@@ -34,9 +34,9 @@ describe("Unstable", () => {
 
   test("a write does not cover entries that were truncated while it was in flight", () => {
     const unstable = new Unstable(5, hardState(1));
-    const first = unstable.handOut(8, hardState(1), 0);
+    const first = unstable.submit(8, hardState(1), 0);
     unstable.truncatedFrom(7);
-    const second = unstable.handOut(7, hardState(2), 0);
+    const second = unstable.submit(7, hardState(2), 0);
     unstable.persisted(first, 130);
     expect(unstable.durableTo).toBe(6);
     unstable.persisted(second, 130);
@@ -47,11 +47,11 @@ describe("Unstable", () => {
     // 1/6 is written, replaced by 2/6, and appended again by a later leader. After the first write completes, the
     // second may still put 2/6 on disk, so a crash would lose an entry that was acknowledged too early.
     const unstable = new Unstable(5, hardState(1));
-    const first = unstable.handOut(6, hardState(1), 0);
+    const first = unstable.submit(6, hardState(1), 0);
     unstable.truncatedFrom(6);
-    const second = unstable.handOut(6, hardState(2), 0);
+    const second = unstable.submit(6, hardState(2), 0);
     unstable.truncatedFrom(6);
-    const third = unstable.handOut(6, hardState(3), 0);
+    const third = unstable.submit(6, hardState(3), 0);
     unstable.persisted(first, 130);
     expect(unstable.durableTo).toBe(5);
     unstable.persisted(second, 130);
@@ -62,7 +62,7 @@ describe("Unstable", () => {
 
   test("a write submitted before a snapshot does not advance the durable index after it", () => {
     const unstable = new Unstable(5, hardState(1));
-    const before = unstable.handOut(50, hardState(1), 0);
+    const before = unstable.submit(50, hardState(1), 0);
     unstable.resetTo(20);
     unstable.persisted(before, 130);
     expect(unstable.durableTo).toBe(20);

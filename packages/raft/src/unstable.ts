@@ -12,7 +12,7 @@ import type { HardState } from "./types.ts";
 interface Write {
   readonly id: number;
   /** The log is durable up to this index once the write completes. */
-  speaksFor: number;
+  coversUpTo: number;
   readonly hardState: HardState;
   readonly sinceMs: number;
 }
@@ -46,7 +46,7 @@ export class Unstable {
   }
 
   /** The highest index that was submitted for writing. */
-  get handedTo(): number {
+  get submittedTo(): number {
     return this.#submittedTo;
   }
 
@@ -56,7 +56,7 @@ export class Unstable {
   }
 
   /** The hard state that was last submitted for writing. */
-  get handedHardState(): HardState {
+  get submittedHardState(): HardState {
     return this.#submitted;
   }
 
@@ -90,23 +90,23 @@ export class Unstable {
     const kept = index - 1;
     this.#submittedTo = Math.min(this.#submittedTo, kept);
     this.#durableTo = Math.min(this.#durableTo, kept);
-    for (const write of this.#writes) write.speaksFor = Math.min(write.speaksFor, kept);
+    for (const write of this.#writes) write.coversUpTo = Math.min(write.coversUpTo, kept);
   }
 
   /** Records that a durable snapshot at `index` replaced the log. */
   resetTo(index: number): void {
     this.#submittedTo = index;
     this.#durableTo = index;
-    for (const write of this.#writes) write.speaksFor = 0;
+    for (const write of this.#writes) write.coversUpTo = 0;
   }
 
   /** Records a write of `hardState` and the entries up to `lastIndex`, and returns its id. */
-  handOut(lastIndex: number, hardState: HardState, nowMs: number): number {
+  submit(lastIndex: number, hardState: HardState, nowMs: number): number {
     assert(lastIndex >= this.#submittedTo, "a write must not end before the previous one");
     this.#submittedTo = lastIndex;
     this.#submitted = hardState;
     this.#lastWriteId += 1;
-    this.#writes.push({ id: this.#lastWriteId, speaksFor: lastIndex, hardState, sinceMs: nowMs });
+    this.#writes.push({ id: this.#lastWriteId, coversUpTo: lastIndex, hardState, sinceMs: nowMs });
     return this.#lastWriteId;
   }
 
@@ -115,7 +115,7 @@ export class Unstable {
     assert(id <= this.#lastWriteId, "a write that was never submitted was reported as durable");
     while ((this.#writes[0]?.id ?? id + 1) <= id) {
       const write = must(this.#writes.shift(), "write");
-      this.#durableTo = Math.max(this.#durableTo, write.speaksFor);
+      this.#durableTo = Math.max(this.#durableTo, write.coversUpTo);
       this.#durable = write.hardState;
       this.#lastWriteMs = nowMs - write.sinceMs;
       this.#persistedMs = nowMs;

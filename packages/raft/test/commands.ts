@@ -58,7 +58,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   /** campaign n1 [alone]: advances the shared clock, or only n1's if `alone`, past an election timeout and ticks n1. */
   campaign(env, command) {
     const node = nodeOf(env, command);
-    if (command.words.includes("alone")) env.hurry(node, 1_300);
+    if (command.words.includes("alone")) env.advanceClockOf(node, 1_300);
     else env.nowMs += 1_300;
     tickNode(env, node);
     return undefined;
@@ -102,7 +102,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const messages = env.matching(filterOf(command));
     if (command.words.includes("reversed")) messages.reverse();
     for (const message of messages) {
-      if (command.words.includes("twice")) env.flights.push(message);
+      if (command.words.includes("twice")) env.inFlight.push(message);
       env.deliver(message);
     }
     return messages.length === 0 ? "nothing in flight" : undefined;
@@ -124,22 +124,22 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   /** again [from=1] [to=2] [kind=…]: duplicates the matching messages in flight. */
   again(env, command) {
     const messages = env.matching(filterOf(command));
-    env.flights.push(...messages.map((message) => ({ ...message })));
+    env.inFlight.push(...messages.map((message) => ({ ...message })));
     return undefined;
   },
 
   /** messages: lists the messages in flight. */
   messages(env) {
-    return env.flights.map(describeMessage).join("\n");
+    return env.inFlight.map(describeMessage).join("\n");
   },
 
   /** cut n1: partitions n1 from all other nodes. heal: removes all partitions. */
   cut(env, command) {
-    for (const node of nodesOf(env, command)) env.cut.add(node.id);
+    for (const node of nodesOf(env, command)) env.partitioned.add(node.id);
     return undefined;
   },
   heal(env) {
-    env.cut.clear();
+    env.partitioned.clear();
     return undefined;
   },
 
@@ -181,7 +181,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
     const { raft, node } = raftOf(env, command);
     const context = Number(command.values.get("context"));
     const result = raft.readIndex(context);
-    if (result.ok) env.checker.onReadAsked(context);
+    if (result.ok) env.checker.onReadRequested(context);
     env.settle(node);
     return result.ok ? undefined : `rejected: ${result.reason}`;
   },

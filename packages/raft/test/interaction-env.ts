@@ -29,10 +29,10 @@ export class InteractionEnv {
     NodeId,
     { readonly from: NodeId; readonly checkpoint: Checkpoint }
   >();
-  readonly cut = new Set<NodeId>();
+  readonly partitioned = new Set<NodeId>();
   /** Checks the safety properties during every script. */
   readonly checker = new SafetyChecker();
-  flights: RaftMessage[] = [];
+  inFlight: RaftMessage[] = [];
   nowMs = 10_000;
   /** The offset of each node's clock from the shared clock. */
   readonly #ahead = new Map<NodeId, number>();
@@ -61,7 +61,7 @@ export class InteractionEnv {
             if (!line.startsWith("send n")) this.note(`n${id} ${line}`);
           }
         },
-        onSend: (_, message) => this.flights.push(message),
+        onSend: (_, message) => this.inFlight.push(message),
         onApply: (_, entry) => this.checker.onApply(node, entry),
         onRead: (_, read) => this.checker.onRead(node, read),
       });
@@ -96,7 +96,7 @@ export class InteractionEnv {
   }
 
   /** Advances only this node's clock. */
-  hurry(node: SimNode, ms: number): void {
+  advanceClockOf(node: SimNode, ms: number): void {
     this.#ahead.set(node.id, (this.#ahead.get(node.id) ?? 0) + ms);
   }
 
@@ -115,7 +115,7 @@ export class InteractionEnv {
   }
 
   matching(filter: MessageFilter): RaftMessage[] {
-    return this.flights.filter(
+    return this.inFlight.filter(
       (message) =>
         (filter.from ?? message.from) === message.from &&
         (filter.to ?? message.to) === message.to &&
@@ -125,14 +125,15 @@ export class InteractionEnv {
 
   remove(messages: readonly RaftMessage[]): void {
     const gone = new Set(messages);
-    this.flights = this.flights.filter((message) => !gone.has(message));
+    this.inFlight = this.inFlight.filter((message) => !gone.has(message));
   }
 
   /** Delivers `message`, or drops it if either end is partitioned or the recipient is down. */
   deliver(message: RaftMessage): void {
     this.remove([message]);
     const node = this.nodes.get(message.to);
-    if (this.cut.has(message.from) || this.cut.has(message.to) || !node?.alive) return;
+    if (this.partitioned.has(message.from) || this.partitioned.has(message.to) || !node?.alive)
+      return;
     this.note(describeMessage(message));
     node.raft?.step(this.clockOf(node), message);
     this.settle(node);
@@ -141,7 +142,7 @@ export class InteractionEnv {
   /** Delivers messages until none are in flight. */
   stabilize(): void {
     for (let step = 0; step < 10_000; step++) {
-      const message = this.flights[0];
+      const message = this.inFlight[0];
       if (message === undefined) return;
       this.deliver(message);
     }

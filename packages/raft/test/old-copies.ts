@@ -9,7 +9,7 @@ import {
 import type { Disk, SimNode } from "./sim-node.ts";
 
 /** Returns the nodes whose disk copy in `copies` is provably stale. */
-export function provablyOld(
+export function provablyStale(
   nodes: readonly SimNode[],
   copies: ReadonlyMap<NodeId, Disk>,
 ): SimNode[] {

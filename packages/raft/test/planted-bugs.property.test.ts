@@ -21,7 +21,7 @@ describe("planted bugs", () => {
   test("random schedules catch a node that acknowledges entries before they are durable", () => {
     const spy = vi.spyOn(Unstable.prototype, "durableTo", "get");
     spy.mockImplementation(function (this: Unstable) {
-      return this.handedTo;
+      return this.submittedTo;
     });
     const found = firstViolation(300);
     spy.mockRestore();

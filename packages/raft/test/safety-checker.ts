@@ -87,7 +87,7 @@ export class SafetyChecker {
   }
 
   /** Records the commit index at the time of a read request. */
-  onReadAsked(context: number): void {
+  onReadRequested(context: number): void {
     this.#reads.set(context, this.committedIndex);
   }
 

@@ -14,7 +14,7 @@ import {
   type Ready,
   raftConfig,
 } from "../src/index.ts";
-import { provablyOld } from "./old-copies.ts";
+import { provablyStale } from "./old-copies.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 import {
   type Checkpoint,
@@ -232,7 +232,7 @@ export class Schedule {
     } else if (roll <= 7) raft.propose([vectorData(raft.matchVector())]);
     else {
       this.#contexts += 1;
-      if (raft.readIndex(this.#contexts).ok) this.#checker.onReadAsked(this.#contexts);
+      if (raft.readIndex(this.#contexts).ok) this.#checker.onReadRequested(this.#contexts);
     }
     node.process();
   }
@@ -383,7 +383,7 @@ export class Schedule {
 
   /** Puts an old copy of a disk back if there is one that the group must notice, or else makes one of `node`'s. */
   #copyOrRestore(node: SimNode): void {
-    const old = provablyOld(this.#nodes, this.#copies).filter((each) => this.#mayForget(each));
+    const old = provablyStale(this.#nodes, this.#copies).filter((each) => this.#mayForget(each));
     if (old.length === 0) {
       // Most are kept, to become old.
       const isNew = !this.#copies.has(node.id) || this.#random.chance(1, 8);

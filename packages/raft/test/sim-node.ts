@@ -205,7 +205,7 @@ export class SimNode {
     this.raft?.persisted(write.writeId);
     for (const entry of write.entries) {
       const vector = readVector(entry);
-      if (vector !== undefined) this.raft?.noteVector(entry, vector);
+      if (vector !== undefined) this.raft?.recordMatchVector(entry, vector);
     }
     this.process();
   }
@@ -314,7 +314,7 @@ export class SimNode {
   #apply(raft: Raft, entry: Entry): void {
     this.#watcher.onApply(this, entry);
     const vector = readVector(entry);
-    if (vector !== undefined) raft.noteVector(entry, vector);
+    if (vector !== undefined) raft.recordMatchVector(entry, vector);
   }
 
   #store(write: PendingWrite): void {

@@ -162,7 +162,7 @@ export class Applying {
     this.#operations += this.#machine.apply(entry.index, entry.data, sink);
     const { clock } = this.#learners;
     const vector = readMatchVector(entry.data);
-    if (vector !== undefined) this.#raft.noteVector(entry, vector);
+    if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
     clock.raiseFloor(this.#machine.now);
     clock.hearSettled(entry.term);
   }

@@ -7,8 +7,8 @@ import { clusterTime, duration, logIndex, monotonic, TransientMap } from "@kqueu
 import type { GrantedOutcome, Outcome, QueueId, QueueMachine } from "@kqueuey/queue";
 import {
   attemptKeyBytes,
+  countUndelayedMessages,
   fencingToken,
-  promptMessages,
   requestIdBytes,
   sequence,
 } from "@kqueuey/queue";
@@ -193,7 +193,7 @@ export class Receives {
     const isEmpty = machine.receivable(queue) <= this.#waiters.promised(queue);
     if (!isEmpty && !this.#waiters.isAwaited(queue)) return pending;
     const attributes = machine.attributes(queue);
-    const count = attributes === undefined ? 0 : promptMessages(send, attributes.delayMs);
+    const count = attributes === undefined ? 0 : countUndelayedMessages(send, attributes.delayMs);
     if (count === 0) return pending;
     this.#waiters.expect(queue, count);
     this.#woken.add(queue);

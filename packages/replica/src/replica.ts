@@ -490,7 +490,7 @@ export class Replica {
   #noteVectors(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
-      if (vector !== undefined) this.#raft.noteVector(entry, vector);
+      if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
     }
   }
 

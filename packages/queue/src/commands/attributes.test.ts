@@ -11,9 +11,9 @@ import {
   encodeAttributes,
   encodeTexts,
   hasKindAttributes,
-  presentTexts,
   type QueueAttributeChanges,
   type TextChanges,
+  textsWithoutRemovals,
 } from "./attributes.ts";
 
 const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
@@ -176,7 +176,7 @@ describe("text maps", () => {
   });
 
   it("textsWithoutRemovals rejects a map that contains a removal", () => {
-    expect(presentTexts(many(2))).toEqual(many(2));
-    expect(presentTexts(new Map([["a", undefined]]))).toBeUndefined();
+    expect(textsWithoutRemovals(many(2))).toEqual(many(2));
+    expect(textsWithoutRemovals(new Map([["a", undefined]]))).toBeUndefined();
   });
 });

@@ -243,7 +243,7 @@ export function changeTexts(texts: Texts, changes: TextChanges): Map<string, str
 }
 
 /** Converts changes to a plain text map. Returns undefined if any change is a removal. */
-export function presentTexts(
+export function textsWithoutRemovals(
   texts: ReadonlyMap<string, string | undefined>,
 ): Map<string, string> | undefined {
   const present = new Map<string, string>();

@@ -9,7 +9,7 @@ import {
   bodyRecordLength,
   decodeBodyRecord,
   encodeBodyRecord,
-  isWholeBodyRecord,
+  isIntactBodyRecord,
   readBodyRecord,
 } from "./body-record.ts";
 
@@ -111,8 +111,8 @@ describe("all-zero bytes left by a lost write", () => {
 
   it.each([8, 33, 100])("%i zero bytes are not a valid body record", (length) => {
     const zeroes = new Uint8Array(length);
-    expect(isWholeBodyRecord(zeroes, crc)).toBe(false);
-    expect(isWholeBodyRecord(zeroes.subarray(0, bodyRecordLength(zeroes, 0)), crc)).toBe(false);
+    expect(isIntactBodyRecord(zeroes, crc)).toBe(false);
+    expect(isIntactBodyRecord(zeroes.subarray(0, bodyRecordLength(zeroes, 0)), crc)).toBe(false);
     expect(decodeBodyRecord(zeroes.subarray(0, bodyRecordLength(zeroes, 0)), crc)).toBeUndefined();
   });
 });

@@ -162,7 +162,7 @@ export function bodyRecordLength(data: Uint8Array, offset: number): number | und
  * Whether `bytes` are exactly one record with a valid checksum. The minimum size also rejects all-zero bytes, which a
  * lost or misdirected write leaves on disk and which would otherwise pass as an empty record with checksum zero.
  */
-export function isWholeBodyRecord(bytes: Uint8Array, crc32: Crc32): boolean {
+export function isIntactBodyRecord(bytes: Uint8Array, crc32: Crc32): boolean {
   if (bytes.length < BODY_RECORD_PREFIX_BYTES + BODY_RECORD_REST_MIN) return false;
   const reader = new ByteReader(bytes);
   if (reader.u32() !== bytes.length - BODY_RECORD_PREFIX_BYTES) return false;
@@ -171,7 +171,7 @@ export function isWholeBodyRecord(bytes: Uint8Array, crc32: Crc32): boolean {
 
 /** Verifies and decodes exactly one record, prefix included. Returns undefined if it is corrupt. */
 export function decodeBodyRecord(bytes: Uint8Array, crc32: Crc32): BodyRecord | undefined {
-  return isWholeBodyRecord(bytes, crc32) ? readBodyRecord(bytes) : undefined;
+  return isIntactBodyRecord(bytes, crc32) ? readBodyRecord(bytes) : undefined;
 }
 
 /** Decodes a record whose checksum has already been verified. Returns undefined if it is malformed. */

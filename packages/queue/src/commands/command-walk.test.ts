@@ -7,8 +7,8 @@ import { encodeCommand, keyOf, recordBytes, sum32, type TestCommand } from "../.
 import { encodeEntry } from "../../test/driver.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { bodyRecordLength, decodeBodyRecord } from "./body-record.ts";
-import { attemptKeyBytes, BURIED, COMMAND } from "./command.ts";
-import { promptMessages, validateCommand } from "./command-walk.ts";
+import { attemptKeyBytes, COMMAND, DEAD_LETTER_NOW } from "./command.ts";
+import { countUndelayedMessages, validateCommand } from "./command-walk.ts";
 import {
   EntryBuilder,
   FLAG_MATCH_VECTOR,
@@ -30,7 +30,7 @@ const COMMANDS: readonly TestCommand[] = [
     op: "fail",
     queue: 3,
     leases: [
-      [1, 2, BURIED],
+      [1, 2, DEAD_LETTER_NOW],
       [2, 3, 5],
     ],
   },
@@ -495,13 +495,15 @@ describe("countUndelayedMessages", () => {
 
   it("only messages without their own delay or a queue delay count as undelayed", () => {
     const send = encodeCommand({ op: "send", queue: 1, messages, id: "request" });
-    expect(promptMessages(send, 0)).toBe(2);
-    expect(promptMessages(send, 1_000)).toBe(1);
+    expect(countUndelayedMessages(send, 0)).toBe(2);
+    expect(countUndelayedMessages(send, 1_000)).toBe(1);
   });
 
   it("counting undelayed messages skips message group keys", () => {
     const grouped = messages.map((message) => ({ ...message, group: "g" }));
-    expect(promptMessages(encodeCommand({ op: "send", queue: 1, messages: grouped }), 0)).toBe(2);
+    expect(
+      countUndelayedMessages(encodeCommand({ op: "send", queue: 1, messages: grouped }), 0),
+    ).toBe(2);
   });
 
   it("FIFO sends and other commands count 0 undelayed messages", () => {
@@ -510,6 +512,7 @@ describe("countUndelayedMessages", () => {
       { op: "sendFifo", queue: 1, messages: fifo },
       { op: "tombstone", queue: 3, leases: [[1, 1]] },
     ];
-    for (const command of commands) expect(promptMessages(encodeCommand(command), 0)).toBe(0);
+    for (const command of commands)
+      expect(countUndelayedMessages(encodeCommand(command), 0)).toBe(0);
   });
 });

@@ -19,10 +19,10 @@ import { TASK_ID_BYTES } from "../remembered/move-tasks.ts";
 import { decodeAttributes, decodeTexts } from "./attributes.ts";
 import { BODY_RECORD_PREFIX_BYTES, BODY_RECORD_REST_MIN } from "./body-record.ts";
 import {
-  BURIED,
   COMMAND,
   COMMAND_HEADER_BYTES,
   type CommandKind,
+  DEAD_LETTER_NOW,
   EXTEND_REVIVES,
   QUEUE_DEFAULT,
   RECEIVE_BOUNDED,
@@ -206,7 +206,7 @@ function walkFailure(reader: ByteReader): void {
   const ms = reader.u32();
   const text = reader.blob();
   const isText = text.length <= FAILURE_BYTES_MAX && decodeUtf8(text) !== undefined;
-  if ((ms > LEASE_MS_MAX && ms !== BURIED) || !isText) reader.fail();
+  if ((ms > LEASE_MS_MAX && ms !== DEAD_LETTER_NOW) || !isText) reader.fail();
 }
 
 function walkLeaseMs(reader: ByteReader, kind: "extend" | "release"): void {
@@ -249,7 +249,7 @@ function walkSend(reader: ByteReader, keyBytes: number): number {
  * is applied. `queueDelayMs` is the queue's default delay. Returns 0 for other commands, including FIFO sends, for
  * which availability depends on the state of the message groups.
  */
-export function promptMessages(command: Uint8Array, queueDelayMs: number): number {
+export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number): number {
   const reader = new ByteReader(command);
   const kind = NAMES.get(reader.u8());
   if (kind !== "send" && kind !== "sendGrouped") return 0;

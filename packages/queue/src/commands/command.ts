@@ -59,7 +59,7 @@ export const QUEUE_DEFAULT = 0xffff_ffff;
 /** A flag in the duration of an extension: the extension may revive an expired lease. */
 export const EXTEND_REVIVES = 0x8000_0000;
 /** A u32 sentinel in place of a failed message's delay: dead-letter it now if the queue has a dead-letter queue. */
-export const BURIED = 0xffff_ffff;
+export const DEAD_LETTER_NOW = 0xffff_ffff;
 /** A flag in the limit of a receive: a u32 limit on in-flight messages follows. */
 export const RECEIVE_BOUNDED = 0x8000;
 /** The size of the kind and length fields, which precede the request id. */

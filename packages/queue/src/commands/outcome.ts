@@ -6,7 +6,7 @@ import type { ClusterTimeMs, DurationMs, GroupId } from "@kqueuey/base";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
-export type RefusalReason =
+export type RejectionReason =
   /** The queue does not exist in this Raft group or in the catalogue. */
   | "queue-not-found"
   /** The session was evicted or the sequence number is too old, so it is unknown whether the command already ran. */
@@ -51,9 +51,9 @@ export const SETTLED = {
 } as const;
 
 /** The outcome of a rejected command. */
-export interface RefusedOutcome {
+export interface RejectedOutcome {
   readonly kind: "refused";
-  readonly reason: RefusalReason;
+  readonly reason: RejectionReason;
 }
 
 /** The outcome of a send. Message i has the sequence number `firstSequence + i`, unless `sequences` is set. */
@@ -165,7 +165,7 @@ export interface MoveOutcome {
 
 /** The result of any command. */
 export type Outcome =
-  | RefusedOutcome
+  | RejectedOutcome
   | SentOutcome
   | GrantedOutcome
   | SettledOutcome

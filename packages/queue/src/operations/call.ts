@@ -9,7 +9,7 @@ import {
   REQUEST_SESSION,
 } from "../commands/command.ts";
 import { FLAG_WIDE_WINDOW } from "../commands/entry.ts";
-import type { Outcome, RefusalReason } from "../commands/outcome.ts";
+import type { Outcome, RejectionReason } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import type { QueueId } from "../ids.ts";
@@ -132,7 +132,7 @@ export function rememberedKind(kind: CommandKind): number {
   return COMMAND[kind === "sendGrouped" ? "send" : kind];
 }
 
-const REASONS: Readonly<Record<RefusalReason, number>> = {
+const REASONS: Readonly<Record<RejectionReason, number>> = {
   "queue-not-found": 1,
   "session-expired": 2,
   "request-id-reused": 3,
@@ -150,7 +150,7 @@ const REASONS: Readonly<Record<RefusalReason, number>> = {
 };
 
 /** Ends a command that changed nothing. */
-export function refuse(core: Core, call: Call, reason: RefusalReason): void {
+export function refuse(core: Core, call: Call, reason: RejectionReason): void {
   core.chain.mix(STEP.refuse);
   core.chain.mix(REASONS[reason]);
   if (call.wanted) call.outcome = { kind: "refused", reason };

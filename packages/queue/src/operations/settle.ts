@@ -1,6 +1,6 @@
 /** What becomes of leases: tombstone, extend, release, and the release of a grant that nobody saw. */
 import { assert } from "@kqueuey/base";
-import { BURIED, EXTEND_REVIVES } from "../commands/command.ts";
+import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../commands/command.ts";
 import { SETTLED } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
@@ -85,7 +85,7 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
     case "fail":
       if (isOver(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
-      if (lease.ms === BURIED) return bury(core, page, slot);
+      if (lease.ms === DEAD_LETTER_NOW) return bury(core, page, slot);
       return release(core, page, { slot, ms: lease.ms });
   }
 }

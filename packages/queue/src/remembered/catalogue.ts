@@ -15,7 +15,7 @@ import {
   decodeTexts,
   encodeAttributes,
   encodeTexts,
-  presentTexts,
+  textsWithoutRemovals,
 } from "../commands/attributes.ts";
 import type { CatalogueState } from "../commands/outcome.ts";
 import type { QueueId } from "../ids.ts";
@@ -180,8 +180,8 @@ export class Catalogue {
     record.state = state;
     if (hasCreation === 1) {
       const attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
-      const extra = presentTexts(decodeTexts(reader));
-      const tags = presentTexts(decodeTexts(reader));
+      const extra = textsWithoutRemovals(decodeTexts(reader));
+      const tags = textsWithoutRemovals(decodeTexts(reader));
       if (extra === undefined || tags === undefined) return false;
       record.creation = { attributes, extra, tags };
     }

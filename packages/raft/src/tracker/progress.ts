@@ -60,11 +60,11 @@ export interface Progress {
   /**
    * True if the connection closed after the last response. The peer still counts for check-quorum until it times out.
    */
-  isCut: boolean;
+  isDisconnected: boolean;
   /** The follower's boot number, or 0 until it responds. */
   boot: number;
   /** The follower's previous boot number, or 0. Delayed messages from that boot are ignored. */
-  bootBefore: number;
+  previousBoot: number;
   /** The latest read round that the follower confirmed. */
   round: number;
   /** True while entries for the follower are being read from storage. */
@@ -88,9 +88,9 @@ export function createProgress(
     next,
     heardMs: nowMs,
     probedMs: Number.NEGATIVE_INFINITY,
-    isCut: false,
+    isDisconnected: false,
     boot: 0,
-    bootBefore: 0,
+    previousBoot: 0,
     round: 0,
     reading: false,
     suspicion: undefined,

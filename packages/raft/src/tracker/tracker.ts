@@ -5,15 +5,15 @@ import type { Member, Membership } from "../types.ts";
 import { createProgress, type Progress } from "./progress.ts";
 
 /** The leader itself, which counts in quorums but has no `Progress`. */
-export interface Self {
+export interface LocalNode {
   readonly id: NodeId;
   /** Returns the leader's own durable index. */
   readonly durableTo: () => number;
 }
 
 /** The progress of every peer, and the voters of the current membership. */
-export class Tracker {
-  readonly #self: Self;
+export class ProgressTracker {
+  readonly #self: LocalNode;
   readonly #peers = new Map<NodeId, Progress>();
   #voters: VoterSets = { incoming: [], outgoing: [] };
   // Allocated once, because the quorum index is computed for every acknowledgement.
@@ -22,7 +22,7 @@ export class Tracker {
     return this.#current(member)?.match ?? 0;
   };
 
-  constructor(self: Self) {
+  constructor(self: LocalNode) {
     this.#self = self;
   }
 
@@ -39,7 +39,7 @@ export class Tracker {
   }
 
   /** Switches to a new membership. New members and new incarnations start with empty progress. */
-  enter(membership: Membership, lastIndex: number, nowMs: number): void {
+  applyMembership(membership: Membership, lastIndex: number, nowMs: number): void {
     this.#voters = voterSets(membership);
     for (const progress of this.#peers.values()) progress.leaving = true;
     const admit = (member: Member): void => {
@@ -54,7 +54,7 @@ export class Tracker {
   }
 
   /** Drops the removed peers once the current membership is committed. */
-  forgetLeaving(): void {
+  dropLeaving(): void {
     for (const progress of this.#peers.values()) {
       if (progress.leaving) this.#peers.delete(progress.id);
     }

@@ -1,7 +1,7 @@
 /** Outcomes of commands (all but grants, see grant.ts) as bytes. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
-import type { CatalogueState, GrantedOutcome, Outcome, RefusalReason } from "@kqueuey/queue";
+import type { CatalogueState, GrantedOutcome, Outcome, RejectionReason } from "@kqueuey/queue";
 import { queueId, sequence, sessionId, TASK_ID_BYTES } from "@kqueuey/queue";
 
 type Plain = Exclude<Outcome, GrantedOutcome>;
@@ -16,7 +16,7 @@ const ACCEPTED = 7;
 const MOVE = 8;
 /** With a sent: the sequence of each message follows. */
 const EACH = 2;
-const REASONS: readonly RefusalReason[] = [
+const REASONS: readonly RejectionReason[] = [
   "queue-not-found",
   "session-expired",
   "request-id-reused",

@@ -1,6 +1,6 @@
 /** Calls on an engine that says what the test wants. */
 import { groupId } from "@kqueuey/base";
-import { queueId, type RefusalReason } from "@kqueuey/queue";
+import { queueId, type RejectionReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import type { CallSignal } from "./call-signal.ts";
@@ -87,7 +87,7 @@ describe("a call on the engine", () => {
 });
 
 test("every refusal is an error of the table", () => {
-  const codes: Readonly<Record<RefusalReason, string>> = {
+  const codes: Readonly<Record<RejectionReason, string>> = {
     "queue-not-found": "QUEUE_NOT_FOUND",
     "queue-deleted": "QUEUE_NOT_FOUND",
     "session-expired": "SESSION_EXPIRED",
@@ -103,7 +103,7 @@ test("every refusal is an error of the table", () => {
     "wrong-group": "UNAVAILABLE",
     malformed: "INTERNAL",
   };
-  const reasons = Object.keys(codes) as RefusalReason[];
+  const reasons = Object.keys(codes) as RejectionReason[];
   const found = reasons.map((reason) => [reason, refusalError(reason, "q").code]);
   expect(Object.fromEntries(found)).toEqual(codes);
 });

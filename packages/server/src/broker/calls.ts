@@ -1,7 +1,7 @@
 /** Calls on the engine as promises, and its refusals as errors of the table. */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { RefusalReason } from "@kqueuey/queue";
+import type { RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
 
@@ -62,7 +62,7 @@ export function answerOfFormer<T>(answer: T): (error: unknown) => T {
 }
 
 /** The error that callers see for a command that was refused. */
-export function refusalError(reason: RefusalReason, queue: string): KQueueyError {
+export function refusalError(reason: RejectionReason, queue: string): KQueueyError {
   switch (reason) {
     case "queue-not-found":
     case "queue-deleted":

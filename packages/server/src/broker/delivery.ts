@@ -5,7 +5,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { BodyRecord, GrantedOutcome, PlainRecord, QueueId, Sequence } from "@kqueuey/queue";
 import {
   decodeBodyRecord,
-  isWholeBodyRecord,
+  isIntactBodyRecord,
   MESSAGE_ID_BYTES,
   messageId,
   PLAIN_SENDER_START,
@@ -113,7 +113,7 @@ function packMessages(
   const first = records[0];
   for (let i = 0; i < count; i++) {
     const bytes = records[i];
-    if (bytes === undefined || !(checked || isWholeBodyRecord(bytes, context.crc32))) {
+    if (bytes === undefined || !(checked || isIntactBodyRecord(bytes, context.crc32))) {
       throw new KQueueyError("INTERNAL", "a message body is damaged");
     }
     if (!readPlainRecord(bytes, plain)) return undefined;

@@ -1,6 +1,6 @@
 /** What all calls on a queue have in common: they go where the queue lives, and a refusal is an error of the table. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { GrantedOutcome, Outcome, QueueAttributes, RefusalReason } from "@kqueuey/queue";
+import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import {
@@ -116,7 +116,7 @@ export class QueueCalls {
 
   /** Proposes a command; undefined when it is refused for `reason`, which is its caller's business. */
   async commandUnless(
-    reason: RefusalReason,
+    reason: RejectionReason,
     context: CallContext,
     { command, ...to }: Target & { readonly command: Uint8Array },
   ): Promise<Done | undefined> {

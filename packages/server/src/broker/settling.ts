@@ -11,7 +11,7 @@ import type {
   SettledOutcome,
 } from "@kqueuey/queue";
 import {
-  BURIED,
+  DEAD_LETTER_NOW,
   encodeExtend,
   encodeFail,
   encodePackedTombstone,
@@ -116,7 +116,11 @@ export class Settling {
       encode: (writer, command, positions) => {
         const leases = command.leases.map((lease, i) => {
           const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
-          return { ms: isFinal === true ? BURIED : delayMs, failure: fitting(failure), ...lease };
+          return {
+            ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
+            failure: fitting(failure),
+            ...lease,
+          };
         });
         encodeFail(writer, { ...command, leases });
       },

@@ -2,7 +2,7 @@
 import { ByteWriter, encodeUtf8, wallTime } from "@kqueuey/base";
 import type { BodyRecord, QueueAttributeChanges, QueueAttributes, QueueId } from "@kqueuey/queue";
 import {
-  BURIED,
+  DEAD_LETTER_NOW,
   encodeCancelMove,
   encodeConfirmQueue,
   encodeCreateQueue,
@@ -225,7 +225,7 @@ export function settleRequest(
           leases: leases.map((lease) => ({
             sequence: sequence(lease.sequence),
             token: fencingToken(lease.token),
-            ms: lease.ms ?? BURIED,
+            ms: lease.ms ?? DEAD_LETTER_NOW,
             failure: lease.failure ?? "",
           })),
         });
