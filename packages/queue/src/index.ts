@@ -87,8 +87,8 @@ export {
   requestIdBytes,
   SENDS,
 } from "./commands/command.ts";
-export type { ValidateResult } from "./commands/command-walk.ts";
-export { countUndelayedMessages, validateCommand } from "./commands/command-walk.ts";
+export type { ValidateResult } from "./commands/command-validation.ts";
+export { countUndelayedMessages, validateCommand } from "./commands/command-validation.ts";
 export type { EntryHeader, EntryStamp, Match, MatchVector } from "./commands/entry.ts";
 export { EntryBuilder, readEntryHeader, readMatchVector } from "./commands/entry.ts";
 export { bodyRecordCrc, bodyRecordsOf } from "./commands/entry-records.ts";
@@ -98,7 +98,7 @@ export {
   messageIdRun,
   writeMessageId,
 } from "./commands/message-id.ts";
-export { messageIdBytes } from "./commands/message-place.ts";
+export { messageIdBytes } from "./commands/message-id-inverse.ts";
 export type {
   AcceptedOutcome,
   CatalogueState,

@@ -8,7 +8,7 @@ import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
-import { validateCommand } from "./commands/command-walk.ts";
+import { validateCommand } from "./commands/command-validation.ts";
 import type { MatchVector } from "./commands/entry.ts";
 import {
   ENTRY_HEADER_BYTES,

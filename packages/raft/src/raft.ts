@@ -14,14 +14,13 @@ import {
 import { handlePreVoteResponse, handleTimeoutNow, handleVoteResponse } from "./candidate.ts";
 import type { RaftConfig } from "./config.ts";
 import { countOwnVote, handlePreVoteRequest, handleVoteRequest, startPreVote } from "./election.ts";
+import { failoverRank } from "./failover-rank.ts";
 import {
   acknowledgeDurable,
   handleAppendRequest,
   handleHeartbeat,
   handleReadmit,
 } from "./follower.ts";
-import { mayApply, mustWrite, takeCommitted, takeWrite, trimLog } from "./handout.ts";
-import { beginInstall, finishInstall } from "./install.ts";
 import {
   beginReads,
   changeMembership,
@@ -39,6 +38,7 @@ import {
 } from "./leader.ts";
 import type { RaftMessage } from "./message.ts";
 import type { EntriesRequest, Ready, SoftState } from "./ready.ts";
+import { mayApply, mustWrite, takeCommitted, takeWrite, trimLog } from "./ready-builder.ts";
 import { handleEntriesRead, handleSnapshotSent, sendAppends } from "./replication.ts";
 import type {
   MembershipChange,
@@ -50,6 +50,7 @@ import type {
   TransferResult,
 } from "./results.ts";
 import { becomeFollower, followLeader, sendWhenDurable } from "./role.ts";
+import { beginInstall, finishInstall } from "./snapshot-install.ts";
 import {
   createCore,
   hasRecentLeader,
@@ -59,7 +60,6 @@ import {
   recordLeaderContact,
 } from "./state.ts";
 import { statusOf } from "./status.ts";
-import { failoverRank } from "./succession.ts";
 import type { Entry, MembershipAt, RaftInitial, RecordedMatch, SnapshotMeta } from "./types.ts";
 
 /** A higher term from a peer must be corrupt: reaching it takes 8,900 years at one election per millisecond. */

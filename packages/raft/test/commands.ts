@@ -11,8 +11,8 @@ import {
   type Membership,
   type Raft,
 } from "../src/index.ts";
+import { messageOf, positionOf } from "./injected-messages.ts";
 import type { InteractionEnv, MessageFilter } from "./interaction-env.ts";
-import { messageOf, positionOf } from "./said.ts";
 import { copyDisk, createDisk, type SimNode, vectorData } from "./sim-node.ts";
 
 type Handler = (env: InteractionEnv, command: ScriptCommand) => string | undefined;

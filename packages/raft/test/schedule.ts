@@ -14,7 +14,6 @@ import {
   type Ready,
   raftConfig,
 } from "../src/index.ts";
-import { provablyStale } from "./old-copies.ts";
 import { SafetyChecker } from "./safety-checker.ts";
 import {
   type Checkpoint,
@@ -24,6 +23,7 @@ import {
   SimNode,
   vectorData,
 } from "./sim-node.ts";
+import { provablyStale } from "./stale-disks.ts";
 
 /** How a schedule is disturbed; every fault is a chance in 1,000 steps. */
 export interface Faults {

@@ -3,7 +3,7 @@ import { ByteReader } from "@kqueuey/base";
 import { KEY_BYTES } from "../remembered/key-index.ts";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES } from "./command.ts";
-import { validateCommand, walkRequestId } from "./command-walk.ts";
+import { validateCommand, walkRequestId } from "./command-validation.ts";
 import { ENTRY_HEADER_BYTES, readEntryHeader } from "./entry.ts";
 
 /** The size of the fields of an `accept` between its queue id and its record. */

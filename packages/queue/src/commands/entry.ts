@@ -16,8 +16,8 @@ import {
   ENTRY_OPERATIONS_MAX,
   MATCH_VECTOR_MAX,
 } from "../limits.ts";
+import { validateCommand } from "./command-validation.ts";
 import { commandVersion } from "./command-version.ts";
-import { validateCommand } from "./command-walk.ts";
 
 /**
  * The newest entry version that this build supports. A replica that does not support an entry's version stops before

@@ -4,7 +4,7 @@ import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
 import { send } from "../../test/lived.ts";
 import { messageId } from "../commands/message-id.ts";
-import { messageIdBytes } from "../commands/message-place.ts";
+import { messageIdBytes } from "../commands/message-id-inverse.ts";
 import { Core } from "../core.ts";
 import { queueId, sequence } from "../ids.ts";
 import { joinGroup } from "../order/fifo.ts";

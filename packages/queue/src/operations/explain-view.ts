@@ -1,5 +1,5 @@
 /** Why a message isn't given to anybody now. Found by its id alone, in a bounded number of steps. */
-import { sequenceOfId } from "../commands/message-place.ts";
+import { sequenceOfId } from "../commands/message-id-inverse.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";

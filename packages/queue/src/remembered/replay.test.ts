@@ -3,7 +3,7 @@ import { ByteReader } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { encodeCommand, type TestCommand } from "../../test/commands.ts";
 import { Driver, type PlainOutcome, plain } from "../../test/driver.ts";
-import { validateCommand } from "../commands/command-walk.ts";
+import { validateCommand } from "../commands/command-validation.ts";
 import type { QueueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 

@@ -323,13 +323,13 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     promise: "what is applied was committed",
     patches: [
       {
-        file: "raft/src/handout.ts",
+        file: "raft/src/ready-builder.ts",
         find: "const entries = hasEntriesToWrite(core)\n",
         replace:
           "const entries = hasEntriesToWrite(core) && core.commit <= unstable.handedHardState.commit\n",
       },
       {
-        file: "raft/src/handout.ts",
+        file: "raft/src/ready-builder.ts",
         find: "commit: logIndex(Math.min(core.commit, upTo))",
         replace: "commit: logIndex(core.commit)",
       },

@@ -8,7 +8,7 @@ import { encodeEntry } from "../../test/driver.ts";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { bodyRecordLength, decodeBodyRecord } from "./body-record.ts";
 import { attemptKeyBytes, COMMAND, DEAD_LETTER_NOW } from "./command.ts";
-import { countUndelayedMessages, validateCommand } from "./command-walk.ts";
+import { countUndelayedMessages, validateCommand } from "./command-validation.ts";
 import {
   EntryBuilder,
   FLAG_MATCH_VECTOR,

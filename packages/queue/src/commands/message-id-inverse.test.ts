@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { queueId, sequence } from "../ids.ts";
 import { messageId } from "./message-id.ts";
-import { messageIdBytes, sequenceOfId } from "./message-place.ts";
+import { messageIdBytes, sequenceOfId } from "./message-id-inverse.ts";
 
 const key = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const id48 = fc.integer({ min: 1, max: 2 ** 48 - 1 });
