@@ -1,4 +1,4 @@
-/** AddPermission and RemovePermission: statements of the queue's stored policy. */
+/** Tests AddPermission and RemovePermission, which edit the statements of a queue's policy. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
 
@@ -43,7 +43,7 @@ const FIRST = {
   Resource: ARN,
 };
 
-/** Statements of the policy, by their labels. */
+/** The labels of the policy's statements. */
 async function labels(): Promise<readonly unknown[]> {
   const { Statement: statements = [] } = Object((await policy()) ?? {});
   return statements.map((statement: unknown) => Object(statement).Sid);
@@ -229,7 +229,7 @@ describe("RemovePermission", () => {
 });
 
 test("a policy that would be too long without a statement stays whole", async () => {
-  // Numbers that are shorter as their author wrote them.
+  // These numbers grow when they are re-serialized.
   const numbers = Array.from({ length: 500 }, () => "1e20").join();
   const statement = (label: string, effect: string, condition: string): string =>
     `{"Sid":"${label}","Effect":"${effect}","Principal":"*","Action":"SQS:*"${condition}}`;

@@ -1,4 +1,7 @@
-/** SQS's AWS JSON 1.0 protocol: the action in a header, members as one JSON object, errors by shape name. */
+/**
+ * The AWS JSON 1.0 protocol of SQS: the action is in a header, the members form one JSON object, and errors are
+ * identified by shape name.
+ */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
@@ -9,7 +12,10 @@ import { isMembers, type Members } from "./validation/input.ts";
 const CONTENT_TYPE = "application/x-amz-json-1.0";
 const TARGET_PREFIX = "AmazonSQS.";
 
-/** Whether the request speaks this protocol, on whatever path. A form never does, whatever its headers say. */
+/**
+ * Whether the request uses this protocol, on any path. A form-encoded request never does, even with an `X-Amz-Target`
+ * header.
+ */
 export function isJsonProtocol(head: RequestHead): boolean {
   const type = head.header("content-type") ?? "";
   if (type.startsWith(CONTENT_TYPE)) return true;
@@ -17,6 +23,7 @@ export function isJsonProtocol(head: RequestHead): boolean {
   return head.header("x-amz-target")?.startsWith(TARGET_PREFIX) === true;
 }
 
+/** The JSON protocol's request parser and response writers. */
 export const jsonProtocol: Protocol = {
   name: "json",
   read: (request) => ({
@@ -27,7 +34,7 @@ export const jsonProtocol: Protocol = {
   writeError,
 };
 
-/** The action's name in `X-Amz-Target`. */
+/** Reads the action name from `X-Amz-Target`. */
 function readAction(request: PlainRequest): string {
   const target = request.header("x-amz-target");
   if (target?.startsWith(TARGET_PREFIX)) return target.slice(TARGET_PREFIX.length);
@@ -37,7 +44,7 @@ function readAction(request: PlainRequest): string {
   );
 }
 
-/** The members in the body; an empty body has none. */
+/** Parses the members from the body. An empty body has no members. */
 function readMembers(body: Uint8Array): Members {
   if (body.length === 0) return {};
   if (hasTooManyValues(body)) {
@@ -59,15 +66,15 @@ function writeAnswer(to: AnswerTo, output: Members | undefined): PlainResponse {
   return jsonAnswer(to, output === undefined ? "" : JSON.stringify(output));
 }
 
-/** The answer whose text is written already. */
+/** Wraps already serialized JSON in a success response. */
 export function jsonAnswer(to: AnswerTo, json: string): PlainResponse {
   const headers = { "Content-Type": CONTENT_TYPE, "x-amzn-RequestId": to.requestId };
   return { status: 200, headers, body: json };
 }
 
 /**
- * The error. Clients that name the Query protocol's error codes say so by a header and get the status of
- * that protocol; to others a fault of theirs is always 400.
+ * Writes an error response. Clients that set `x-amzn-query-mode` get the Query protocol's HTTP status; all others get
+ * 400 for every client error.
  */
 function writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse {
   const keepsStatus = error.status >= 500 || head.header("x-amzn-query-mode") === "true";

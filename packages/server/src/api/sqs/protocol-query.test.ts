@@ -1,4 +1,4 @@
-/** The Query protocol: parameters in, XML out, with the same members as the JSON protocol. */
+/** Tests the SQS Query protocol, which carries the same members as the JSON protocol as parameters and XML. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { QUEUES_URL, SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
@@ -18,7 +18,7 @@ async function ask(action: string, parameters: Record<string, string> = {}): Pro
   return sqs.query({ Action: action, Version: "2012-11-05", ...parameters });
 }
 
-/** What is inside of the result element; undefined when there is none. */
+/** Calls an action and returns the content of its result element, or undefined if there is none. */
 async function result(action: string, parameters = {}): Promise<string | undefined> {
   const { text } = await ask(action, parameters);
   return resultOf(action, text);
@@ -34,7 +34,7 @@ function resultOf(action: string, text: string): string | undefined {
   return inside.slice(`<${action}Result>`.length, -`</${action}Result>`.length);
 }
 
-/** Identifiers and digests are other tests' business. */
+/** Masks ids, digests and receipt handles, which other tests cover. */
 function masked(xml: string | undefined): string | undefined {
   return xml
     ?.replace(/\b[0-9a-f]{8}-[0-9a-f-]{27}\b/g, "ID")
@@ -375,7 +375,7 @@ describe("answers", () => {
     const context = { principal: "native", signal: new AbortController().signal };
     const body = encodeUtf8("a\u0001b");
     await sqs.node.broker.send(context, "q", [{ body, attributes: [] }]);
-    // md5 of "a\ufffdb"
+    // The digest is the MD5 of "a\ufffdb".
     expect(await result("ReceiveMessage", { QueueUrl: "q", VisibilityTimeout: "0" })).toContain(
       "<MD5OfBody>ff6405018d5ab2642e35fdba389b7c51</MD5OfBody><Body>a\ufffdb</Body>",
     );

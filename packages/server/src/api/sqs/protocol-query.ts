@@ -1,4 +1,6 @@
-/** SQS's older Query protocol (2012-11-05): parameters of a form or a query string in, XML out. */
+/**
+ * The older Query protocol of SQS (2012-11-05): requests are form or query-string parameters, and responses are XML.
+ */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { echo, SqsError } from "./errors.ts";
 import type { AnswerTo, Protocol, ProtocolRequest } from "./protocol.ts";
@@ -12,16 +14,20 @@ const DECLARATION = '<?xml version="1.0"?>';
 const JSON_TYPE = "application/json";
 const NAMESPACE = 'xmlns="http://queue.amazonaws.com/doc/2012-11-05/"';
 
-/** Whether the request speaks this protocol: a form, an `Action` in the query string, or a queue's own path. */
+/**
+ * Whether the request uses this protocol: it is form-encoded, has an `Action` in its query string, or is sent to a
+ * queue's path.
+ */
 export function isQueryProtocol(head: RequestHead): boolean {
   if (head.header("content-type")?.startsWith("application/x-www-form-urlencoded")) return true;
   if (/(^|&)Action=/.test(head.query)) return true;
   return (head.method === "GET" || head.method === "POST") && isQueuePath(head.path);
 }
 
+/** The Query protocol's request parser and response writers. */
 export const queryProtocol: Protocol = { name: "query", read, writeAnswer, writeError };
 
-/** "/000000000000/name": where a client sends what is about one queue. */
+/** Whether `path` has the form "/000000000000/name", to which clients send requests for one queue. */
 function isQueuePath(path: string): boolean {
   return /\/\d{12}\/+[^/]+\/*$/.test(path);
 }
@@ -45,7 +51,7 @@ function read(request: PlainRequest): ProtocolRequest {
   };
 }
 
-/** Actions that have no `QueueUrl`: the path that they are sent to says nothing to them. */
+/** Actions that have no `QueueUrl` parameter and therefore ignore the request path. */
 const WITHOUT_QUEUE_URL: ReadonlySet<string> = new Set([
   "CancelMessageMoveTask",
   "CreateQueue",
@@ -55,13 +61,13 @@ const WITHOUT_QUEUE_URL: ReadonlySet<string> = new Set([
   "StartMessageMoveTask",
 ]);
 
-/** The queue that the path names stands in for a `QueueUrl` parameter. */
+/** Uses the request path as `QueueUrl` if that parameter is absent. */
 function withQueueOfPath(members: Members, path: string): Members {
   if (Object.hasOwn(members, "QueueUrl") || /^\/*$/.test(path)) return members;
   return { ...members, QueueUrl: path };
 }
 
-/** Whether the request asks for JSON in place of XML, which the service heeds for `GET` alone. */
+/** Whether the request asks for JSON instead of XML. Amazon SQS honours that only for `GET`. */
 function wantsJson(head: RequestHead): boolean {
   return head.method === "GET" && head.header("accept")?.includes(JSON_TYPE) === true;
 }

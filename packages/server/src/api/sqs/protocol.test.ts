@@ -1,4 +1,4 @@
-/** What a request of SQS looks like on the wire, and what its answers do: headers, statuses, error shapes. */
+/** Tests SQS on the wire: request detection, headers, statuses, error shapes, caller identity and SDK retries. */
 import { ERRORS, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { RequestHead } from "../../http/exchange.ts";

@@ -1,27 +1,31 @@
-/** What SQS's two protocols have in common: a request becomes an action's name and members, members an answer. */
+/**
+ * The interface that both SQS wire protocols implement: parse a request into an action name and members, and serialize
+ * output members into a response.
+ */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import type { SqsError } from "./errors.ts";
 import type { Members } from "./validation/input.ts";
 
-/** A request, read as far as its protocol goes. */
+/** A request whose action name has been parsed. */
 export interface ProtocolRequest {
   readonly action: string;
-  /** The members, read when the action is known to be one. Throws `SqsError`. */
+  /** Parses the members. It is called only once the action is known to exist. Throws `SqsError`. */
   members(): Members;
 }
 
-/** What an answer needs besides its members. */
+/** The request that a response belongs to. */
 export interface AnswerTo {
   readonly action: string;
   readonly requestId: string;
   readonly head: RequestHead;
 }
 
+/** An SQS wire protocol. */
 export interface Protocol {
   readonly name: "json" | "query";
-  /** Throws `SqsError` when the request names no action. */
+  /** Parses a request. Throws `SqsError` if it has no action. */
   read(request: PlainRequest): ProtocolRequest;
-  /** `output`: undefined for an action without output. */
+  /** Writes a success response. `output` is undefined for an action without output. */
   writeAnswer(to: AnswerTo, output: Members | undefined): PlainResponse;
   writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse;
 }

@@ -1,11 +1,15 @@
+/** The SQS PurgeQueue action. */
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { SqsError } from "./errors.ts";
 import { queueNameOf } from "./queue-url.ts";
 
-/** The service needs the rule to protect itself; here it is kept because clients are written for it. */
+/**
+ * The minimum interval between purges. KQueuey does not need it, but enforces it because clients are written for Amazon
+ * SQS.
+ */
 const INTERVAL_MS = 60_000;
 
-/** PurgeQueue: removes every message, available, delayed or in flight. */
+/** Removes every message of a queue, whether available, delayed or in flight. */
 export const purgeQueue: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const options = { intervalMs: INTERVAL_MS };

@@ -1,12 +1,13 @@
 /**
- * Answers of the Query protocol in JSON, for who asks for it by `Accept`: gateways and small clients do. It is a form of
- * its own. Maps are lists of names and values, as in XML; what a client may look for is there, and null when it is not.
+ * The JSON variant of Query protocol responses, which gateways and small clients request with the `Accept` header. It
+ * differs from the JSON protocol: maps are lists of name-value pairs, as in XML, and some absent members are written as
+ * null.
  */
 
 import { flattenedMap } from "./query-members.ts";
 import { isMembers, type Members } from "./validation/input.ts";
 
-/** Members that are there in any case. */
+/** The members of each action's result that are always present. */
 const ALWAYS: Readonly<Record<string, readonly string[]>> = {
   ListDeadLetterSourceQueues: ["NextToken", "queueUrls"],
   ListQueues: ["NextToken", "queueUrls"],
@@ -15,7 +16,7 @@ const ALWAYS: Readonly<Record<string, readonly string[]>> = {
 const OF_MESSAGE: readonly string[] = ["Attributes", "MD5OfMessageAttributes", "MessageAttributes"];
 const RENAMED: Readonly<Record<string, string>> = { Messages: "messages", QueueUrls: "queueUrls" };
 
-/** The members of an answer in that form. */
+/** Converts an action's output to this JSON variant. */
 export function asJsonResult(action: string, output: Members): Members {
   const result: Record<string, unknown> = nulls(ALWAYS[action] ?? []);
   for (const [name, value] of Object.entries(output)) {

@@ -1,14 +1,14 @@
 /**
- * From the Query protocol's parameters to the members that actions read, and from an answer's members to
- * XML. Both protocols carry the same members; this table says what the lists and maps among them are called
- * here, where they are flattened: "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
+ * Converts Query protocol parameters to the members that actions read, and output members to XML. Both protocols carry
+ * the same members, but the Query protocol flattens lists and maps under other names, which the tables here define:
+ * "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
  */
 import { SqsError } from "./errors.ts";
 import type { ParameterNode } from "./query-parameters.ts";
 import { isMembers, type Members } from "./validation/input.ts";
 import { element, escapeText } from "./xml.ts";
 
-/** How a list or a map is written. */
+/** The flattened form of a list or a map. */
 type Flattened =
   | { readonly kind: "list"; readonly name: string; readonly of: "text" | "structure" }
   | {
@@ -26,7 +26,7 @@ function map(name: string, key: "Name" | "Key", of: "text" | "structure"): Flatt
   return { kind: "map", name, key, of };
 }
 
-/** Members of requests by name, wherever they stand. */
+/** The list and map members of requests, at any nesting depth. */
 const REQUEST_MEMBERS: Readonly<Record<string, Flattened>> = {
   AWSAccountIds: texts("AWSAccountId"),
   Actions: texts("ActionName"),
@@ -43,7 +43,7 @@ const REQUEST_MEMBERS: Readonly<Record<string, Flattened>> = {
   tags: map("Tag", "Key", "text"),
 };
 
-/** Members of answers by name. */
+/** The list and map members of responses. */
 const ANSWER_MEMBERS: Readonly<Record<string, Flattened>> = {
   Attributes: map("Attribute", "Name", "text"),
   Failed: { kind: "list", name: "BatchResultErrorEntry", of: "structure" },
@@ -59,20 +59,20 @@ function entriesOf(action: string, suffix: string): Flattened {
   return { kind: "list", name: `${action}${suffix}`, of: "structure" };
 }
 
-/** The members of a request for `action`. */
+/** Reads the members of a request for `action`. */
 export function readMembers(action: string, root: ParameterNode): Members {
   const table: [string, Flattened][] = Object.entries(REQUEST_MEMBERS);
   if (action.endsWith("Batch")) table.push(["Entries", entriesOf(action, "RequestEntry")]);
   return readStructure(root, table);
 }
 
-/** What the keys of an answer's map are called; undefined for a member that is none. */
+/** The key element name of a map member of a response, or undefined if the member is not a map. */
 export function flattenedMap(name: string): "Name" | "Key" | undefined {
   const flattened = Object.hasOwn(ANSWER_MEMBERS, name) ? ANSWER_MEMBERS[name] : undefined;
   return flattened?.kind === "map" ? flattened.key : undefined;
 }
 
-/** The elements of an answer's members, in their order. */
+/** Serializes output members as XML elements, in order. */
 export function writeMembers(action: string, output: Members): string {
   const table = new Map(Object.entries(ANSWER_MEMBERS));
   table.set("Successful", entriesOf(action, "ResultEntry"));
@@ -86,7 +86,7 @@ function readStructure(node: ParameterNode, table: Table): Members {
   for (const [name, { value }] of node.children) {
     if (value !== undefined) members.push([name, value]);
   }
-  // Later ones go before: a list is never left as the text that an empty list is sent as.
+  // Later entries override earlier ones, so the empty string that stands for an empty list is replaced by a list.
   for (const [member, flattened] of table) {
     const list = node.children.get(flattened.name);
     const unflattened = node.children.get(member);
@@ -133,8 +133,8 @@ function readMap(
 }
 
 /**
- * The items under a list's name by their numbers. Old clients leave the number out when there is one item
- * ("AttributeName=All", "Attribute.Name=…"); some write a step more ("Attributes.entry.1", "TagKeys.member.1").
+ * The items of a list or map, ordered by index. Old clients omit the index for a single item ("AttributeName=All",
+ * "Attribute.Name=…"), and some add a segment ("Attributes.entry.1", "TagKeys.member.1").
  */
 function itemsOf(node: ParameterNode, flattened: Flattened): readonly ParameterNode[] {
   const wrapped = node.children.get("member") ?? node.children.get("entry");

@@ -1,24 +1,24 @@
 /**
- * The Query protocol's request: parameters of a form or a query string. Their names are paths
- * ("MessageAttribute.1.Value.DataType"); here they become a tree. Lists and maps are read from it by
- * query-members.ts.
+ * Parses the parameters of a Query protocol request from its form body and query string. Parameter names are dotted
+ * paths ("MessageAttribute.1.Value.DataType"), which are parsed into a tree. query-members.ts reads lists and maps from
+ * that tree.
  */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
 
-/** A batch of 1,000 messages with ten attributes each has some 35,000. */
+/** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;
-/** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven steps. */
+/** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
 const STEPS_MAX = 10;
 
-/** A step of the names: its own value, where one was given, and the steps after it. */
+/** One segment of the parameter names, with its value (if any) and the segments that follow it. */
 export interface ParameterNode {
   value: string | undefined;
   readonly children: Map<string, ParameterNode>;
 }
 
-/** The parameters of a request: those of the body go before those of the query string. */
+/** Parses a request's parameters. Those in the body take precedence over those in the query string. */
 export function readParameters(request: PlainRequest): ParameterNode {
   const root = makeNode();
   addAll(root, request.query);
@@ -30,12 +30,12 @@ export function readParameters(request: PlainRequest): ParameterNode {
   return root;
 }
 
-/** The value of a name of one step. */
+/** The value of a top-level parameter. */
 export function parameter(root: ParameterNode, name: string): string | undefined {
   return root.children.get(name)?.value;
 }
 
-/** Name and value of each parameter in a query string, decoded, in order. */
+/** Decodes a query string into name-value pairs, in order. */
 export function decodeQuery(query: string): [string, string][] {
   if (query === "") return [];
   const pairs: [string, string][] = [];

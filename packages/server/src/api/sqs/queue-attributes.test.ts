@@ -1,4 +1,4 @@
-/** GetQueueAttributes and SetQueueAttributes: ranges, texts, dead letters, what is shown. */
+/** Tests GetQueueAttributes and SetQueueAttributes: defaults, ranges, policies, encryption and dead-letter settings. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 

@@ -1,4 +1,4 @@
-/** Queue attributes as SQS has them, texts by name, from and to the broker's. */
+/** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import { KQueueyError } from "@kqueuey/contract";
 import { checkPolicyCounts, parsePolicy } from "../../auth/policy.ts";
 import { isAccessPolicy, policyMeaning } from "../../auth/policy-statements.ts";
@@ -29,7 +29,7 @@ import {
 interface NumberAttribute {
   readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness">;
   readonly range: (limits: SqsLimits) => SqsRange;
-  /** The broker's units in one of SQS's: ms in a second, 1 for bytes. */
+  /** Broker units per SQS unit: 1,000 for seconds, 1 for bytes. */
   readonly scale: number;
 }
 
@@ -59,7 +59,7 @@ const NUMBERS: Readonly<Record<string, NumberAttribute>> = {
   },
 };
 
-/** Kept as texts with the queue; what they have when nobody set them ("" is nothing). */
+/** The attributes that are stored as strings with the queue, and their defaults. "" means unset. */
 const TEXT_DEFAULTS: Readonly<Record<string, string>> = {
   KmsDataKeyReusePeriodSeconds: "",
   KmsMasterKeyId: "",
@@ -79,15 +79,15 @@ const COMPUTED: Readonly<
   QueueArn: (queue, identity) => queueArn(identity, queue.name),
 };
 
-/** What a request wants changed. */
+/** The attribute changes of a request. */
 export interface AttributeChanges {
   readonly attributes: QueueAttributeChanges;
   readonly extra: Readonly<Record<string, string>>;
-  /** FIFO attributes, as they are shown. */
+  /** The FIFO attributes, as normalized strings. */
   readonly fifo: Readonly<Record<string, string>>;
 }
 
-/** Reads `texts`, attributes to set; throws InvalidAttributeName, InvalidAttributeValue or InvalidParameterValue. */
+/** Parses the attributes to set. Throws InvalidAttributeName, InvalidAttributeValue or InvalidParameterValue. */
 export function readAttributeChanges(
   limits: SqsLimits,
   texts: ReadonlyMap<string, string>,
@@ -113,7 +113,7 @@ export function readAttributeChanges(
   return { attributes, extra: withOneEncryption(extra), fifo };
 }
 
-/** The changes as those that make a FIFO queue. */
+/** Adds the broker's FIFO settings to the attributes of a new FIFO queue. */
 export function asNewFifo(changes: AttributeChanges): AttributeChanges {
   const { fifo } = changes;
   checkThroughputLimit(fifo);
@@ -128,7 +128,10 @@ export function asNewFifo(changes: AttributeChanges): AttributeChanges {
   };
 }
 
-/** The changes of a FIFO queue that is there; its scope stays, and another one is shown. */
+/**
+ * Adapts changes for an existing FIFO queue. A new deduplication scope is stored for display only; the effective scope
+ * cannot change.
+ */
 export function asFifoChange(changes: AttributeChanges, queue: QueueDescription): AttributeChanges {
   const { fifo } = changes;
   checkThroughputLimit({ ...fifoTexts(queue), ...fifo });
@@ -166,7 +169,7 @@ function readTextAttribute(name: string, text: string): string {
       if (text !== "") checkPolicy(text);
       return text;
     default:
-      // A key id or an alias has 256 characters at most; an ARN around it somewhat more.
+      // A KMS key id or alias has at most 256 characters, and its ARN has somewhat more.
       if (text.length > 2_048) throw invalidAttributeValue(name);
       return text;
   }
@@ -179,7 +182,10 @@ function checkPolicy(text: string): void {
   if (!isAccessPolicy(policy)) throw invalidAttributeValue("Policy");
 }
 
-/** Throws InvalidParameterValue unless the dead-letter target exists and takes messages of `source`. */
+/**
+ * Throws InvalidParameterValue unless the dead-letter target exists, has the same queue type and accepts messages from
+ * `source`.
+ */
 export async function checkDeadLetterTarget(
   call: SqsCall,
   source: string,
@@ -189,11 +195,11 @@ export async function checkDeadLetterTarget(
   if (deadLetter === undefined) return;
   const text = redrivePolicyText(call.identity, deadLetter);
   if (isFifoQueueName(deadLetter.queue) !== isFifoQueueName(source)) {
-    // With both periods, as the service has it.
+    // Amazon SQS also ends this message with two periods.
     const reason = "Dead-letter queue must be same type of queue as the source..";
     throw invalidParameter("RedrivePolicy", text, reason);
   }
-  // A queue may be its own target, also before it exists.
+  // A queue may be its own target, even while it is being created.
   if (deadLetter.queue === source) return;
   const target = await findQueue(call, deadLetter.queue);
   if (target === undefined) {
@@ -210,7 +216,7 @@ export async function checkDeadLetterTarget(
   }
 }
 
-/** The queue, or undefined when there is none of that name. */
+/** Describes a queue, or returns undefined if it does not exist. */
 export async function findQueue(
   call: SqsCall,
   name: string,
@@ -223,7 +229,7 @@ export async function findQueue(
   }
 }
 
-/** The attributes in `names` that the queue has; "All" is every one that is set. Throws InvalidAttributeName. */
+/** Returns those attributes in `names` that are set; "All" selects every attribute. Throws InvalidAttributeName. */
 export function writeAttributes(
   queue: QueueDescription,
   names: readonly string[],
@@ -257,7 +263,7 @@ function isShown(name: string, value: string): boolean {
   return name === "SqsManagedSseEnabled" || value !== (TEXT_DEFAULTS[name] ?? "");
 }
 
-/** An attribute's value as a text; "" when it is not set. */
+/** An attribute's value as a string, or "" if it is not set. */
 function attributeText(queue: QueueDescription, name: string, identity: SqsIdentity): string {
   const computed = COMPUTED[name];
   if (computed !== undefined) return computed(queue, identity);
@@ -273,8 +279,8 @@ function attributeText(queue: QueueDescription, name: string, identity: SqsIdent
 }
 
 /**
- * The first attribute of `wanted` that `queue` has otherwise, in the order of the request; undefined when
- * all agree. Values are compared by meaning: "030" is 30, "True" is true, a policy's keys have no order.
+ * The first requested attribute whose value differs from that of `queue`, or undefined if none does. Values are
+ * compared by meaning: "030" equals "30", "True" equals "true", and the key order of a policy is ignored.
  */
 export function differingAttribute(
   queue: QueueDescription,

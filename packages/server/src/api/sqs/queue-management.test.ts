@@ -1,4 +1,4 @@
-/** CreateQueue, GetQueueUrl, ListQueues, DeleteQueue, PurgeQueue. */
+/** Tests the SQS actions CreateQueue, GetQueueUrl, ListQueues, DeleteQueue and PurgeQueue. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 

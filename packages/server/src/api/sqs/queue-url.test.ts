@@ -1,3 +1,4 @@
+/** Tests how queue names are extracted from queue URLs and ARNs. */
 import { expect, test } from "vitest";
 import { queueNameOf, queueNameOfArn } from "./queue-url.ts";
 

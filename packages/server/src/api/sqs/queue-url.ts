@@ -1,25 +1,25 @@
 /**
- * Queue names, URLs and ARNs. On input the host and the account are ignored: a URL made by another node,
- * or behind a proxy, or kept in a client's configuration, still means the queue of that name.
+ * Parses and formats queue names, URLs and ARNs. On input, the host and the account are ignored, so a URL from another
+ * node, from behind a proxy or from a client's configuration still refers to the queue of that name.
  */
 import type { SqsIdentity } from "./call.ts";
 import { queueDoesNotExist } from "./errors.ts";
 import { type Members, requiredString } from "./validation/input.ts";
 
-/** 1 to 80 letters, digits, hyphens and underscores. */
+/** Whether `name` is a valid standard queue name: 1 to 80 letters, digits, hyphens and underscores. */
 export function isQueueName(name: string): boolean {
   return /^[A-Za-z0-9_-]{1,80}$/.test(name);
 }
 
-/** As `isQueueName`, with the suffix ".fifo" counted in. */
+/** Whether `name` is a valid FIFO queue name. The suffix ".fifo" counts towards the 80 characters. */
 export function isFifoQueueName(name: string): boolean {
-  // Asked several times for each message; most queues are none.
+  // The cheap suffix check comes first: this runs several times per message, and most queues are standard queues.
   return name.endsWith(".fifo") && name.length <= 80 && /^[A-Za-z0-9_-]+\.fifo$/.test(name);
 }
 
 /**
- * The queue that `QueueUrl` names: a URL, "account/name", a bare name, or the path form of an emulator
- * ("/queue/region/account/name"). The last segment is the name.
+ * Reads the queue name from `QueueUrl`, which may be a URL, "account/name", a bare name, or an emulator's path
+ * ("/queue/region/account/name"). The name is the last segment.
  */
 export function queueNameOf(input: Members): string {
   const name = lastSegment(requiredString(input, "QueueUrl"));
@@ -40,6 +40,7 @@ function afterHost(url: string, from: number): number {
   return slash < 0 ? url.length : slash;
 }
 
+/** The URL of a queue. */
 export function queueUrl(
   call: { readonly origin: string; readonly identity: SqsIdentity },
   name: string,
@@ -47,11 +48,12 @@ export function queueUrl(
   return `${call.origin}/${call.identity.account}/${name}`;
 }
 
+/** The ARN of a queue. */
 export function queueArn(identity: SqsIdentity, name: string): string {
   return `arn:aws:sqs:${identity.region}:${identity.account}:${name}`;
 }
 
-/** The name in an ARN of SQS, whatever its region and account; undefined when it is none. */
+/** The queue name in an SQS ARN of any region and account, or undefined if `arn` is not such an ARN. */
 export function queueNameOfArn(arn: string): string | undefined {
   const name = /^arn:[a-z-]+:sqs:[a-z0-9-]*:[0-9]*:([^:]+)$/.exec(arn)?.[1];
   return name !== undefined && (isQueueName(name) || isFifoQueueName(name)) ? name : undefined;

@@ -1,4 +1,7 @@
-/** DeleteMessage, ChangeMessageVisibility and their batches: what each kind of receipt handle does. */
+/**
+ * Tests DeleteMessage, ChangeMessageVisibility and their batch forms with valid, expired, stale and malformed receipt
+ * handles.
+ */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
 

@@ -1,3 +1,4 @@
+/** The SQS ReceiveMessage action. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type {
@@ -24,7 +25,7 @@ import { writeMessageAttributes } from "./validation/message-attributes.ts";
 import { checkVisibilityTimeout } from "./visibility-timeout.ts";
 import { replaceForbidden } from "./xml.ts";
 
-/** ReceiveMessage, waiting for a first message when asked to. */
+/** Receives messages. With a wait time, it long-polls until the first message is available. */
 export const receiveMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const options = readOptions(input, queue, call.limits);
@@ -41,7 +42,10 @@ export const receiveMessage: SqsAction = async (call, input) => {
   return { output: writeDelivery(call, delivery, selections), delivery };
 };
 
-/** Undefined after a poll that waited in vain for room among the messages in flight: who does not wait is told why. */
+/**
+ * Returns undefined if a long poll timed out while the queue was at its in-flight limit. A short poll gets the
+ * OverLimit error instead.
+ */
 async function receiveOrWait(
   call: SqsCall,
   queue: string,
@@ -97,7 +101,7 @@ function readOptions(input: Members, queue: string, limits: SqsLimits): ReceiveO
   };
 }
 
-/** The answer's members; a fault while writing gives the messages back before it is reported. */
+/** Formats the received messages. If that throws, the delivery is undone before the error is reported. */
 function writeDelivery(call: SqsCall, delivery: Delivery, selections: Selections): Members {
   try {
     return {
@@ -119,7 +123,7 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
     MD5OfBody: md5,
     Body: text,
     ...(Object.keys(system).length === 0 ? {} : { Attributes: system }),
-    // The digest covers what is returned, not what is stored.
+    // The digest covers the attributes that are returned, not all that are stored.
     ...(attributes.length === 0
       ? {}
       : {
@@ -131,11 +135,11 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
 
 const REASON = "DeadLetterReason";
 
-/** A dead letter says why its worker failed, in an attribute: SQS has no place of its own for that. */
+/** Adds a dead-lettered message's last error as a message attribute, because SQS has no field for it. */
 function withReason(message: ReceivedMessage): readonly MessageAttribute[] {
   const { attributes, deadLetterSource, lastFailure } = message;
   if (deadLetterSource === undefined || lastFailure === undefined) return attributes;
-  // It can be sent again as it is received, so with ten attributes at most.
+  // Stay within the attribute limit, so that the message can be sent again exactly as it was received.
   const isFull = attributes.length >= RELAXED_LIMITS.attributesPerMessage.max;
   if (isFull || attributes.some(({ name }) => name === REASON)) return attributes;
   const value = encodeUtf8(replaceForbidden(lastFailure));
@@ -145,8 +149,8 @@ function withReason(message: ReceivedMessage): readonly MessageAttribute[] {
 const lossyDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /**
- * The native API can send bytes that are no text, or characters that XML cannot carry: U+FFFD is shown in
- * their place, under a digest that fits.
+ * Decodes bytes for an SQS response. The native API can send invalid UTF-8, or characters that XML forbids; these are
+ * replaced by U+FFFD, and the caller must then recompute the digest.
  */
 function showText(
   { protocol }: SqsCall,
@@ -167,7 +171,7 @@ function writeBody(call: SqsCall, message: ReceivedMessage): { text: string; md5
   return { text, md5: bodyMd5 === undefined ? call.digests.md5(body) : hexOf(bodyMd5) };
 }
 
-/** The attribute as it is shown. */
+/** Replaces whatever the protocol cannot carry in an attribute's type and value. */
 function showAttribute(call: SqsCall, { name, type, value }: MessageAttribute): MessageAttribute {
   const shown = isBinary(type) ? undefined : showText(call, value);
   return {

@@ -1,4 +1,4 @@
-/** ReceiveMessage: ranges, selection of attributes, waiting, and what becomes of an answer nobody gets. */
+/** Tests ReceiveMessage: parameter ranges, attribute selection, long polling and responses that are never delivered. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { nodeDigests } from "../../host/digests.ts";
@@ -267,7 +267,7 @@ describe("handing over", () => {
     await sqs.sendMessage(url, "a");
     const reply = await sqs.call("ReceiveMessage", { QueueUrl: url });
     reply.response.handover?.undelivered();
-    // What is given back comes by way of the log: a poll waits for it.
+    // The undo goes through the Raft log, so a long poll is needed to wait for it.
     expect(await receive({ WaitTimeSeconds: 1, ...counted })).toMatchObject([
       { Body: "a", Attributes: { ApproximateReceiveCount: "1" } },
     ]);

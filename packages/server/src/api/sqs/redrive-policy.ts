@@ -1,4 +1,7 @@
-/** The JSON texts about dead letters: RedrivePolicy (of a source) and RedriveAllowPolicy (of a target). */
+/**
+ * Parses and validates the two dead-letter policies: RedrivePolicy (set on a source queue) and RedriveAllowPolicy (set
+ * on a dead-letter queue).
+ */
 import type { QueueAttributes } from "../../broker/broker.ts";
 import type { SqsIdentity } from "./call.ts";
 import { invalidParameter, SqsError } from "./errors.ts";
@@ -10,7 +13,7 @@ type DeadLetter = NonNullable<QueueAttributes["deadLetter"]>;
 const RECEIVES_MAX = 1_000;
 const SOURCE_ARNS_MAX = 10;
 
-/** Far more than any of these policies needs; a longer text is not parsed. */
+/** Far more than any valid policy needs. A longer string is not parsed. */
 const CHARACTERS_MAX = 8_192;
 
 function parseObject(text: string): Members | undefined {
@@ -23,7 +26,7 @@ function parseObject(text: string): Members | undefined {
   }
 }
 
-/** The dead-letter setting in `text`; throws InvalidParameterValue in the service's words. */
+/** Parses a RedrivePolicy. Throws InvalidParameterValue with the messages of Amazon SQS. */
 export function parseRedrivePolicy(text: string): DeadLetter {
   const invalid = (reason: string): SqsError => invalidParameter("RedrivePolicy", text, reason);
   const policy = parseObject(text);
@@ -58,7 +61,7 @@ export function parseRedrivePolicy(text: string): DeadLetter {
   return { queue, maximumReceives };
 }
 
-/** The text of a dead-letter setting: the receive count is a number, whatever it was set as. */
+/** Serializes a RedrivePolicy. The receive count is always a number, even if it was set as a string. */
 export function redrivePolicyText(identity: SqsIdentity, deadLetter: DeadLetter): string {
   return JSON.stringify({
     deadLetterTargetArn: queueArn(identity, deadLetter.queue),
@@ -66,7 +69,9 @@ export function redrivePolicyText(identity: SqsIdentity, deadLetter: DeadLetter)
   });
 }
 
-/** Throws InvalidAttributeValue for what is no such policy, InvalidParameterValue for one that contradicts itself. */
+/**
+ * Throws InvalidAttributeValue for a malformed RedriveAllowPolicy, and InvalidParameterValue for an inconsistent one.
+ */
 export function checkRedriveAllowPolicy(text: string): void {
   const {
     redrivePermission: permission,
@@ -104,7 +109,10 @@ export function checkRedriveAllowPolicy(text: string): void {
   }
 }
 
-/** Whether a target whose RedriveAllowPolicy is `text` (undefined: none) takes dead letters of `source`. */
+/**
+ * Whether a dead-letter queue with the RedriveAllowPolicy `text` (undefined if it has none) accepts messages from
+ * `source`.
+ */
 export function allowsSource(text: string | undefined, source: string): boolean {
   const policy = text === undefined ? undefined : parseObject(text);
   if (policy === undefined) return true;

@@ -1,3 +1,4 @@
+/** The SQS SendMessageBatch action. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { NO_DEDUPLICATION_ID, type SendResult } from "../../broker/broker.ts";
 import {
@@ -20,7 +21,7 @@ import {
   sentMessage,
 } from "./validation/outgoing-message.ts";
 
-/** SendMessageBatch: what is well-formed is stored by one command, in the order of the entries. */
+/** Stores the valid entries with a single command, in request order. */
 export const sendMessageBatch: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const entries = readEntries(input, "SendMessageBatchRequestEntry", call.limits);
@@ -31,7 +32,7 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
     return readOutgoingMessage(call, entry, queue);
   });
   const tooLong = findTooLong(call.limits, entries, items);
-  // That every message has its ids comes before what else is wrong; the broker sees to it when nothing is.
+  // A missing deduplication id takes precedence over other errors. If there is no other error, the broker checks it.
   if (isFifo && (tooLong !== undefined || items.some((item) => item instanceof SqsError))) {
     await checkDeduplicationIds(call, queue, entries);
   }
@@ -45,13 +46,13 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
   return batchResult(entries, await outcomesOf({ call, queue }, items, results));
 };
 
-/** Said otherwise than of a message alone. */
+/** The error for an entry without a body, which differs from that of SendMessage. */
 function noBody(at: number): SqsError {
   const member = `SendMessageBatchRequestEntry.${at + 1}.MessageBody`;
   return new SqsError("EmptyValue", `No Value Found for ${member}.`);
 }
 
-/** One entry without a group refuses the whole batch of a FIFO queue. */
+/** On a FIFO queue, one entry without a group id fails the whole batch. */
 function checkGroups(entries: readonly BatchEntry[]): void {
   if (entries.every(({ input }) => optionalString(input, "MessageGroupId") !== undefined)) return;
   throw new SqsError(
@@ -60,7 +61,7 @@ function checkGroups(entries: readonly BatchEntry[]): void {
   );
 }
 
-/** So does one without a deduplication id, where the queue makes none of the body. */
+/** One entry without a deduplication id fails the whole batch, unless the queue uses content-based deduplication. */
 async function checkDeduplicationIds(
   call: SqsCall,
   queue: string,
@@ -75,7 +76,7 @@ async function checkDeduplicationIds(
   throw new SqsError("InvalidParameterValue", NO_DEDUPLICATION_ID);
 }
 
-/** The bytes of all entries, those that will fail included, must fit in one message's maximum. */
+/** Returns an error if the total size of all entries, including invalid ones, exceeds the batch limit. */
 function findTooLong(
   { batchBytesMax }: SqsLimits,
   entries: readonly BatchEntry[],
@@ -100,9 +101,9 @@ type Item = OutgoingMessage | SqsError;
 type Result = SendResult | SqsError;
 
 /**
- * The answer when every message was stored and has no more to tell than its id and its body's digest, which is so for
- * nearly all batches; undefined for others. No text in it needs an escape: the entries' ids are checked, the rest is
- * ours. With Node 20 it takes a quarter of what objects and `JSON.stringify` take.
+ * Fast path that builds the JSON response by concatenation when every message was stored and has only an id and a body
+ * digest, which holds for nearly all batches. Returns undefined otherwise. Nothing needs escaping, because entry ids
+ * are validated and the other values are generated. On Node 20 it takes a quarter of the time of `JSON.stringify`.
  */
 function plainAnswer(
   entries: readonly BatchEntry[],

@@ -1,3 +1,4 @@
+/** The SQS SendMessage action. */
 import { must } from "@kqueuey/base";
 import type { SqsAction } from "./call.ts";
 import { queueNameOf } from "./queue-url.ts";
@@ -7,7 +8,7 @@ import {
   sentMessage,
 } from "./validation/outgoing-message.ts";
 
-/** SendMessage. */
+/** Sends one message and returns its id and digests. */
 export const sendMessage: SqsAction = async (call, input) => {
   const queue = queueNameOf(input);
   const { message, bytes, digests } = readOutgoingMessage(call, input, queue);

@@ -1,4 +1,4 @@
-/** SendMessage and SendMessageBatch: bodies, attributes, sizes, digests, partial failure. */
+/** Tests SendMessage and SendMessageBatch: bodies, attributes, sizes, digests and partial failure. */
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
@@ -125,7 +125,7 @@ describe("sizes", () => {
     );
     expect((await reply("x".repeat(1024))).status).toBe(200);
     expect((await reply("x".repeat(1025))).output).toEqual(tooLong);
-    // k, String and x are eight bytes.
+    // "k", "String" and "x" add up to eight bytes.
     const attributes = { k: { DataType: "String", StringValue: "x" } };
     expect((await reply("x".repeat(1016), attributes)).status).toBe(200);
     expect((await reply("x".repeat(1017), attributes)).output).toEqual(tooLong);
@@ -471,7 +471,7 @@ describe("SendMessageBatch", () => {
         "Batch requests cannot be longer than 1048576 bytes. You have sent 1048577 bytes.",
       ),
     );
-    // An entry that fails counts all the same.
+    // An invalid entry also counts towards the total.
     const bad = { ...entry("b", `${half}x`), DelaySeconds: 901 };
     expect(await batch([entry("a", half), bad])).toMatchObject({
       __type: "com.amazonaws.sqs#BatchRequestTooLong",

@@ -1,3 +1,4 @@
+/** The SQS SetQueueAttributes action. */
 import { NO_OUTPUT, type SqsAction, type SqsCall } from "./call.ts";
 import { missingParameter } from "./errors.ts";
 import {
@@ -9,7 +10,7 @@ import {
 import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
 import { stringMap } from "./validation/input.ts";
 
-/** SetQueueAttributes: takes effect at once. */
+/** Sets queue attributes. The change takes effect immediately. */
 export const setQueueAttributes: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const texts = stringMap(input, "Attributes");
