@@ -264,7 +264,8 @@ export class StreamConnection {
       throw new KQueueyError(
         "UNSUPPORTED",
         `the client supports protocol versions ${hello.protocolVersionMin} to ` +
-          `${hello.protocolVersion}, `,
+          `${hello.protocolVersion}, this node ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}; ` +
+          "upgrade the older one",
       );
     }
     if (hello.clusterId !== undefined && hello.clusterId !== node.clusterId) {

@@ -49,10 +49,10 @@ async function labels(): Promise<readonly unknown[]> {
   return statements.map((statement: unknown) => Object(statement).Sid);
 }
 
-describe("at the same time", () => {
+describe("concurrent policy edits", () => {
   const all = Array.from({ length: 20 }, (_, at) => `l${at}`);
 
-  test("no statement is lost, whoever comes first", async () => {
+  test("concurrent AddPermission and RemovePermission calls lose no statement", async () => {
     const added = await Promise.all(all.map((label) => add({ Label: label })));
     expect(added.map(({ status }) => status)).toEqual(all.map(() => 200));
     expect([...(await labels())].sort()).toEqual([...all].sort());
@@ -65,7 +65,7 @@ describe("at the same time", () => {
 });
 
 describe("AddPermission", () => {
-  test("begins a policy and appends to it; lists of one are the one", async () => {
+  test("AddPermission creates a policy, appends to it, and writes single-element lists as scalars", async () => {
     expect((await add()).text).toBe("");
     expect(await policy()).toEqual({
       Version: "2008-10-17",
@@ -91,7 +91,7 @@ describe("AddPermission", () => {
     });
   });
 
-  test("appends to a policy that was set as a document, one statement or many", async () => {
+  test("AddPermission appends to a policy document whose Statement is a single object", async () => {
     const mine = { Sid: "mine", Effect: "Deny", Principal: "*", Action: "sqs:*" };
     const document = { Version: "2012-10-17", Statement: mine };
     const attributes = { Policy: JSON.stringify(document) };
@@ -103,39 +103,48 @@ describe("AddPermission", () => {
     });
   });
 
-  test.each(["a", "Az09_-", "x".repeat(80)])("the label %s is fine", async (label) => {
-    expect((await add({ Label: label })).status).toBe(200);
-  });
+  test.each(["a", "Az09_-", "x".repeat(80)])(
+    "AddPermission accepts the label %s",
+    async (label) => {
+      expect((await add({ Label: label })).status).toBe(200);
+    },
+  );
 
-  test.each(["x".repeat(81), "a b", "a.b", "ä"])("the label %s is refused", async (label) => {
-    expect((await add({ Label: label })).output).toEqual(
-      errorOutput(
-        INVALID,
-        `Value ${label} for parameter Label is invalid. Reason: Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length`,
-      ),
-    );
-  });
+  test.each(["x".repeat(81), "a b", "a.b", "ä"])(
+    "AddPermission rejects the label %s",
+    async (label) => {
+      expect((await add({ Label: label })).output).toEqual(
+        errorOutput(
+          INVALID,
+          `Value ${label} for parameter Label is invalid. Reason: Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length`,
+        ),
+      );
+    },
+  );
 
-  test("a label is there once", async () => {
+  test("AddPermission rejects a duplicate label", async () => {
     await add();
     expect((await add()).output).toEqual(
       errorOutput(INVALID, "Value l for parameter Label is invalid. Reason: Already exists."),
     );
   });
 
-  test.each(["Label", "AWSAccountIds", "Actions"])("%s is required", async (member) => {
+  test.each(["Label", "AWSAccountIds", "Actions"])("AddPermission requires %s", async (member) => {
     const message = `The request must contain the parameter ${member}.`;
     expect((await add({ [member]: null })).output).toEqual(errorOutput(MISSING, message));
   });
 
-  test.each(["11111111111", "1111111111111", "abc", ""])("%j is no account", async (account) => {
-    expect((await add({ AWSAccountIds: [account] })).output).toEqual(
-      errorOutput(
-        INVALID,
-        `Value [${account}] for parameter PrincipalId is invalid. Reason: Unable to verify.`,
-      ),
-    );
-  });
+  test.each(["11111111111", "1111111111111", "abc", ""])(
+    "AddPermission rejects the account id %j",
+    async (account) => {
+      expect((await add({ AWSAccountIds: [account] })).output).toEqual(
+        errorOutput(
+          INVALID,
+          `Value [${account}] for parameter PrincipalId is invalid. Reason: Unable to verify.`,
+        ),
+      );
+    },
+  );
 
   test.each([
     "*",
@@ -147,21 +156,24 @@ describe("AddPermission", () => {
     "GetQueueUrl",
     "ListDeadLetterSourceQueues",
     "PurgeQueue",
-  ])("%s may be granted", async (action) => {
+  ])("the action %s can be granted", async (action) => {
     expect((await add({ Actions: [action] })).status).toBe(200);
     expect(await policy()).toMatchObject({ Statement: [{ Action: `SQS:${action}` }] });
   });
 
-  test.each(["DeleteQueue", "AddPermission"])("%j may not", async (action) => {
-    expect((await add({ Actions: [action] })).output).toEqual(
-      errorOutput(
-        INVALID,
-        `Value SQS:${action} for parameter ActionName is invalid. Reason: Only the queue owner is allowed to invoke this action.`,
-      ),
-    );
-  });
+  test.each(["DeleteQueue", "AddPermission"])(
+    "the owner-only action %j cannot be granted",
+    async (action) => {
+      expect((await add({ Actions: [action] })).output).toEqual(
+        errorOutput(
+          INVALID,
+          `Value SQS:${action} for parameter ActionName is invalid. Reason: Only the queue owner is allowed to invoke this action.`,
+        ),
+      );
+    },
+  );
 
-  test.each(["Dance", ""])("%j is no action", async (action) => {
+  test.each(["Dance", ""])("the unknown action %j cannot be granted", async (action) => {
     expect((await add({ Actions: [action] })).output).toEqual(
       errorOutput(
         INVALID,
@@ -170,7 +182,7 @@ describe("AddPermission", () => {
     );
   });
 
-  test("seven actions are the most", async () => {
+  test("a statement can have at most seven actions", async () => {
     const actions = (count: number): string[] => Array.from({ length: count }, () => "SendMessage");
     expect((await add({ Actions: actions(7) })).status).toBe(200);
     const tooMany = await add({ Label: "m", Actions: actions(8) });
@@ -180,7 +192,7 @@ describe("AddPermission", () => {
     ]);
   });
 
-  test("twenty statements are the most", async () => {
+  test("a policy can have at most twenty statements", async () => {
     for (let at = 0; at < 20; at++) {
       expect((await add({ Label: `l${at}` })).status).toBe(200);
     }
@@ -189,7 +201,7 @@ describe("AddPermission", () => {
     );
   });
 
-  test("a policy has 8,192 bytes at most", async () => {
+  test("a policy can have at most 8,192 bytes", async () => {
     const accounts = Array.from({ length: 300 }, (_, at) => String(100_000_000_000 + at));
     expect((await add({ AWSAccountIds: accounts })).output["__type"]).toBe(OVER_LIMIT);
     expect(await policy()).toBeUndefined();
@@ -197,7 +209,7 @@ describe("AddPermission", () => {
 });
 
 describe("RemovePermission", () => {
-  test("takes a statement away; the policy goes with the last", async () => {
+  test("RemovePermission removes a statement, and removes the policy with its last statement", async () => {
     await add();
     await add({ Label: "two" });
     expect((await remove("l")).text).toBe("");
@@ -206,7 +218,7 @@ describe("RemovePermission", () => {
     expect(await policy()).toBeUndefined();
   });
 
-  test("a label that is not there is told, with a policy and without", async () => {
+  test("removing an unknown label fails, whether or not the queue has a policy", async () => {
     const expected = errorOutput(
       INVALID,
       "Value x for parameter Label is invalid. Reason: can't find label.",
@@ -216,7 +228,7 @@ describe("RemovePermission", () => {
     expect((await remove("x")).output).toEqual(expected);
   });
 
-  test("the Query protocol has AWSAccountId.N and ActionName.N, or one without a number", async () => {
+  test("the Query protocol accepts AWSAccountId and ActionName with or without an index", async () => {
     const action = { Action: "AddPermission", QueueUrl: "q" };
     const many = { Label: "l", "AWSAccountId.1": "111111111111", "ActionName.1": "SendMessage" };
     expect((await sqs.query({ ...action, ...many })).status).toBe(200);
@@ -228,7 +240,7 @@ describe("RemovePermission", () => {
   });
 });
 
-test("a policy that would be too long without a statement stays whole", async () => {
+test("RemovePermission leaves the policy unchanged if the re-serialized policy would be too long", async () => {
   // These numbers grow when they are re-serialized.
   const numbers = Array.from({ length: 500 }, () => "1e20").join();
   const statement = (label: string, effect: string, condition: string): string =>

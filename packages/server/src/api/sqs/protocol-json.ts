@@ -30,7 +30,7 @@ export const jsonProtocol: Protocol = {
     action: readAction(request),
     members: () => readMembers(request.body),
   }),
-  writeAnswer,
+  writeAnswer: writeResponse,
   writeError,
 };
 
@@ -51,24 +51,24 @@ function readMembers(body: Uint8Array): Members {
     throw new SqsError("MalformedInput", "The body has too many values.");
   }
   const text = decodeUtf8(body);
-  if (text === undefined) throw new SqsError("MalformedInput", "The body is not UTF-8.");
+  if (text === undefined) throw new SqsError("MalformedInput", "The body is not valid UTF-8.");
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
-    throw new SqsError("MalformedInput", "The body is not JSON.");
+    throw new SqsError("MalformedInput", "The body is not valid JSON.");
   }
   if (isMembers(value)) return value;
-  throw new SqsError("MalformedInput", "The body must be one JSON object.");
+  throw new SqsError("MalformedInput", "The body must be a JSON object.");
 }
 
-function writeAnswer(to: AnswerTo, output: Members | undefined): PlainResponse {
-  return jsonAnswer(to, output === undefined ? "" : JSON.stringify(output));
+function writeResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
+  return jsonAnswer(target, output === undefined ? "" : JSON.stringify(output));
 }
 
 /** Wraps already serialized JSON in a success response. */
-export function jsonAnswer(to: AnswerTo, json: string): PlainResponse {
-  const headers = { "Content-Type": CONTENT_TYPE, "x-amzn-RequestId": to.requestId };
+export function jsonAnswer(target: AnswerTo, json: string): PlainResponse {
+  const headers = { "Content-Type": CONTENT_TYPE, "x-amzn-RequestId": target.requestId };
   return { status: 200, headers, body: json };
 }
 

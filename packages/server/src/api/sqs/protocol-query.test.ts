@@ -14,13 +14,13 @@ beforeEach(async () => {
   url = await sqs.createQueue("q");
 });
 
-async function ask(action: string, parameters: Record<string, string> = {}): Promise<SqsReply> {
+async function call(action: string, parameters: Record<string, string> = {}): Promise<SqsReply> {
   return sqs.query({ Action: action, Version: "2012-11-05", ...parameters });
 }
 
 /** Calls an action and returns the content of its result element, or undefined if there is none. */
 async function result(action: string, parameters = {}): Promise<string | undefined> {
-  const { text } = await ask(action, parameters);
+  const { text } = await call(action, parameters);
   return resultOf(action, text);
 }
 
@@ -28,10 +28,10 @@ function resultOf(action: string, text: string): string | undefined {
   const head = `<?xml version="1.0"?><${action}Response ${XMLNS}>`;
   const tail = `<ResponseMetadata><RequestId>${ID}</RequestId></ResponseMetadata></${action}Response>`;
   if (!text.startsWith(head) || !text.endsWith(tail)) throw new Error(text);
-  const inside = text.slice(head.length, text.length - tail.length);
-  if (inside === "") return undefined;
-  if (inside === `<${action}Result/>`) return "";
-  return inside.slice(`<${action}Result>`.length, -`</${action}Result>`.length);
+  const content = text.slice(head.length, text.length - tail.length);
+  if (content === "") return undefined;
+  if (content === `<${action}Result/>`) return "";
+  return content.slice(`<${action}Result>`.length, -`</${action}Result>`.length);
 }
 
 /** Masks ids, digests and receipt handles, which other tests cover. */
@@ -46,26 +46,26 @@ function errorXml(type: string, code: string, message: string): string {
   return `<?xml version="1.0"?><ErrorResponse ${XMLNS}><Error><Type>${type}</Type><Code>${code}</Code><Message>${message}</Message><Detail/></Error><RequestId>${ID}</RequestId></ErrorResponse>`;
 }
 
-describe("requests", () => {
-  test("a form is answered with XML under the request's id", async () => {
-    const reply = await ask("GetQueueUrl", { QueueName: "q" });
+describe("Query protocol requests", () => {
+  test("a form request gets an XML response with the request id", async () => {
+    const reply = await call("GetQueueUrl", { QueueName: "q" });
     expect(reply.status).toBe(200);
     expect(reply.headers).toEqual({ "Content-Type": "text/xml", "x-amzn-RequestId": ID });
     expect(resultOf("GetQueueUrl", reply.text)).toBe(`<QueueUrl>${url}</QueueUrl>`);
   });
 
-  test("a form is a form, whatever another header says", async () => {
+  test("a form request uses the Query protocol even if it has an X-Amz-Target header", async () => {
     const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
     const reply = await sqs.query("Action=GetQueueUrl&QueueName=q", {}, headers);
     expect(resultOf("GetQueueUrl", reply.text)).toBe(`<QueueUrl>${url}</QueueUrl>`);
   });
 
-  test("a GET has its parameters in the query string", async () => {
+  test("a GET request takes its parameters from the query string", async () => {
     const reply = await sqs.query("Action=GetQueueUrl&QueueName=q", { method: "GET" });
     expect(resultOf("GetQueueUrl", reply.text)).toBe(`<QueueUrl>${url}</QueueUrl>`);
   });
 
-  test("a POST may have some in its query string; those of the form go before", async () => {
+  test("a POST request also reads the query string, and form parameters take precedence", async () => {
     const reply = await sqs.query("QueueName=q", {
       query: "Action=GetQueueUrl&QueueName=other",
     });
@@ -78,12 +78,12 @@ describe("requests", () => {
     "//000000000000//q",
     "/queue/eu-west-1/000000000000/q",
     "/q",
-  ])("the queue is the path's: %s", async (path) => {
+  ])("the queue is taken from the request path %s", async (path) => {
     const reply = await sqs.query("Action=SendMessage&MessageBody=test", { path });
     expect(resultOf("SendMessage", reply.text)).toContain("<MessageId>");
   });
 
-  test("QueueUrl goes before the path", async () => {
+  test("QueueUrl takes precedence over the request path", async () => {
     await sqs.createQueue("other");
     const parameters = { Action: "SendMessage", QueueUrl: `${QUEUES_URL}/other`, MessageBody: "x" };
     await sqs.query(parameters, { path: "/000000000000/q" });
@@ -91,13 +91,13 @@ describe("requests", () => {
     expect((await sqs.call("ReceiveMessage", { QueueUrl: "other" })).text).toContain("x");
   });
 
-  test("without either the parameter is missing", async () => {
+  test("a request with neither QueueUrl nor a queue path fails with MissingParameter", async () => {
     const message = "The request must contain the parameter QueueUrl.";
-    const reply = await ask("PurgeQueue");
+    const reply = await call("PurgeQueue");
     expect(reply.text).toBe(errorXml("Sender", "MissingParameter", message));
   });
 
-  test.each(["CreateQueue", "ListQueues"])("%s is no action of a queue's path", async (action) => {
+  test.each(["CreateQueue", "ListQueues"])("%s is rejected on a queue's path", async (action) => {
     const reply = await sqs.query(`Action=${action}&QueueName=x`, { path: "/000000000000/q" });
     expect([reply.status, reply.text]).toEqual([
       400,
@@ -105,7 +105,7 @@ describe("requests", () => {
     ]);
   });
 
-  test("GetQueueUrl may be asked of another queue's path", async () => {
+  test("GetQueueUrl is accepted on another queue's path", async () => {
     await sqs.createQueue("other");
     const reply = await sqs.query("Action=GetQueueUrl&QueueName=other", {
       path: "/000000000000/q",
@@ -117,24 +117,30 @@ describe("requests", () => {
     ["CreateQueue", "QueueName=new&Attribute.Name=DelaySeconds&Attribute.Value=901"],
     ["ListQueues", "MaxResults=1001"],
     ["ListMessageMoveTasks", "MaxResults=11&SourceArn=a"],
-  ])("%s below a proxy's path is told what is wrong with it", async (action, parameters) => {
-    const reply = await sqs.query(`Action=${action}&${parameters}`, { path: "/queues/" });
-    expect(reply.text).toMatch(/<Code>Invalid(?:AttributeValue|ParameterValue)<.Code>/);
-  });
+  ])(
+    "%s under a proxy's path prefix reports its real validation error",
+    async (action, parameters) => {
+      const reply = await sqs.query(`Action=${action}&${parameters}`, { path: "/queues/" });
+      expect(reply.text).toMatch(/<Code>Invalid(?:AttributeValue|ParameterValue)<.Code>/);
+    },
+  );
 
-  test("an action that is none is told by its name, escaped", async () => {
-    const reply = await ask("<Dance>");
+  test("an unknown action is named in the error, with XML escaping", async () => {
+    const reply = await call("<Dance>");
     const message = "The action &lt;Dance&gt; is not valid for this endpoint.";
     expect([reply.status, reply.text]).toEqual([400, errorXml("Sender", "InvalidAction", message)]);
   });
 
-  test.each(["GET", "POST"])("no action at all on a queue's path is 404 (%s)", async (method) => {
-    const line = { method, path: "/000000000000/q" };
-    const reply = await sqs.query("", line, { accept: "application/json" });
-    expect([reply.status, reply.text]).toEqual([404, "<UnknownOperationException/>\n"]);
-  });
+  test.each(["GET", "POST"])(
+    "a %s request to a queue's path without an Action returns 404",
+    async (method) => {
+      const line = { method, path: "/000000000000/q" };
+      const reply = await sqs.query("", line, { accept: "application/json" });
+      expect([reply.status, reply.text]).toEqual([404, "<UnknownOperationException/>\n"]);
+    },
+  );
 
-  test("+ is a space, %XX are UTF-8, an empty pair is nothing", async () => {
+  test("parameters decode + as a space and %XX as UTF-8, and empty pairs are skipped", async () => {
     const form = `Action=SendMessage&&QueueUrl=q&MessageBody=a+b%2B%E4%BD%A0%26%3D`;
     expect((await sqs.query(form)).status).toBe(200);
     const { output } = await sqs.call("ReceiveMessage", { QueueUrl: url });
@@ -142,7 +148,7 @@ describe("requests", () => {
   });
 
   test.each(["Action=ListQueues&x=%FF", "Action=ListQueues&x=%", "Action=ListQueues&%ED%A0%80=x"])(
-    "%s is malformed",
+    "the form %s is rejected as malformed",
     async (form) => {
       const reply = await sqs.query(form);
       const message = "A parameter is not percent-encoded UTF-8.";
@@ -153,14 +159,14 @@ describe("requests", () => {
     },
   );
 
-  test("bytes that are not UTF-8 are malformed", async () => {
+  test("a form body that is not valid UTF-8 is rejected as malformed", async () => {
     const reply = await sqs.send(new Uint8Array([0x41, 0xff]), {
       "content-type": "application/x-www-form-urlencoded",
     });
     expect(reply.text).toContain("<Code>MalformedInput</Code>");
   });
 
-  test("too many parameters, and names of too many parts, are refused", async () => {
+  test("too many parameters, or a parameter name with too many parts, is rejected", async () => {
     const many = `Action=ListQueues${"&a".repeat(65_536)}`;
     expect((await sqs.query(many)).text).toContain("too many parameters");
     expect((await sqs.query(`Action=ListQueues${"&a".repeat(65_535)}`)).status).toBe(200);
@@ -169,11 +175,11 @@ describe("requests", () => {
     expect((await sqs.query(`Action=ListQueues&${"a.".repeat(9)}a=1`)).status).toBe(200);
   });
 
-  test("a name that objects have is a name like others", async () => {
+  test("names such as __proto__ are treated as ordinary parameter names", async () => {
     const form = "Action=ListQueues&__proto__=x&constructor.prototype=y&toString=z";
     expect((await sqs.query(form)).status).toBe(200);
     const message = "Unknown Attribute __proto__.";
-    const created = await ask("CreateQueue", {
+    const created = await call("CreateQueue", {
       QueueName: "r",
       "Attribute.1.Name": "__proto__",
       "Attribute.1.Value": "1",
@@ -182,7 +188,7 @@ describe("requests", () => {
   });
 });
 
-describe("lists and maps", () => {
+describe("Query protocol lists and maps", () => {
   async function attributesOf(parameters: Record<string, string>): Promise<string | undefined> {
     return result("GetQueueAttributes", { QueueUrl: "q", ...parameters });
   }
@@ -199,11 +205,11 @@ describe("lists and maps", () => {
         "AttributeNames.member.2": "VisibilityTimeout",
       },
     ],
-  ])("%j", async (parameters) => {
+  ])("a list can be given as %j", async (parameters) => {
     expect(await attributesOf(parameters)).toBe(both);
   });
 
-  test("one item needs no number; none is an empty list", async () => {
+  test("a single list item needs no index, and an empty value is an empty list", async () => {
     expect(await attributesOf({ AttributeName: "DelaySeconds" })).toBe(
       "<Attribute><Name>DelaySeconds</Name><Value>0</Value></Attribute>",
     );
@@ -217,14 +223,14 @@ describe("lists and maps", () => {
     [{ "Attribute.Name": "DelaySeconds", "Attribute.Value": "7" }],
     [{ "Attributes.1.Name": "DelaySeconds", "Attributes.1.Value": "7" }],
     [{ "Attributes.entry.1.key": "DelaySeconds", "Attributes.entry.1.value": "7" }],
-  ])("%j", async (parameters) => {
+  ])("a map can be given as %j", async (parameters) => {
     expect(await result("SetQueueAttributes", { QueueUrl: "q", ...parameters })).toBeUndefined();
     expect(await attributesOf({ AttributeName: "DelaySeconds" })).toContain("<Value>7</Value>");
   });
 
-  test("an item of a map needs a name, once; a value that is not there is empty", async () => {
+  test("a map entry needs a unique name, and a missing value is the empty string", async () => {
     const set = (parameters: Record<string, string>): Promise<SqsReply> =>
-      ask("SetQueueAttributes", { QueueUrl: "q", ...parameters });
+      call("SetQueueAttributes", { QueueUrl: "q", ...parameters });
     expect((await set({ "Attribute.1.Value": "7" })).text).toBe(
       errorXml(
         "Sender",
@@ -234,26 +240,26 @@ describe("lists and maps", () => {
     );
     expect((await set({ "Attribute.1.Name": "Policy" })).status).toBe(200);
     const twice = { "Attribute.1.Name": "Policy", "Attribute.2.Name": "Policy" };
-    expect((await set(twice)).text).toContain("Attribute has the same Name twice.");
+    expect((await set(twice)).text).toContain("Attribute contains the same Name twice.");
   });
 
-  test("an empty batch is told as such", async () => {
+  test("an empty batch fails with EmptyBatchRequest in every spelling", async () => {
     const message = "There should be at least one SendMessageBatchRequestEntry in the request.";
     const expected = errorXml("Sender", "AWS.SimpleQueueService.EmptyBatchRequest", message);
     for (const parameters of [{}, { Entries: "" }, { SendMessageBatchRequestEntry: "" }]) {
-      const reply = await ask("SendMessageBatch", { QueueUrl: "q", ...parameters });
+      const reply = await call("SendMessageBatch", { QueueUrl: "q", ...parameters });
       expect(reply.text).toBe(expected);
     }
   });
 });
 
-describe("answers", () => {
+describe("Query protocol responses", () => {
   test("an action without output has no result element", async () => {
     expect(await result("PurgeQueue", { QueueUrl: "q" })).toBeUndefined();
     expect(await result("DeleteQueue", { QueueUrl: "q" })).toBeUndefined();
   });
 
-  test("queues are listed one element each, with a token for more", async () => {
+  test("ListQueues writes one element per queue, and a token if there are more", async () => {
     await sqs.createQueue("r");
     expect(await result("ListQueues")).toBe(
       `<QueueUrl>${QUEUES_URL}/q</QueueUrl><QueueUrl>${QUEUES_URL}/r</QueueUrl>`,
@@ -264,7 +270,7 @@ describe("answers", () => {
     expect(await result("ListQueues", { QueueNamePrefix: "zz" })).toBe("");
   });
 
-  test("a message with attributes goes in and comes out", async () => {
+  test("a message with attributes round-trips through the Query protocol", async () => {
     const sent = await result("SendMessage", {
       QueueUrl: "q",
       MessageBody: "test",
@@ -307,7 +313,7 @@ describe("answers", () => {
     );
   });
 
-  test("MessageSystemAttributeName is the newer name of the list", async () => {
+  test("MessageSystemAttributeName selects system attributes like AttributeName", async () => {
     await sqs.sendMessage(url, "a");
     const received = await result("ReceiveMessage", {
       QueueUrl: "q",
@@ -316,11 +322,11 @@ describe("answers", () => {
     expect(received).toContain("<Name>SenderId</Name><Value>anonymous</Value>");
   });
 
-  test("nothing received is an empty result", async () => {
+  test("an empty receive has an empty result element", async () => {
     expect(await result("ReceiveMessage", { QueueUrl: "q" })).toBe("");
   });
 
-  test("a batch tells its entries apart", async () => {
+  test("batch responses have separate elements for successful and failed entries", async () => {
     const sent = await result("SendMessageBatch", {
       QueueUrl: "q",
       "SendMessageBatchRequestEntry.1.Id": "a",
@@ -364,14 +370,14 @@ describe("answers", () => {
     );
   });
 
-  test("what XML would change is escaped; a carriage return and quotes too", async () => {
+  test("XML special characters, quotes and carriage returns are escaped", async () => {
     await sqs.sendMessage(url, `<a b="c">&'\r\n\t`);
     expect(await result("ReceiveMessage", { QueueUrl: "q" })).toContain(
       "<Body>&lt;a b=&quot;c&quot;&gt;&amp;'&#xD;\n\t</Body>",
     );
   });
 
-  test("what XML cannot carry is replaced, under a digest of what is shown", async () => {
+  test("characters that XML forbids are replaced, and the digest covers the replaced body", async () => {
     const context = { principal: "native", signal: new AbortController().signal };
     const body = encodeUtf8("a\u0001b");
     await sqs.node.broker.send(context, "q", [{ body, attributes: [] }]);
@@ -383,9 +389,9 @@ describe("answers", () => {
     expect(json.output["Messages"]).toMatchObject([{ Body: "a\u0001b" }]);
   });
 
-  test("an answer that went stale is an empty one", async () => {
+  test("the replacement for a receive response whose lease is nearly expired is an empty result", async () => {
     await sqs.sendMessage(url, "a");
-    const { response } = await ask("ReceiveMessage", { QueueUrl: "q" });
+    const { response } = await call("ReceiveMessage", { QueueUrl: "q" });
     expect(resultOf("ReceiveMessage", String(response.handover?.stale.body))).toBe("");
     response.handover?.undelivered();
     const again = await result("ReceiveMessage", { QueueUrl: "q", WaitTimeSeconds: "1" });
@@ -393,9 +399,9 @@ describe("answers", () => {
   });
 });
 
-describe("errors", () => {
-  test("a queue that is not there has the older text", async () => {
-    const reply = await ask("GetQueueUrl", { QueueName: "nothing" });
+describe("Query protocol errors", () => {
+  test("a missing queue has the Query protocol's own error message", async () => {
+    const reply = await call("GetQueueUrl", { QueueName: "nothing" });
     expect([reply.status, reply.text]).toEqual([
       400,
       errorXml(
@@ -407,16 +413,16 @@ describe("errors", () => {
     expect(reply.headers).toEqual({ "Content-Type": "text/xml", "x-amzn-RequestId": ID });
   });
 
-  test("statuses are those of the table, whatever the client says", async () => {
+  test("errors have the HTTP status of the SQS model without x-amzn-query-mode", async () => {
     const parameters = { QueueUrl: "q", ReceiptHandle: '"x"' };
-    const reply = await ask("DeleteMessage", parameters);
+    const reply = await call("DeleteMessage", parameters);
     expect(reply.status).toBe(404);
     expect(reply.text).toContain(
       "The input receipt handle &quot;&quot;x&quot;&quot; is not a valid receipt handle.",
     );
   });
 
-  test("what the listener refuses has this shape too", () => {
+  test("a rejection by the listener is formatted as a Query protocol error", () => {
     const head = {
       method: "POST",
       path: "/",
@@ -427,7 +433,11 @@ describe("errors", () => {
     const busy = sqs.api.refuse?.(head, { reason: "busy" });
     expect([busy?.status, busy?.body]).toEqual([
       503,
-      errorXml("Receiver", "ServiceUnavailable", "Too many requests are being read. Try again."),
+      errorXml(
+        "Receiver",
+        "ServiceUnavailable",
+        "The server is reading too many requests. Retry the request.",
+      ),
     ]);
   });
 });
@@ -436,7 +446,7 @@ const METADATA = {
   ResponseMetadata: { RequestId: "00000000-0000-4000-8000-0000000000aa" },
 };
 
-describe("an answer in JSON", () => {
+describe("Query protocol responses in JSON", () => {
   const accept = { accept: "application/json" };
 
   test.each<[string, unknown]>([
@@ -447,7 +457,7 @@ describe("an answer in JSON", () => {
       },
     ],
     ["Action=DeleteQueue&QueueUrl=q", { DeleteQueueResponse: METADATA }],
-  ])("is given to GET %s", async (query, expected) => {
+  ])("GET %s with Accept: application/json gets a JSON response", async (query, expected) => {
     const sqs = new SqsCaller();
     if (query.includes("QueueUrl")) await sqs.createQueue("q");
     const reply = await sqs.query(query, { method: "GET" }, accept);
@@ -455,7 +465,7 @@ describe("an answer in JSON", () => {
     expect(JSON.parse(reply.text)).toEqual(expected);
   });
 
-  test("is given to nobody who posts a form, or who does not ask for it", async () => {
+  test("a form post, or a GET that does not ask for JSON, gets XML", async () => {
     const sqs = new SqsCaller();
     const posted = await sqs.query({ Action: "ListQueues" }, {}, accept);
     const plain = await sqs.query("Action=ListQueues", { method: "GET" }, { accept: "*/*" });

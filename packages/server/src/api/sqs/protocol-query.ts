@@ -25,7 +25,12 @@ export function isQueryProtocol(head: RequestHead): boolean {
 }
 
 /** The Query protocol's request parser and response writers. */
-export const queryProtocol: Protocol = { name: "query", read, writeAnswer, writeError };
+export const queryProtocol: Protocol = {
+  name: "query",
+  read,
+  writeAnswer: writeResponse,
+  writeError,
+};
 
 /** Whether `path` has the form "/000000000000/name", to which clients send requests for one queue. */
 function isQueuePath(path: string): boolean {
@@ -35,7 +40,8 @@ function isQueuePath(path: string): boolean {
 function read(request: PlainRequest): ProtocolRequest {
   const root = readParameters(request);
   const action = parameter(root, "Action") ?? "";
-  if (action === "") throw new SqsError("NoAction", "The request names no Action.");
+  if (action === "")
+    throw new SqsError("NoAction", "The request must contain the parameter Action.");
   if (isQueuePath(request.path) && (action === "CreateQueue" || action === "ListQueues")) {
     throw new SqsError(
       "UnknownOperation",
@@ -72,8 +78,8 @@ function wantsJson(head: RequestHead): boolean {
   return head.method === "GET" && head.header("accept")?.includes(JSON_TYPE) === true;
 }
 
-function writeJsonAnswer(to: AnswerTo, output: Members | undefined): PlainResponse {
-  const { action, requestId } = to;
+function writeJsonResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
+  const { action, requestId } = target;
   const response = {
     ...(output === undefined ? {} : { [`${action}Result`]: asJsonResult(action, output) }),
     ResponseMetadata: { RequestId: requestId },
@@ -85,9 +91,9 @@ function writeJsonAnswer(to: AnswerTo, output: Members | undefined): PlainRespon
   };
 }
 
-function writeAnswer(to: AnswerTo, output: Members | undefined): PlainResponse {
-  if (wantsJson(to.head)) return writeJsonAnswer(to, output);
-  const { action, requestId } = to;
+function writeResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
+  if (wantsJson(target.head)) return writeJsonResponse(target, output);
+  const { action, requestId } = target;
   const result =
     output === undefined ? "" : element(`${action}Result`, writeMembers(action, output));
   const metadata = element("ResponseMetadata", element("RequestId", requestId));
@@ -105,11 +111,11 @@ function writeError(error: SqsError, requestId: string, head: RequestHead): Plai
   }
   if (wantsJson(head)) {
     const side = status >= 500 ? "Receiver" : "Sender";
-    const told = { Code: error.code, Message: error.queryMessage, Type: side };
-    const body = JSON.stringify({ Error: told, RequestId: requestId });
+    const details = { Code: error.code, Message: error.queryMessage, Type: side };
+    const body = JSON.stringify({ Error: details, RequestId: requestId });
     return { status, headers: headersOf(requestId, JSON_TYPE), body };
   }
-  const inside =
+  const content =
     element("Type", status >= 500 ? "Receiver" : "Sender") +
     element("Code", error.code) +
     element("Message", escapeText(error.queryMessage)) +
@@ -118,7 +124,7 @@ function writeError(error: SqsError, requestId: string, head: RequestHead): Plai
   return {
     status,
     headers: headersOf(requestId),
-    body: `${DECLARATION}<ErrorResponse ${NAMESPACE}>${element("Error", inside)}${request}</ErrorResponse>`,
+    body: `${DECLARATION}<ErrorResponse ${NAMESPACE}>${element("Error", content)}${request}</ErrorResponse>`,
   };
 }
 

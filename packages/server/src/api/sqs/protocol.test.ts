@@ -15,7 +15,7 @@ function head(query: string, headers: Record<string, string>, path = "/any"): Re
   return { method: "POST", path, query, header: (name) => headers[name] };
 }
 
-describe("which requests are SQS", () => {
+describe("isSqsRequest", () => {
   test.each([
     [true, "", { "content-type": "application/x-amz-json-1.0" }],
     [true, "", { "content-type": "application/x-amz-json-1.0; charset=utf-8" }],
@@ -26,7 +26,7 @@ describe("which requests are SQS", () => {
     [false, "Reaction=x", {}],
     [false, "", { "content-type": "application/json" }],
     [false, "", { "x-amz-target": "DynamoDB_20120810.ListTables" }],
-  ])("%s: query %j, headers %j", (expected, query, headers) => {
+  ])("isSqsRequest is %s for query %j and headers %j", (expected, query, headers) => {
     expect(isSqsRequest(head(query, headers))).toBe(expected);
   });
 
@@ -37,13 +37,13 @@ describe("which requests are SQS", () => {
     [false, "/000000000000"],
     [false, "/1/q"],
     [false, "/healthz"],
-  ])("%s: the path %s alone", (expected, path) => {
+  ])("isSqsRequest is %s for the path %s without headers", (expected, path) => {
     expect(isSqsRequest(head("", {}, path))).toBe(expected);
   });
 });
 
-describe("answers", () => {
-  test("an output is one JSON object under the request's id", async () => {
+describe("JSON protocol responses", () => {
+  test("the output is one JSON object, with the request id in a header", async () => {
     const reply = await sqs.call("CreateQueue", { QueueName: "q" });
     expect(reply).toMatchObject({
       status: 200,
@@ -55,7 +55,7 @@ describe("answers", () => {
     });
   });
 
-  test("an action without output answers with an empty body", async () => {
+  test("an action without output has an empty response body", async () => {
     const url = await sqs.createQueue("q");
     const reply = await sqs.call("DeleteQueue", { QueueUrl: url });
     expect([reply.status, reply.text]).toEqual([200, ""]);
@@ -70,7 +70,7 @@ describe("answers", () => {
   });
 });
 
-describe("errors", () => {
+describe("JSON protocol errors", () => {
   test("an error has its shape in the body and the Query protocol's code in a header", async () => {
     const reply = await sqs.call("GetQueueUrl", { QueueName: "nothing" });
     expect(reply.status).toBe(400);
@@ -87,7 +87,7 @@ describe("errors", () => {
   test.each([
     ["true", 404],
     ["false", 400],
-  ])("with x-amzn-query-mode: %s a bad handle is %i", async (mode, status) => {
+  ])("with x-amzn-query-mode %s, an invalid receipt handle has status %i", async (mode, status) => {
     const url = await sqs.createQueue("q");
     const input = { QueueUrl: url, ReceiptHandle: "garbage" };
     const reply = await sqs.call("DeleteMessage", input, { "x-amzn-query-mode": mode });
@@ -95,11 +95,11 @@ describe("errors", () => {
   });
 
   test.each([
-    ["{", "The body is not JSON."],
-    ["[]", "The body must be one JSON object."],
-    ["7", "The body must be one JSON object."],
-    ["null", "The body must be one JSON object."],
-  ])("the body %s is malformed", async (body, message) => {
+    ["{", "The body is not valid JSON."],
+    ["[]", "The body must be a JSON object."],
+    ["7", "The body must be a JSON object."],
+    ["null", "The body must be a JSON object."],
+  ])("the JSON body %s is rejected as malformed", async (body, message) => {
     const reply = await sqs.call("ListQueues", body);
     expect(reply.status).toBe(400);
     expect(reply.headers["x-amzn-query-error"]).toBe("MalformedInput;Sender");
@@ -108,13 +108,13 @@ describe("errors", () => {
     );
   });
 
-  test("bytes that are not UTF-8 are malformed; no bytes are no members", async () => {
+  test("a body that is not valid UTF-8 is rejected, and an empty body is accepted", async () => {
     const headers = {
       "content-type": "application/x-amz-json-1.0",
       "x-amz-target": "AmazonSQS.ListQueues",
     };
     expect((await sqs.send(new Uint8Array([0xff]), headers)).output["message"]).toBe(
-      "The body is not UTF-8.",
+      "The body is not valid UTF-8.",
     );
     expect((await sqs.send(new Uint8Array(0), headers)).status).toBe(200);
   });
@@ -123,12 +123,12 @@ describe("errors", () => {
     ["Dance", "com.amazon.coral.service#UnknownOperationException"],
     ["toString", "com.amazon.coral.service#UnknownOperationException"],
     ["", "com.amazon.coral.service#UnknownOperationException"],
-  ])("the action %j is %s", async (action, type) => {
+  ])("the unknown action %j fails with %s", async (action, type) => {
     const reply = await sqs.call(action, {});
     expect([reply.status, reply.output["__type"]]).toEqual([400, type]);
   });
 
-  test("a target of another service is no action", async () => {
+  test("an X-Amz-Target of another service fails with InvalidAction", async () => {
     const reply = await sqs.call("x", {}, { "x-amz-target": "Other.ListQueues" });
     expect(reply.headers["x-amzn-query-error"]).toBe("InvalidAction;Sender");
   });
@@ -144,15 +144,15 @@ describe("errors", () => {
     ["ACCESS_DENIED", 403, "AccessDenied;Sender"],
     ["UNSUPPORTED", 400, "AWS.SimpleQueueService.UnsupportedOperation;Sender"],
     ["INTERNAL", 500, "InternalError;Receiver"],
-  ] as const)("a broker that says %s is answered %i %s", async (code, status, queryError) => {
-    sqs.node.failWith(new KQueueyError(code, "told by the broker"));
+  ] as const)("the broker error %s becomes %i %s", async (code, status, queryError) => {
+    sqs.node.failWith(new KQueueyError(code, "message from the broker"));
     const reply = await sqs.call("ListQueues", {});
     expect([reply.status, reply.headers["x-amzn-query-error"]]).toEqual([status, queryError]);
     expect(sqs.faults.length).toBe(code === "INTERNAL" ? 1 : 0);
-    expect(reply.text.includes("told by the broker")).toBe(code !== "INTERNAL");
+    expect(reply.text.includes("message from the broker")).toBe(code !== "INTERNAL");
   });
 
-  test("every error of the table has an answer", async () => {
+  test("every KQueuey error code maps to an SQS error response", async () => {
     for (const code of Object.keys(ERRORS).filter(isErrorCode)) {
       sqs.node.failWith(new KQueueyError(code, "x"));
       const reply = await sqs.call("ListQueues", {});
@@ -160,7 +160,7 @@ describe("errors", () => {
     }
   });
 
-  test("what the listener refuses has SQS's shape", () => {
+  test("a rejection by the listener is formatted as an SQS error", () => {
     const json = head("", { "content-type": "application/x-amz-json-1.0" });
     const tooLarge = sqs.api.refuse?.(json, { reason: "too-large", bytesMax: 10 });
     expect(tooLarge?.body).toBe(
@@ -170,7 +170,7 @@ describe("errors", () => {
   });
 });
 
-describe("who calls", () => {
+describe("caller identity and retries", () => {
   test.each([
     [undefined, "anonymous"],
     [
@@ -179,7 +179,7 @@ describe("who calls", () => {
     ],
     ["Bearer x", "anonymous"],
     ["AWS4-HMAC-SHA256 Credential=/x", "anonymous"],
-  ])("the header %s makes the sender %s", async (authorization, sender) => {
+  ])("with the Authorization header %s, the sender id is %s", async (authorization, sender) => {
     const url = await sqs.createQueue("q");
     const headers = authorization === undefined ? {} : { authorization };
     await sqs.call("SendMessage", { QueueUrl: url, MessageBody: "a" }, headers);
@@ -190,7 +190,7 @@ describe("who calls", () => {
     expect(received.output["Messages"]).toMatchObject([{ Attributes: { SenderId: sender } }]);
   });
 
-  test("an SDK's retry, told by its invocation id, stores nothing twice", async () => {
+  test("an SDK retry with the same invocation id does not store the message twice", async () => {
     const url = await sqs.createQueue("q");
     const headers = { "amz-sdk-invocation-id": "8f1c2d3e-0000-4000-8000-000000000001" };
     const send = () => sqs.call("SendMessage", { QueueUrl: url, MessageBody: "a" }, headers);
@@ -203,7 +203,7 @@ describe("who calls", () => {
     expect(output).toEqual({ Attributes: { ApproximateNumberOfMessages: "1" } });
   });
 
-  test("a retried receive is given the same messages under the same handles", async () => {
+  test("a retried receive returns the same messages and receipt handles", async () => {
     const url = await sqs.createQueue("q");
     for (const body of ["a", "b", "c"]) await sqs.sendMessage(url, body);
     const headers = { "amz-sdk-invocation-id": "8f1c2d3e-0000-4000-8000-000000000002" };
@@ -215,7 +215,7 @@ describe("who calls", () => {
     expect(another.output["Messages"]).toMatchObject([{ Body: "c" }]);
   });
 
-  test("a change whose answer was lost is made once, and its retry is a success", async () => {
+  test("retries of a successful change also succeed", async () => {
     const url = await sqs.createQueue("q");
     const permission = { QueueUrl: url, Label: "l" };
     const grant = { ...permission, AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
@@ -241,7 +241,7 @@ describe("who calls", () => {
     expect((await sqs.call("DeleteQueue", { QueueUrl: url })).status).toBe(400);
   });
 
-  test("a retry may come in the other protocol", async () => {
+  test("a retry is deduplicated even if it uses the other protocol", async () => {
     const url = await sqs.createQueue("q");
     const headers = { "amz-sdk-invocation-id": "8f1c2d3e-0000-4000-8000-000000000003" };
     const sent = await sqs.call("SendMessage", { QueueUrl: url, MessageBody: "a" }, headers);
@@ -250,13 +250,19 @@ describe("who calls", () => {
     expect(again.text).toContain(`<MessageId>${String(sent.output["MessageId"])}</MessageId>`);
   });
 
-  test.each(["", "x".repeat(65), "a b", "ä"])("the id %j is not one", async (id) => {
-    const url = await sqs.createQueue("q");
-    const headers = { "amz-sdk-invocation-id": id };
-    for (let at = 0; at < 2; at++) {
-      await sqs.call("SendMessage", { QueueUrl: url, MessageBody: "a" }, headers);
-    }
-    const { output } = await sqs.call("ReceiveMessage", { QueueUrl: url, MaxNumberOfMessages: 10 });
-    expect(output["Messages"]).toHaveLength(2);
-  });
+  test.each(["", "x".repeat(65), "a b", "ä"])(
+    "the invalid invocation id %j is not used for deduplication",
+    async (id) => {
+      const url = await sqs.createQueue("q");
+      const headers = { "amz-sdk-invocation-id": id };
+      for (let at = 0; at < 2; at++) {
+        await sqs.call("SendMessage", { QueueUrl: url, MessageBody: "a" }, headers);
+      }
+      const { output } = await sqs.call("ReceiveMessage", {
+        QueueUrl: url,
+        MaxNumberOfMessages: 10,
+      });
+      expect(output["Messages"]).toHaveLength(2);
+    },
+  );
 });

@@ -26,6 +26,6 @@ export interface Protocol {
   /** Parses a request. Throws `SqsError` if it has no action. */
   read(request: PlainRequest): ProtocolRequest;
   /** Writes a success response. `output` is undefined for an action without output. */
-  writeAnswer(to: AnswerTo, output: Members | undefined): PlainResponse;
+  writeAnswer(target: AnswerTo, output: Members | undefined): PlainResponse;
   writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse;
 }

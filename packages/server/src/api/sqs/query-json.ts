@@ -8,21 +8,28 @@ import { flattenedMap } from "./query-members.ts";
 import { isMembers, type Members } from "./validation/input.ts";
 
 /** The members of each action's result that are always present. */
-const ALWAYS: Readonly<Record<string, readonly string[]>> = {
+const ALWAYS_PRESENT: Readonly<Record<string, readonly string[]>> = {
   ListDeadLetterSourceQueues: ["NextToken", "queueUrls"],
   ListQueues: ["NextToken", "queueUrls"],
   ReceiveMessage: ["messages"],
 };
-const OF_MESSAGE: readonly string[] = ["Attributes", "MD5OfMessageAttributes", "MessageAttributes"];
+const ALWAYS_PRESENT_IN_MESSAGE: readonly string[] = [
+  "Attributes",
+  "MD5OfMessageAttributes",
+  "MessageAttributes",
+];
 const RENAMED: Readonly<Record<string, string>> = { Messages: "messages", QueueUrls: "queueUrls" };
 
 /** Converts an action's output to this JSON variant. */
 export function asJsonResult(action: string, output: Members): Members {
-  const result: Record<string, unknown> = nulls(ALWAYS[action] ?? []);
+  const result: Record<string, unknown> = nulls(ALWAYS_PRESENT[action] ?? []);
   for (const [name, value] of Object.entries(output)) {
     result[RENAMED[name] ?? name] =
       name === "Messages" && Array.isArray(value)
-        ? value.map((message) => ({ ...nulls(OF_MESSAGE), ...withLists(Object(message)) }))
+        ? value.map((message) => ({
+            ...nulls(ALWAYS_PRESENT_IN_MESSAGE),
+            ...withLists(Object(message)),
+          }))
         : listOf(name, value);
   }
   return result;
@@ -41,5 +48,8 @@ function withLists(members: Members): Members {
 function listOf(name: string, value: unknown): unknown {
   const key = flattenedMap(name);
   if (key === undefined || !isMembers(value)) return value;
-  return Object.entries(value).map(([each, of]) => ({ [key]: each, Value: of }));
+  return Object.entries(value).map(([entryKey, entryValue]) => ({
+    [key]: entryKey,
+    Value: entryValue,
+  }));
 }

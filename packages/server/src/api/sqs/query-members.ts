@@ -18,7 +18,7 @@ type Flattened =
       readonly of: "text" | "structure";
     };
 
-function texts(name: string): Flattened {
+function stringListNamed(name: string): Flattened {
   return { kind: "list", name, of: "text" };
 }
 
@@ -28,31 +28,31 @@ function map(name: string, key: "Name" | "Key", of: "text" | "structure"): Flatt
 
 /** The list and map members of requests, at any nesting depth. */
 const REQUEST_MEMBERS: Readonly<Record<string, Flattened>> = {
-  AWSAccountIds: texts("AWSAccountId"),
-  Actions: texts("ActionName"),
-  AttributeNames: texts("AttributeName"),
+  AWSAccountIds: stringListNamed("AWSAccountId"),
+  Actions: stringListNamed("ActionName"),
+  AttributeNames: stringListNamed("AttributeName"),
   Attributes: map("Attribute", "Name", "text"),
-  BinaryListValues: texts("BinaryListValue"),
-  MessageAttributeNames: texts("MessageAttributeName"),
+  BinaryListValues: stringListNamed("BinaryListValue"),
+  MessageAttributeNames: stringListNamed("MessageAttributeName"),
   MessageAttributes: map("MessageAttribute", "Name", "structure"),
-  MessageSystemAttributeNames: texts("MessageSystemAttributeName"),
+  MessageSystemAttributeNames: stringListNamed("MessageSystemAttributeName"),
   MessageSystemAttributes: map("MessageSystemAttribute", "Name", "structure"),
-  StringListValues: texts("StringListValue"),
-  TagKeys: texts("TagKey"),
+  StringListValues: stringListNamed("StringListValue"),
+  TagKeys: stringListNamed("TagKey"),
   Tags: map("Tag", "Key", "text"),
   tags: map("Tag", "Key", "text"),
 };
 
 /** The list and map members of responses. */
-const ANSWER_MEMBERS: Readonly<Record<string, Flattened>> = {
+const RESPONSE_MEMBERS: Readonly<Record<string, Flattened>> = {
   Attributes: map("Attribute", "Name", "text"),
   Failed: { kind: "list", name: "BatchResultErrorEntry", of: "structure" },
   MessageAttributes: map("MessageAttribute", "Name", "structure"),
   Messages: { kind: "list", name: "Message", of: "structure" },
-  QueueUrls: texts("QueueUrl"),
+  QueueUrls: stringListNamed("QueueUrl"),
   Results: { kind: "list", name: "ListMessageMoveTasksResultEntry", of: "structure" },
   Tags: map("Tag", "Key", "text"),
-  queueUrls: texts("QueueUrl"),
+  queueUrls: stringListNamed("QueueUrl"),
 };
 
 function entriesOf(action: string, suffix: string): Flattened {
@@ -68,13 +68,13 @@ export function readMembers(action: string, root: ParameterNode): Members {
 
 /** The key element name of a map member of a response, or undefined if the member is not a map. */
 export function flattenedMap(name: string): "Name" | "Key" | undefined {
-  const flattened = Object.hasOwn(ANSWER_MEMBERS, name) ? ANSWER_MEMBERS[name] : undefined;
+  const flattened = Object.hasOwn(RESPONSE_MEMBERS, name) ? RESPONSE_MEMBERS[name] : undefined;
   return flattened?.kind === "map" ? flattened.key : undefined;
 }
 
 /** Serializes output members as XML elements, in order. */
 export function writeMembers(action: string, output: Members): string {
-  const table = new Map(Object.entries(ANSWER_MEMBERS));
+  const table = new Map(Object.entries(RESPONSE_MEMBERS));
   table.set("Successful", entriesOf(action, "ResultEntry"));
   return writeStructure(output, table);
 }
@@ -124,7 +124,10 @@ function readMap(
       );
     }
     if (entries.has(key)) {
-      throw new SqsError("InvalidParameterValue", `${map.name} has the same ${map.key} twice.`);
+      throw new SqsError(
+        "InvalidParameterValue",
+        `${map.name} contains the same ${map.key} twice.`,
+      );
     }
     if (map.of === "text") entries.set(key, value?.value ?? "");
     else entries.set(key, value === undefined ? {} : readStructure(value, table));
@@ -140,8 +143,8 @@ function itemsOf(node: ParameterNode, flattened: Flattened): readonly ParameterN
   const wrapped = node.children.get("member") ?? node.children.get("entry");
   if (wrapped !== undefined) return itemsOf(wrapped, flattened);
   const numbered: [number, ParameterNode][] = [];
-  for (const [step, child] of node.children) {
-    if (/^\d{1,9}$/.test(step)) numbered.push([Number(step), child]);
+  for (const [segment, child] of node.children) {
+    if (/^\d{1,9}$/.test(segment)) numbered.push([Number(segment), child]);
   }
   if (numbered.length > 0) {
     return numbered.sort(([a], [b]) => a - b).map(([, child]) => child);
@@ -172,8 +175,8 @@ function writeFlattened(
     for (const item of value) xml += writeItem(flattened.name, item, table);
   } else if (flattened.kind === "map" && isMembers(value)) {
     for (const [key, item] of Object.entries(value)) {
-      const inside = element(flattened.key, escapeText(key)) + writeItem("Value", item, table);
-      xml += element(flattened.name, inside);
+      const content = element(flattened.key, escapeText(key)) + writeItem("Value", item, table);
+      xml += element(flattened.name, content);
     }
   }
   return xml;

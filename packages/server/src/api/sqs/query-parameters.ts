@@ -10,7 +10,7 @@ import { SqsError } from "./errors.ts";
 /** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;
 /** "SendMessageBatchRequestEntry.1.MessageAttribute.1.Value.StringListValue.1" has seven segments. */
-const STEPS_MAX = 10;
+const SEGMENTS_MAX = 10;
 
 /** One segment of the parameter names, with its value (if any) and the segments that follow it. */
 export interface ParameterNode {
@@ -24,7 +24,7 @@ export function readParameters(request: PlainRequest): ParameterNode {
   addAll(root, request.query);
   if (isForm(request)) {
     const text = decodeUtf8(request.body);
-    if (text === undefined) throw malformed("The body is not UTF-8.");
+    if (text === undefined) throw malformed("The body is not valid UTF-8.");
     addAll(root, text);
   }
   return root;
@@ -62,14 +62,14 @@ function addAll(root: ParameterNode, query: string): void {
 }
 
 function add(root: ParameterNode, name: string, value: string): void {
-  const steps = name.split(".", STEPS_MAX + 1);
-  if (steps.length > STEPS_MAX) throw malformed("A parameter's name has too many parts.");
+  const segments = name.split(".", SEGMENTS_MAX + 1);
+  if (segments.length > SEGMENTS_MAX) throw malformed("A parameter's name has too many parts.");
   let node = root;
-  for (const step of steps) {
-    let child = node.children.get(step);
+  for (const segment of segments) {
+    let child = node.children.get(segment);
     if (child === undefined) {
       child = makeNode();
-      node.children.set(step, child);
+      node.children.set(segment, child);
     }
     node = child;
   }

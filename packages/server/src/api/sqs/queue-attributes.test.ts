@@ -25,10 +25,10 @@ async function get(...names: string[]): Promise<unknown> {
   return reply.output["Attributes"] ?? reply.output;
 }
 
-const FINE = [200, undefined];
+const SUCCESS = [200, undefined];
 
-describe("what is shown", () => {
-  test("All of a fresh queue is exactly this", async () => {
+describe("GetQueueAttributes", () => {
+  test("All returns exactly the default attributes for a new queue", async () => {
     expect(await get("All")).toEqual({
       ApproximateNumberOfMessages: "0",
       ApproximateNumberOfMessagesDelayed: "0",
@@ -45,17 +45,20 @@ describe("what is shown", () => {
     });
   });
 
-  test("no names give nothing; named ones come alone; those not set are left out", async () => {
+  test("only attributes that are both requested and set are returned", async () => {
     expect(await get()).toEqual({});
     expect(await get("QueueArn")).toEqual({ QueueArn: `${ARN}:q` });
     expect(await get("Policy", "FifoQueue")).toEqual({});
   });
 
-  test.each(["Foobar", "visibilityTimeout", "toString", ""])("%j is unknown", async (name) => {
-    expect(await get(name)).toEqual(errorOutput(NAME, `Unknown Attribute ${name}.`));
-  });
+  test.each(["Foobar", "visibilityTimeout", "toString", ""])(
+    "getting the unknown attribute %j fails",
+    async (name) => {
+      expect(await get(name)).toEqual(errorOutput(NAME, `Unknown Attribute ${name}.`));
+    },
+  );
 
-  test("counters tell available, in flight and delayed apart", async () => {
+  test("available, in-flight and delayed messages are counted separately", async () => {
     await sqs.sendMessage(url, "a");
     await sqs.sendMessage(url, "b");
     await sqs.call("SendMessage", { QueueUrl: url, MessageBody: "c", DelaySeconds: 9 });
@@ -74,7 +77,7 @@ describe("what is shown", () => {
   });
 });
 
-describe("ranges", () => {
+describe("numeric queue attributes", () => {
   test.each([
     ["VisibilityTimeout", 0, 43_200],
     ["DelaySeconds", 0, 900],
@@ -82,20 +85,20 @@ describe("ranges", () => {
     ["MessageRetentionPeriod", 60, 1_209_600],
     ["ReceiveMessageWaitTimeSeconds", 0, 20],
     ["KmsDataKeyReusePeriodSeconds", 60, 86_400],
-  ])("%s is %i to %i", async (name, least, most) => {
+  ])("%s accepts only integers from %i to %i", async (name, min, max) => {
     const wrong = [400, errorOutput(VALUE, `Invalid value for the parameter ${name}.`)];
     if (name.startsWith("Kms")) await set({ KmsMasterKeyId: "k" });
-    for (const value of [least, most]) {
-      expect(await set({ [name]: String(value) })).toEqual(FINE);
+    for (const value of [min, max]) {
+      expect(await set({ [name]: String(value) })).toEqual(SUCCESS);
       expect(await get(name)).toEqual({ [name]: String(value) });
     }
-    for (const value of [least - 1, most + 1, "", "x", "1.5", " 1", "1e2"]) {
+    for (const value of [min - 1, max + 1, "", "x", "1.5", " 1", "1e2"]) {
       expect(await set({ [name]: String(value) })).toEqual(wrong);
     }
-    expect(await set({ [name]: most })).toEqual(FINE);
+    expect(await set({ [name]: max })).toEqual(SUCCESS);
   });
 
-  test("a change moves LastModifiedTimestamp and nothing else", async () => {
+  test("setting an attribute changes only that attribute and LastModifiedTimestamp", async () => {
     const before = await get("All");
     sqs.clock.advance(5_000);
     await set({ DelaySeconds: "3" });
@@ -106,13 +109,13 @@ describe("ranges", () => {
     });
   });
 
-  test("nothing is set when one of the values is wrong", async () => {
+  test("no attribute is set if any value is invalid", async () => {
     expect((await set({ DelaySeconds: "3", VisibilityTimeout: "-1" }))[0]).toBe(400);
     expect(await get("DelaySeconds")).toEqual({ DelaySeconds: "0" });
   });
 });
 
-describe("names that can't be set", () => {
+describe("attributes that cannot be set", () => {
   test.each([
     "QueueArn",
     "CreatedTimestamp",
@@ -122,21 +125,24 @@ describe("names that can't be set", () => {
     "FifoQueue",
     "ContentBasedDeduplication",
     "hasOwnProperty",
-  ])("%s", async (name) => {
+  ])("setting %s on a standard queue fails as an unknown attribute", async (name) => {
     expect(await set({ [name]: "true" })).toEqual([
       400,
       errorOutput(NAME, `Unknown Attribute ${name}.`),
     ]);
   });
 
-  test.each(["DeduplicationScope", "FifoThroughputLimit"])("%s is for FIFO", async (name) => {
-    expect(await set({ [name]: "queue" })).toEqual([
-      400,
-      errorOutput(NAME, `You can specify the ${name} only when FifoQueue is set to true.`),
-    ]);
-  });
+  test.each(["DeduplicationScope", "FifoThroughputLimit"])(
+    "%s can be set only on a FIFO queue",
+    async (name) => {
+      expect(await set({ [name]: "queue" })).toEqual([
+        400,
+        errorOutput(NAME, `You can specify the ${name} only when FifoQueue is set to true.`),
+      ]);
+    },
+  );
 
-  test("FifoQueue=false on a standard queue is refused, not ignored", async () => {
+  test("FifoQueue=false on a standard queue is rejected, not ignored", async () => {
     const reply = await sqs.call("CreateQueue", {
       QueueName: "r",
       Attributes: { FifoQueue: "false" },
@@ -144,50 +150,53 @@ describe("names that can't be set", () => {
     expect(reply.output).toEqual(errorOutput(NAME, "Unknown Attribute FifoQueue."));
   });
 
-  test("no attributes at all is a missing parameter", async () => {
+  test("SetQueueAttributes without attributes fails with a missing parameter", async () => {
     const expected = "The request must contain the parameter Attribute.Name.";
     expect((await set({}))[1]).toMatchObject({ message: expected });
   });
 });
 
-describe("texts", () => {
-  const right = { Effect: "Allow", Principal: "*", Action: "sqs:SendMessage", Resource: "*" };
-  const policy = JSON.stringify({ Version: "2012-10-17", Statement: [right] });
+describe("policy and encryption attributes", () => {
+  const statement = { Effect: "Allow", Principal: "*", Action: "sqs:SendMessage", Resource: "*" };
+  const policy = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
 
-  test("a policy is given back as it was sent; an empty text removes it", async () => {
-    expect(await set({ Policy: policy })).toEqual(FINE);
+  test("a policy is returned exactly as it was set, and an empty string removes it", async () => {
+    expect(await set({ Policy: policy })).toEqual(SUCCESS);
     expect(await get("All")).toMatchObject({ Policy: policy });
-    expect(await set({ Policy: "" })).toEqual(FINE);
+    expect(await set({ Policy: "" })).toEqual(SUCCESS);
     expect(await get("Policy")).toEqual({});
   });
 
   const policyOf = (length: number): string => {
-    const text = JSON.stringify({ Id: "", Statement: right });
-    return JSON.stringify({ Id: "x".repeat(length - text.length), Statement: right });
+    const text = JSON.stringify({ Id: "", Statement: statement });
+    return JSON.stringify({ Id: "x".repeat(length - text.length), Statement: statement });
   };
   const statements = (count: number): string =>
-    JSON.stringify({ Statement: Array.from({ length: count }, () => right) });
+    JSON.stringify({ Statement: Array.from({ length: count }, () => statement) });
 
-  test.each([policyOf(8_192), statements(20)])("the longest policies are fine", async (text) => {
-    expect(await set({ Policy: text })).toEqual(FINE);
-  });
+  test.each([policyOf(8_192), statements(20)])(
+    "a policy at the size or statement limit is accepted",
+    async (text) => {
+      expect(await set({ Policy: text })).toEqual(SUCCESS);
+    },
+  );
 
   test.each([
     "{",
     "[]",
     "7",
     policyOf(8_193),
-    JSON.stringify({ Id: "€".repeat(2_731), Statement: right }),
+    JSON.stringify({ Id: "€".repeat(2_731), Statement: statement }),
     statements(21),
     '{"a":1}',
     JSON.stringify({ Statement: [] }),
-    JSON.stringify({ Version: "2020-01-01", Statement: right }),
-    JSON.stringify({ Statement: { ...right, Effect: "Maybe" } }),
-    JSON.stringify({ Statement: { ...right, Action: "s3:PutObject" } }),
-    JSON.stringify({ Statement: { ...right, Principal: undefined } }),
-    JSON.stringify({ Statement: { ...right, NotAction: "sqs:SendMessage" } }),
-    JSON.stringify({ Statement: { ...right, Condition: "x" } }),
-  ])("%s is no policy", async (text) => {
+    JSON.stringify({ Version: "2020-01-01", Statement: statement }),
+    JSON.stringify({ Statement: { ...statement, Effect: "Maybe" } }),
+    JSON.stringify({ Statement: { ...statement, Action: "s3:PutObject" } }),
+    JSON.stringify({ Statement: { ...statement, Principal: undefined } }),
+    JSON.stringify({ Statement: { ...statement, NotAction: "sqs:SendMessage" } }),
+    JSON.stringify({ Statement: { ...statement, Condition: "x" } }),
+  ])("%s is rejected as a policy", async (text) => {
     expect(await set({ Policy: text })).toEqual([
       400,
       errorOutput(VALUE, "Invalid value for the parameter Policy."),
@@ -195,7 +204,7 @@ describe("texts", () => {
   });
 
   const policyOfAll = (...statements: object[]): string =>
-    JSON.stringify({ Statement: statements.map((each) => ({ ...right, ...each })) });
+    JSON.stringify({ Statement: statements.map((each) => ({ ...statement, ...each })) });
   const list = (count: number): string[] => Array.from({ length: count }, (_, at) => `sqs:a${at}`);
   const conditions = (count: number): object => ({
     Condition: {
@@ -208,8 +217,8 @@ describe("texts", () => {
     policyOfAll({ Action: list(7) }, { Action: list(7) }),
     policyOfAll({ Principal: { AWS: list(49) } }, { Principal: "*" }),
     policyOfAll(conditions(5), conditions(5)),
-  ])("%s is not too much", async (text) => {
-    expect(await set({ Policy: text })).toEqual(FINE);
+  ])("the policy %s is within the count limits", async (text) => {
+    expect(await set({ Policy: text })).toEqual(SUCCESS);
   });
 
   test.each([
@@ -219,15 +228,15 @@ describe("texts", () => {
       policyOfAll({ Principal: { AWS: list(50) } }, { Principal: { Service: "s3.amazonaws.com" } }),
     ],
     ["11 Conditions were found, maximum allowed is 10.", policyOfAll(conditions(6), conditions(5))],
-  ])("%s", async (message, text) => {
+  ])('a policy over a count limit fails with "%s"', async (message, text) => {
     expect(await set({ Policy: text })).toEqual([
       403,
       errorOutput("com.amazonaws.sqs#OverLimit", message),
     ]);
   });
 
-  test("a KMS key turns SqsManagedSseEnabled off, and off it stays", async () => {
-    expect(await set({ KmsMasterKeyId: "alias/k" })).toEqual(FINE);
+  test("setting a KMS key disables SqsManagedSseEnabled, and removing the key does not enable it again", async () => {
+    expect(await set({ KmsMasterKeyId: "alias/k" })).toEqual(SUCCESS);
     const names = ["KmsMasterKeyId", "SqsManagedSseEnabled"];
     expect(await get(...names)).toEqual({
       KmsMasterKeyId: "alias/k",
@@ -237,7 +246,7 @@ describe("texts", () => {
     expect(await get(...names)).toEqual({ SqsManagedSseEnabled: "false" });
   });
 
-  test("both kinds of encryption at once are refused", async () => {
+  test("enabling both encryption types at once is rejected", async () => {
     expect(await set({ KmsMasterKeyId: "k", SqsManagedSseEnabled: "true" })).toEqual([
       400,
       errorOutput(
@@ -248,10 +257,10 @@ describe("texts", () => {
   });
 
   test.each([
-    ["False", FINE],
-    ["true", FINE],
+    ["False", SUCCESS],
+    ["true", SUCCESS],
     ["yes", [400, errorOutput(VALUE, "Invalid value for the parameter SqsManagedSseEnabled.")]],
-  ])("SqsManagedSseEnabled may be %s: %j", async (value, expected) => {
+  ])("setting SqsManagedSseEnabled to %s returns %j", async (value, expected) => {
     expect(await set({ SqsManagedSseEnabled: value })).toEqual(expected);
   });
 });
@@ -265,15 +274,18 @@ describe("RedrivePolicy", () => {
     await sqs.createQueue("dead");
   });
 
-  test.each([1, 1000, "1", "1000"])("maxReceiveCount %j is fine, shown as a number", async (n) => {
-    expect(await set({ RedrivePolicy: policyOf("dead", n) })).toEqual(FINE);
-    expect(await get("RedrivePolicy")).toEqual({
-      RedrivePolicy: `{"deadLetterTargetArn":"${ARN}:dead","maxReceiveCount":${n}}`,
-    });
-  });
+  test.each([1, 1000, "1", "1000"])(
+    "maxReceiveCount %j is accepted and returned as a number",
+    async (n) => {
+      expect(await set({ RedrivePolicy: policyOf("dead", n) })).toEqual(SUCCESS);
+      expect(await get("RedrivePolicy")).toEqual({
+        RedrivePolicy: `{"deadLetterTargetArn":"${ARN}:dead","maxReceiveCount":${n}}`,
+      });
+    },
+  );
 
   test.each([0, 1001, "0", "1001", -1, 1.5, "x", true])(
-    "maxReceiveCount %j is refused",
+    "maxReceiveCount %j is rejected",
     async (n) => {
       const text = policyOf("dead", n);
       expect(await set({ RedrivePolicy: text })).toEqual([
@@ -303,7 +315,7 @@ describe("RedrivePolicy", () => {
     ],
     ['{"deadLetterTargetArn":7,"maxReceiveCount":1}', "Invalid value for deadLetterTargetArn."],
     ['{"a":1}', "Only following attributes are supported: [deadLetterTargetArn, maxReceiveCount]."],
-  ])("%s: %s", async (text, reason) => {
+  ])('the RedrivePolicy %s is rejected with "%s"', async (text, reason) => {
     expect(await set({ RedrivePolicy: text })).toEqual([
       400,
       errorOutput(
@@ -313,7 +325,7 @@ describe("RedrivePolicy", () => {
     ]);
   });
 
-  test("the target must exist, when a queue is made too; a queue may be its own", async () => {
+  test("the dead-letter target must exist, also in CreateQueue, unless it is the queue itself", async () => {
     const text = policyOf("nowhere", 3);
     const expected = errorOutput(
       INVALID,
@@ -325,12 +337,12 @@ describe("RedrivePolicy", () => {
       Attributes: { RedrivePolicy: text },
     });
     expect(created.output).toEqual(expected);
-    expect(await set({ RedrivePolicy: policyOf("q", 3) })).toEqual(FINE);
+    expect(await set({ RedrivePolicy: policyOf("q", 3) })).toEqual(SUCCESS);
     const own = { QueueName: "own", Attributes: { RedrivePolicy: policyOf("own", 3) } };
     expect((await sqs.call("CreateQueue", own)).status).toBe(200);
   });
 
-  test("the target is a queue of the same type", async () => {
+  test("the dead-letter target must have the same queue type as the source", async () => {
     const text = policyOf("dead.fifo", 3);
     expect(await set({ RedrivePolicy: text })).toEqual([
       400,
@@ -341,19 +353,19 @@ describe("RedrivePolicy", () => {
     ]);
   });
 
-  test("a text that goes on and on is not read", async () => {
+  test("an oversized redrive policy is rejected without being parsed", async () => {
     const text = `{"a":${"[".repeat(1_000_000)}`;
     expect(await set({ RedrivePolicy: text })).toMatchObject([400, { __type: INVALID }]);
     expect(await set({ RedriveAllowPolicy: text })).toMatchObject([400, { __type: VALUE }]);
   });
 
-  test("an empty text removes it", async () => {
+  test("an empty string removes the RedrivePolicy", async () => {
     await set({ RedrivePolicy: policyOf("dead", 3) });
-    expect(await set({ RedrivePolicy: "" })).toEqual(FINE);
+    expect(await set({ RedrivePolicy: "" })).toEqual(SUCCESS);
     expect(await get("RedrivePolicy")).toEqual({});
   });
 
-  test("a message is moved after its last receive and tells where it came from", async () => {
+  test("a message is dead-lettered after its last receive and reports its source queue", async () => {
     await set({ RedrivePolicy: policyOf("dead", 1), VisibilityTimeout: "0" });
     await sqs.sendMessage(url, "a");
     await sqs.receiveHandle(url);
@@ -372,12 +384,15 @@ describe("RedrivePolicy", () => {
     ['{"redrivePermission":"allowAll"}', true],
     [`{"redrivePermission":"byQueue","sourceQueueArns":["${ARN}:q"]}`, true],
     [`{"redrivePermission":"byQueue","sourceQueueArns":["${ARN}:r"]}`, false],
-  ])("a target with %s takes it: %s", async (allow, fine) => {
-    const target = `${QUEUES_URL}/dead`;
-    const attributes = { RedriveAllowPolicy: allow };
-    await sqs.call("SetQueueAttributes", { QueueUrl: target, Attributes: attributes });
-    expect((await set({ RedrivePolicy: policyOf("dead", 3) }))[0]).toBe(fine ? 200 : 400);
-  });
+  ])(
+    "a target with the RedriveAllowPolicy %s accepts the source queue: %s",
+    async (allow, isAccepted) => {
+      const target = `${QUEUES_URL}/dead`;
+      const attributes = { RedriveAllowPolicy: allow };
+      await sqs.call("SetQueueAttributes", { QueueUrl: target, Attributes: attributes });
+      expect((await set({ RedrivePolicy: policyOf("dead", 3) }))[0]).toBe(isAccepted ? 200 : 400);
+    },
+  );
 
   test.each([
     "{",
@@ -385,7 +400,7 @@ describe("RedrivePolicy", () => {
     '{"redrivePermission":"some"}',
     '{"redrivePermission":"byQueue","sourceQueueArns":["q"]}',
     '{"redrivePermission":"denyAll","more":1}',
-  ])("%s is no RedriveAllowPolicy", async (text) => {
+  ])("the malformed RedriveAllowPolicy %s is rejected", async (text) => {
     const [status, output] = await set({ RedriveAllowPolicy: text });
     expect([status, output]).toMatchObject([400, { __type: VALUE }]);
   });
@@ -398,13 +413,13 @@ describe("RedrivePolicy", () => {
       redrivePermission: "byQueue",
       sourceQueueArns: Array.from({ length: 11 }, (_, at) => `${ARN}:q${at}`),
     }),
-  ])("the RedriveAllowPolicy %s is refused", async (text) => {
+  ])("the inconsistent RedriveAllowPolicy %s is rejected", async (text) => {
     const [status, output] = await set({ RedriveAllowPolicy: text });
     expect([status, output]).toMatchObject([400, { __type: INVALID }]);
   });
 });
 
-test("a queue that is not there comes before what is wrong with the request", async () => {
+test("a missing queue is reported before an invalid attribute", async () => {
   const reply = await sqs.call("SetQueueAttributes", {
     QueueUrl: `${QUEUES_URL}/nowhere`,
     Attributes: { Foobar: "1" },

@@ -143,8 +143,8 @@ export function asFifoChange(changes: AttributeChanges, queue: QueueDescription)
   const isContentBased = fifo["ContentBasedDeduplication"];
   const known = queue.attributes.fifo;
   if (known === undefined || isContentBased === undefined) return { ...changes, extra };
-  const kept = { ...known, contentBasedDeduplication: isContentBased === "true" };
-  return { ...changes, attributes: { ...changes.attributes, fifo: kept }, extra };
+  const updated = { ...known, contentBasedDeduplication: isContentBased === "true" };
+  return { ...changes, attributes: { ...changes.attributes, fifo: updated }, extra };
 }
 
 function readNumber(name: string, text: string, range: SqsRange): number {
@@ -288,7 +288,7 @@ export function differingAttribute(
   identity: SqsIdentity,
 ): string | undefined {
   const { attributes, extra } = wanted.changes;
-  const asked: QueueDescription = {
+  const requested: QueueDescription = {
     ...queue,
     attributes: { ...queue.attributes, ...definedOnly(attributes) },
     extra: { ...queue.extra, ...extra },
@@ -296,10 +296,10 @@ export function differingAttribute(
   const names = [...wanted.names];
   const withoutDeadLetter =
     names.includes("RedrivePolicy") && attributes.deadLetter === undefined
-      ? { ...asked, attributes: { ...asked.attributes, deadLetter: undefined } }
-      : asked;
-  const meaning = (of: QueueDescription, name: string): string => {
-    const text = attributeText(of, name, identity);
+      ? { ...requested, attributes: { ...requested.attributes, deadLetter: undefined } }
+      : requested;
+  const meaning = (description: QueueDescription, name: string): string => {
+    const text = attributeText(description, name, identity);
     return name === "Policy" || name === "RedriveAllowPolicy" ? policyMeaning(text) : text;
   };
   return names.find((name) => meaning(queue, name) !== meaning(withoutDeadLetter, name));

@@ -6,7 +6,7 @@ const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const MISSING = "com.amazon.coral.service#MissingRequiredParameterException";
 const BAD_NAME =
   "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length";
-const NOT_THERE = errorOutput(
+const NOT_FOUND = errorOutput(
   "com.amazonaws.sqs#QueueDoesNotExist",
   "The specified queue does not exist.",
 );
@@ -22,13 +22,13 @@ const POLICY = JSON.stringify({
 });
 
 describe("CreateQueue", () => {
-  test.each(["q", "x".repeat(80), "Az09_-"])("the name %s is taken", async (name) => {
+  test.each(["q", "x".repeat(80), "Az09_-"])("CreateQueue accepts the name %s", async (name) => {
     const reply = await sqs.call("CreateQueue", { QueueName: name });
     expect(reply.output).toEqual({ QueueUrl: `${QUEUES_URL}/${name}` });
   });
 
   test.each(["x".repeat(81), "a b", "a.b", "ä", "a/b", "orders.fifo"])(
-    "the name %s is refused",
+    "CreateQueue rejects the name %s",
     async (name) => {
       const reply = await sqs.call("CreateQueue", { QueueName: name });
       expect(reply.status).toBe(400);
@@ -36,14 +36,17 @@ describe("CreateQueue", () => {
     },
   );
 
-  test.each([{}, { QueueName: "" }, { QueueName: null }])("%j lacks a name", async (input) => {
-    const reply = await sqs.call("CreateQueue", input);
-    expect(reply.output).toEqual(
-      errorOutput(MISSING, "The request must contain the parameter QueueName."),
-    );
-  });
+  test.each([{}, { QueueName: "" }, { QueueName: null }])(
+    "CreateQueue with %j fails with a missing QueueName",
+    async (input) => {
+      const reply = await sqs.call("CreateQueue", input);
+      expect(reply.output).toEqual(
+        errorOutput(MISSING, "The request must contain the parameter QueueName."),
+      );
+    },
+  );
 
-  test("the names of FIFO queues have rules", async () => {
+  test("the name of a FIFO queue must end in .fifo", async () => {
     const fifo = { FifoQueue: "true" };
     const good = await sqs.call("CreateQueue", { QueueName: "a.fifo", Attributes: fifo });
     expect(good.output["QueueUrl"]).toMatch(/a\.fifo$/);
@@ -58,11 +61,14 @@ describe("CreateQueue", () => {
 
   test.each([
     ["no attributes", {}],
-    ["the same", { DelaySeconds: "5", VisibilityTimeout: "60" }],
-    ["a part of them", { DelaySeconds: "5" }],
-    ["the same in other words", { DelaySeconds: "05", VisibilityTimeout: 60 }],
-    ["a default nobody set", { SqsManagedSseEnabled: "True", MaximumMessageSize: "1048576" }],
-  ])("creating again with %s gives the URL", async (_what, attributes) => {
+    ["the same attributes", { DelaySeconds: "5", VisibilityTimeout: "60" }],
+    ["a subset of its attributes", { DelaySeconds: "5" }],
+    ["equivalent values", { DelaySeconds: "05", VisibilityTimeout: 60 }],
+    [
+      "default values that were never set",
+      { SqsManagedSseEnabled: "True", MaximumMessageSize: "1048576" },
+    ],
+  ])("creating an existing queue with %s returns its URL", async (_what, attributes) => {
     await sqs.createQueue("q", { DelaySeconds: "5", VisibilityTimeout: "60" });
     const reply = await sqs.call("CreateQueue", { QueueName: "q", Attributes: attributes });
     expect(reply.output).toEqual({ QueueUrl: `${QUEUES_URL}/q` });
@@ -77,19 +83,22 @@ describe("CreateQueue", () => {
       { RedrivePolicy: '{"deadLetterTargetArn":"arn:aws:sqs:r:1:q","maxReceiveCount":3}' },
       "RedrivePolicy",
     ],
-  ])("creating again with %j names what differs", async (attributes, name) => {
-    await sqs.createQueue("q", { DelaySeconds: "5" });
-    const reply = await sqs.call("CreateQueue", { QueueName: "q", Attributes: attributes });
-    expect(reply.headers["x-amzn-query-error"]).toBe("QueueAlreadyExists;Sender");
-    expect(reply.output).toEqual(
-      errorOutput(
-        "com.amazonaws.sqs#QueueNameExists",
-        `A queue already exists with the same name and a different value for attribute ${name}`,
-      ),
-    );
-  });
+  ])(
+    "creating an existing queue with %j names the attribute that differs",
+    async (attributes, name) => {
+      await sqs.createQueue("q", { DelaySeconds: "5" });
+      const reply = await sqs.call("CreateQueue", { QueueName: "q", Attributes: attributes });
+      expect(reply.headers["x-amzn-query-error"]).toBe("QueueAlreadyExists;Sender");
+      expect(reply.output).toEqual(
+        errorOutput(
+          "com.amazonaws.sqs#QueueNameExists",
+          `A queue already exists with the same name and a different value for attribute ${name}`,
+        ),
+      );
+    },
+  );
 
-  test("an attribute changed since does not stand in the way of one that is not asked for", async () => {
+  test("creating an existing queue ignores changed attributes that the request does not mention", async () => {
     const url = await sqs.createQueue("q", { DelaySeconds: "5" });
     await sqs.call("SetQueueAttributes", { QueueUrl: url, Attributes: { DelaySeconds: "7" } });
     expect((await sqs.call("CreateQueue", { QueueName: "q" })).status).toBe(200);
@@ -97,25 +106,28 @@ describe("CreateQueue", () => {
 });
 
 describe("GetQueueUrl", () => {
-  test("gives the URL of a queue that is there", async () => {
+  test("GetQueueUrl returns the URL of an existing queue", async () => {
     const url = await sqs.createQueue("q");
     const input = { QueueName: "q", QueueOwnerAWSAccountId: "123456789012" };
     expect((await sqs.call("GetQueueUrl", input)).output).toEqual({ QueueUrl: url });
   });
 
-  test.each(["Q", "other", "not a name", "x".repeat(81)])("%s is not there", async (name) => {
-    await sqs.createQueue("q");
-    const reply = await sqs.call("GetQueueUrl", { QueueName: name });
-    expect(reply.output).toEqual(NOT_THERE);
-  });
+  test.each(["Q", "other", "not a name", "x".repeat(81)])(
+    "GetQueueUrl for %s fails with QueueDoesNotExist",
+    async (name) => {
+      await sqs.createQueue("q");
+      const reply = await sqs.call("GetQueueUrl", { QueueName: name });
+      expect(reply.output).toEqual(NOT_FOUND);
+    },
+  );
 });
 
 describe("ListQueues", () => {
-  test("nothing to list is no member at all", async () => {
+  test("ListQueues omits QueueUrls when there are no queues", async () => {
     expect((await sqs.call("ListQueues", {})).text).toBe("{}");
   });
 
-  test("lists by prefix, in order", async () => {
+  test("ListQueues filters by prefix and sorts by name", async () => {
     for (const name of ["b1", "a2", "a1"]) await sqs.createQueue(name);
     expect((await sqs.call("ListQueues", {})).output).toEqual({
       QueueUrls: ["a1", "a2", "b1"].map((name) => `${QUEUES_URL}/${name}`),
@@ -125,7 +137,7 @@ describe("ListQueues", () => {
     });
   });
 
-  test("pages follow each other to the end", async () => {
+  test("ListQueues paginates with MaxResults and NextToken", async () => {
     for (const name of ["a", "b", "c", "d"]) await sqs.createQueue(name);
     const first = await sqs.call("ListQueues", { MaxResults: 2 });
     expect(first.output["QueueUrls"]).toEqual([`${QUEUES_URL}/a`, `${QUEUES_URL}/b`]);
@@ -134,7 +146,7 @@ describe("ListQueues", () => {
     expect(second.output).toEqual({ QueueUrls: [`${QUEUES_URL}/c`, `${QUEUES_URL}/d`] });
   });
 
-  test("without MaxResults there are a thousand at most and no token", async () => {
+  test("ListQueues without MaxResults returns at most 1,000 queues and no token", async () => {
     for (let at = 0; at < 1001; at++) await sqs.createQueue(`q${at}`);
     const { output } = await sqs.call("ListQueues", {});
     expect(output["QueueUrls"]).toHaveLength(1000);
@@ -147,10 +159,10 @@ describe("ListQueues", () => {
     [1000, true],
     [1001, false],
     [-1, false],
-  ])("MaxResults %i is fine: %s", async (asked, fine) => {
-    const reply = await sqs.call("ListQueues", { MaxResults: asked });
+  ])("ListQueues accepts MaxResults %i: %s", async (maxResults, isAccepted) => {
+    const reply = await sqs.call("ListQueues", { MaxResults: maxResults });
     expect(reply.output).toEqual(
-      fine
+      isAccepted
         ? {}
         : errorOutput(
             INVALID,
@@ -159,17 +171,17 @@ describe("ListQueues", () => {
     );
   });
 
-  test.each(["*", "YSBi", "////"])("the token %s is refused", async (token) => {
+  test.each(["*", "YSBi", "////"])("ListQueues rejects the token %s", async (token) => {
     const reply = await sqs.call("ListQueues", { NextToken: token });
     expect(reply.output).toEqual(errorOutput(INVALID, "Invalid or expired next token."));
   });
 });
 
 describe("DeleteQueue", () => {
-  test("deletes at once; a second time there is nothing", async () => {
+  test("DeleteQueue takes effect immediately, so a second call fails", async () => {
     const url = await sqs.createQueue("q");
     expect((await sqs.call("DeleteQueue", { QueueUrl: url })).status).toBe(200);
-    expect((await sqs.call("DeleteQueue", { QueueUrl: url })).output).toEqual(NOT_THERE);
+    expect((await sqs.call("DeleteQueue", { QueueUrl: url })).output).toEqual(NOT_FOUND);
   });
 });
 
@@ -179,7 +191,7 @@ describe("PurgeQueue", () => {
     "Only one PurgeQueue operation on q is allowed every 60 seconds.",
   );
 
-  test("removes every message, once in sixty seconds", async () => {
+  test("PurgeQueue removes every message and is allowed once per 60 seconds", async () => {
     const url = await sqs.createQueue("q");
     await sqs.sendMessage(url, "a");
     expect((await sqs.call("PurgeQueue", { QueueUrl: url })).text).toBe("");
@@ -191,7 +203,7 @@ describe("PurgeQueue", () => {
     expect((await sqs.call("PurgeQueue", { QueueUrl: url })).status).toBe(200);
   });
 
-  test("an SDK's retry passes; a queue made anew may be purged", async () => {
+  test("the purge interval does not apply to an SDK retry or to a recreated queue", async () => {
     const url = await sqs.createQueue("q");
     const headers = { "amz-sdk-invocation-id": "one" };
     expect((await sqs.call("PurgeQueue", { QueueUrl: url }, headers)).status).toBe(200);
@@ -201,10 +213,10 @@ describe("PurgeQueue", () => {
     expect((await sqs.call("PurgeQueue", { QueueUrl: url })).status).toBe(200);
   });
 
-  test("a queue that is not there says so, every time", async () => {
+  test("purging a missing queue fails with QueueDoesNotExist every time", async () => {
     for (let round = 0; round < 2; round++) {
       const reply = await sqs.call("PurgeQueue", { QueueUrl: `${QUEUES_URL}/q` });
-      expect(reply.output).toEqual(NOT_THERE);
+      expect(reply.output).toEqual(NOT_FOUND);
     }
   });
 });

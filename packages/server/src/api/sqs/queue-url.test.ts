@@ -13,7 +13,7 @@ test.each([
   ["/000000000000/orders", "orders"],
   ["orders", "orders"],
   ["orders.fifo", "orders.fifo"],
-])("the queue of %s is %s", (url, name) => {
+])("the queue URL %s refers to the queue %s", (url, name) => {
   expect(queueNameOf({ QueueUrl: url })).toBe(name);
 });
 
@@ -30,7 +30,7 @@ test.each([
   [{ QueueUrl: "//" }, "QueueDoesNotExist", "The specified queue does not exist."],
   [{ QueueUrl: "a/b c" }, "QueueDoesNotExist", "The specified queue does not exist."],
   [{ QueueUrl: "x".repeat(81) }, "QueueDoesNotExist", "The specified queue does not exist."],
-])("%j is refused", (input, kind, message) => {
+])("the input %j is rejected as a queue URL", (input, kind, message) => {
   expect(() => queueNameOf(input)).toThrowError(expect.objectContaining({ kind, message }));
 });
 
@@ -41,6 +41,6 @@ test.each([
   ["arn:aws:sqs:us-east-1:000000000000:", undefined],
   ["arn:aws:sqs:us-east-1:000000000000:a:b", undefined],
   ["dead", undefined],
-])("the queue of the ARN %s is %s", (arn, name) => {
+])("the ARN %s refers to the queue %s", (arn, name) => {
   expect(queueNameOfArn(arn)).toBe(name);
 });

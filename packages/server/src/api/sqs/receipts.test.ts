@@ -43,7 +43,7 @@ function unavailable(handle: string): string {
 }
 
 describe("DeleteMessage", () => {
-  test("a message that is deleted does not come back, and deleting again is fine", async () => {
+  test("a deleted message is not redelivered, and deleting it again succeeds", async () => {
     const handle = await sqs.receiveHandle(url);
     expect(await remove(handle)).toBe("done");
     expect(await remove(handle)).toBe("done");
@@ -51,14 +51,14 @@ describe("DeleteMessage", () => {
     expect(await isAvailable()).toBe(false);
   });
 
-  test("an expired handle still deletes while nobody else has the message", async () => {
+  test("an expired receipt handle still deletes a message that has not been redelivered", async () => {
     const handle = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     expect(await remove(handle)).toBe("done");
     expect(await isAvailable()).toBe(false);
   });
 
-  test("a stale handle is answered like any and deletes nothing", async () => {
+  test("deleting with a stale receipt handle succeeds but deletes nothing", async () => {
     const stale = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     await sqs.receiveHandle(url);
@@ -67,7 +67,7 @@ describe("DeleteMessage", () => {
     expect(await isAvailable()).toBe(true);
   });
 
-  test("garbage, a foreign handle and none at all are refused", async () => {
+  test("a malformed handle, another queue's handle and a missing handle are rejected", async () => {
     const reply = await sqs.call("DeleteMessage", { QueueUrl: url, ReceiptHandle: "garbage" });
     expect([reply.status, reply.output]).toEqual([404, GARBAGE]);
     const handle = await sqs.receiveHandle(url);
@@ -79,7 +79,7 @@ describe("DeleteMessage", () => {
     expect(await remove("")).toEqual(missing);
   });
 
-  test("a very long handle is not repeated whole", async () => {
+  test("a very long receipt handle is truncated in the error message", async () => {
     const reply = await sqs.call("DeleteMessage", {
       QueueUrl: url,
       ReceiptHandle: "x".repeat(1_000_000),
@@ -89,7 +89,7 @@ describe("DeleteMessage", () => {
 });
 
 describe("ChangeMessageVisibility", () => {
-  test("counts from now", async () => {
+  test("a changed visibility timeout counts from the time of the change", async () => {
     const handle = await sqs.receiveHandle(url);
     sqs.clock.advance(29_000);
     expect(await change(handle, 30)).toBe("done");
@@ -99,14 +99,14 @@ describe("ChangeMessageVisibility", () => {
     expect(await isAvailable()).toBe(true);
   });
 
-  test("zero makes the message available at once and wakes who waits", async () => {
+  test("a visibility timeout of zero makes the message available immediately and wakes a long poll", async () => {
     const handle = await sqs.receiveHandle(url);
     const poll = sqs.call("ReceiveMessage", { QueueUrl: url, WaitTimeSeconds: 20 });
     expect(await change(handle, 0)).toBe("done");
     expect((await poll).output["Messages"]).toMatchObject([{ Body: "a" }]);
   });
 
-  test("after expiry, before another receive, it hides the message again", async () => {
+  test("changing the visibility of an expired, not yet redelivered message hides it again", async () => {
     const handle = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     expect(await change(handle, 30)).toBe("done");
@@ -132,11 +132,11 @@ describe("ChangeMessageVisibility", () => {
       ),
     ],
     [undefined, errorOutput(MISSING, "The request must contain the parameter VisibilityTimeout.")],
-  ])("VisibilityTimeout %j is answered %j", async (seconds, expected) => {
+  ])("changing VisibilityTimeout to %j returns %j", async (seconds, expected) => {
     expect(await change(await sqs.receiveHandle(url), seconds)).toEqual(expected);
   });
 
-  test("twelve hours are counted from the receive", async () => {
+  test("the twelve-hour visibility limit counts from the receive", async () => {
     const handle = await sqs.receiveHandle(url);
     sqs.clock.advance(1_000);
     expect(await change(handle, 43_199)).toBe("done");
@@ -148,7 +148,7 @@ describe("ChangeMessageVisibility", () => {
     );
   });
 
-  test("a deleted message and one that another holds can't be changed", async () => {
+  test("the visibility of a deleted or redelivered message cannot be changed", async () => {
     const stale = await sqs.receiveHandle(url);
     sqs.clock.advance(30_000);
     const handle = await sqs.receiveHandle(url);
@@ -159,8 +159,8 @@ describe("ChangeMessageVisibility", () => {
   });
 });
 
-describe("batches", () => {
-  test("DeleteMessageBatch fails entry by entry", async () => {
+describe("receipt batches", () => {
+  test("DeleteMessageBatch reports failures per entry", async () => {
     const handle = await sqs.receiveHandle(url);
     const Entries = [
       { Id: "good", ReceiptHandle: handle },
@@ -187,7 +187,7 @@ describe("batches", () => {
     });
   });
 
-  test("ChangeMessageVisibilityBatch fails entry by entry", async () => {
+  test("ChangeMessageVisibilityBatch reports failures per entry", async () => {
     const handle = await sqs.receiveHandle(url);
     const Entries = [
       { Id: "far", ReceiptHandle: handle, VisibilityTimeout: 43_201 },
@@ -209,7 +209,7 @@ describe("batches", () => {
   });
 
   test.each(["DeleteMessageBatch", "ChangeMessageVisibilityBatch"])(
-    "%s has the rules of batches",
+    "%s rejects empty, oversized and malformed batches",
     async (action) => {
       const entry = (id: string): unknown => ({
         Id: id,

@@ -115,7 +115,9 @@ function writeDelivery(call: SqsCall, delivery: Delivery, selections: Selections
 
 function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selections): Members {
   const { text, md5 } = writeBody(call, message);
-  const attributes = selections.user(withReason(message)).map((each) => showAttribute(call, each));
+  const attributes = selections
+    .user(withReason(message))
+    .map((each) => sanitizeAttribute(call, each));
   const system = writeSystemAttributes(call, message, selections.system);
   return {
     MessageId: message.messageId,
@@ -133,7 +135,7 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
   };
 }
 
-const REASON = "DeadLetterReason";
+const REASON_ATTRIBUTE = "DeadLetterReason";
 
 /** Adds a dead-lettered message's last error as a message attribute, because SQS has no field for it. */
 function withReason(message: ReceivedMessage): readonly MessageAttribute[] {
@@ -141,9 +143,9 @@ function withReason(message: ReceivedMessage): readonly MessageAttribute[] {
   if (deadLetterSource === undefined || lastFailure === undefined) return attributes;
   // Stay within the attribute limit, so that the message can be sent again exactly as it was received.
   const isFull = attributes.length >= RELAXED_LIMITS.attributesPerMessage.max;
-  if (isFull || attributes.some(({ name }) => name === REASON)) return attributes;
+  if (isFull || attributes.some(({ name }) => name === REASON_ATTRIBUTE)) return attributes;
   const value = encodeUtf8(replaceForbidden(lastFailure));
-  return [...attributes, { name: REASON, type: "String", value }];
+  return [...attributes, { name: REASON_ATTRIBUTE, type: "String", value }];
 }
 
 const lossyDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -152,43 +154,46 @@ const lossyDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
  * Decodes bytes for an SQS response. The native API can send invalid UTF-8, or characters that XML forbids; these are
  * replaced by U+FFFD, and the caller must then recompute the digest.
  */
-function showText(
+function decodeForResponse(
   { protocol }: SqsCall,
   bytes: Uint8Array,
-): { readonly text: string; readonly isWhole: boolean } {
+): { readonly text: string; readonly isExact: boolean } {
   const text = decodeUtf8(bytes);
   if (text !== undefined && (protocol === "json" || hasAllowedCharacters(text))) {
-    return { text, isWhole: true };
+    return { text, isExact: true };
   }
   const decoded = text ?? lossyDecoder.decode(bytes);
-  return { text: protocol === "json" ? decoded : replaceForbidden(decoded), isWhole: false };
+  return { text: protocol === "json" ? decoded : replaceForbidden(decoded), isExact: false };
 }
 
 function writeBody(call: SqsCall, message: ReceivedMessage): { text: string; md5: string } {
   const { body, bodyMd5 } = message;
-  const { text, isWhole } = showText(call, body);
-  if (!isWhole) return { text, md5: call.digests.md5(encodeUtf8(text)) };
+  const { text, isExact } = decodeForResponse(call, body);
+  if (!isExact) return { text, md5: call.digests.md5(encodeUtf8(text)) };
   return { text, md5: bodyMd5 === undefined ? call.digests.md5(body) : hexOf(bodyMd5) };
 }
 
 /** Replaces whatever the protocol cannot carry in an attribute's type and value. */
-function showAttribute(call: SqsCall, { name, type, value }: MessageAttribute): MessageAttribute {
-  const shown = isBinary(type) ? undefined : showText(call, value);
+function sanitizeAttribute(
+  call: SqsCall,
+  { name, type, value }: MessageAttribute,
+): MessageAttribute {
+  const decoded = isBinary(type) ? undefined : decodeForResponse(call, value);
   return {
     name,
     type: call.protocol === "json" ? type : replaceForbidden(type),
-    value: shown === undefined || shown.isWhole ? value : encodeUtf8(shown.text),
+    value: decoded === undefined || decoded.isExact ? value : encodeUtf8(decoded.text),
   };
 }
 
 function writeSystemAttributes(
   call: SqsCall,
   message: ReceivedMessage,
-  isAsked: SystemSelection,
+  isSelected: SystemSelection,
 ): Readonly<Record<string, string>> {
   const written: Record<string, string> = {};
   const add = (name: string, value: string | number | undefined): void => {
-    if (value !== undefined && isAsked(name)) written[name] = String(value);
+    if (value !== undefined && isSelected(name)) written[name] = String(value);
   };
   const source = message.deadLetterSource;
   add("SenderId", message.sender);

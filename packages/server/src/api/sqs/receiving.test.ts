@@ -21,18 +21,18 @@ async function receive(input: Record<string, unknown> = {}): Promise<unknown> {
   return output["Messages"] ?? output;
 }
 
-function refused(name: string, value: number, reason: string): Record<string, string> {
+function rejection(name: string, value: number, reason: string): Record<string, string> {
   return errorOutput(INVALID, `Value ${value} for parameter ${name} is invalid. Reason: ${reason}`);
 }
 
-describe("ranges", () => {
-  test.each([0, -1, 11])("MaxNumberOfMessages %i is refused", async (value) => {
+describe("ReceiveMessage parameters", () => {
+  test.each([0, -1, 11])("MaxNumberOfMessages %i is rejected", async (value) => {
     expect(await receive({ MaxNumberOfMessages: value })).toEqual(
-      refused("MaxNumberOfMessages", value, "Must be between 1 and 10, if provided."),
+      rejection("MaxNumberOfMessages", value, "Must be between 1 and 10, if provided."),
     );
   });
 
-  test("an attempt id is for FIFO queues", async () => {
+  test("ReceiveRequestAttemptId is rejected on a standard queue", async () => {
     expect(await receive({ ReceiveRequestAttemptId: "a" })).toEqual(
       errorOutput(
         INVALID,
@@ -41,15 +41,15 @@ describe("ranges", () => {
     );
   });
 
-  test.each([-1, 21])("WaitTimeSeconds %i is refused", async (value) => {
+  test.each([-1, 21])("WaitTimeSeconds %i is rejected", async (value) => {
     expect(await receive({ WaitTimeSeconds: value })).toEqual(
-      refused("WaitTimeSeconds", value, "Must be >= 0 and <= 20, if provided."),
+      rejection("WaitTimeSeconds", value, "Must be >= 0 and <= 20, if provided."),
     );
   });
 
-  test.each([-1, 43_201])("VisibilityTimeout %i is refused", async (value) => {
+  test.each([-1, 43_201])("VisibilityTimeout %i is rejected", async (value) => {
     expect(await receive({ VisibilityTimeout: value })).toEqual(
-      refused("VisibilityTimeout", value, "Must be >= 0 and <= 43200, if provided."),
+      rejection("VisibilityTimeout", value, "Must be >= 0 and <= 43200, if provided."),
     );
   });
 
@@ -59,19 +59,19 @@ describe("ranges", () => {
     { WaitTimeSeconds: 0 },
     { VisibilityTimeout: 0 },
     { VisibilityTimeout: 43_200 },
-  ])("%j is fine", async (input) => {
+  ])("ReceiveMessage accepts %j", async (input) => {
     expect(await receive(input)).toEqual({});
   });
 
-  test("a queue that is not there comes first", async () => {
+  test("a missing queue is reported before an invalid receive parameter", async () => {
     const input = { QueueUrl: `${QUEUES_URL}/nowhere`, MaxNumberOfMessages: 11 };
     const reply = await sqs.call("ReceiveMessage", input);
     expect(reply.output["__type"]).toBe("com.amazonaws.sqs#QueueDoesNotExist");
   });
 });
 
-describe("what is received", () => {
-  test("a dead letter with why its worker gave up on it", async () => {
+describe("received messages", () => {
+  test("a dead-lettered message has its last error in the DeadLetterReason attribute", async () => {
     const { broker } = sqs.node;
     const context = { principal: "worker", signal: new AbortController().signal };
     await sqs.createQueue("dead");
@@ -98,7 +98,7 @@ describe("what is received", () => {
     ]);
   });
 
-  test("one message without being asked for more, with these members", async () => {
+  test("by default one message is returned, with only its id, handle, digest and body", async () => {
     await sqs.sendMessage(url, "message");
     await sqs.sendMessage(url, "another");
     expect(await receive()).toEqual([
@@ -111,11 +111,11 @@ describe("what is received", () => {
     ]);
   });
 
-  test("nothing is no Messages member", async () => {
+  test("an empty receive omits the Messages member", async () => {
     expect((await sqs.call("ReceiveMessage", { QueueUrl: url })).text).toBe("{}");
   });
 
-  test("a visibility timeout of its own goes before the queue's", async () => {
+  test("the request's visibility timeout overrides the queue's", async () => {
     await sqs.sendMessage(url, "a");
     await receive({ VisibilityTimeout: 5 });
     sqs.clock.advance(4_999);
@@ -125,7 +125,7 @@ describe("what is received", () => {
     expect(await receive()).toMatchObject([{ Body: "a" }]);
   });
 
-  test("bytes that are no text are shown as such, under a digest that fits", async () => {
+  test("invalid UTF-8 in a body is replaced, and the digest covers the replaced body", async () => {
     const call = { principal: "native", signal: new AbortController().signal };
     await sqs.node.broker.send(call, "q", [{ body: new Uint8Array([0x61, 0xff]), attributes: [] }]);
     const MD5OfBody = nodeDigests.md5(encodeUtf8("a\ufffd"));
@@ -138,14 +138,14 @@ describe("what is received", () => {
     ["XML", "String.\u0001", encodeUtf8("a")],
     ["XML", "Binary.\u0001", encodeUtf8("a")],
   ])(
-    "an attribute that %s can't carry (%j) has a digest of what is shown",
-    async (as, type, value) => {
+    "an attribute that %s cannot carry (type %j) is sanitized, and the digest covers the result",
+    async (format, type, value) => {
       const call = { principal: "native", signal: new AbortController().signal };
       const attributes = [{ name: "k", type, value }];
       await sqs.node.broker.send(call, "q", [{ body: encodeUtf8("a"), attributes }]);
       const names = { QueueUrl: "q", MessageAttributeNames: ["All"] };
       const { text } =
-        as === "XML"
+        format === "XML"
           ? await sqs.query(queryForm("ReceiveMessage", names))
           : await sqs.call("ReceiveMessage", names);
       const shown = {
@@ -184,7 +184,7 @@ describe("system attributes", () => {
     [{ MessageSystemAttributeNames: ["SequenceNumber", "Foobar"] }, undefined],
     [{ MessageSystemAttributeNames: ["all"] }, undefined],
     [{}, undefined],
-  ])("%j gives %j", async (input, attributes) => {
+  ])("receiving with %j returns the system attributes %j", async (input, attributes) => {
     const [message] = Object.values(Object(await receive(input)));
     expect(Object(message)["Attributes"]).toEqual(attributes);
   });
@@ -216,28 +216,31 @@ describe("message attributes", () => {
     [["hello"], undefined, undefined],
     [["AWS.", "..foo", "AWS.*"], undefined, undefined],
     [[], undefined, undefined],
-  ])("%j: the digest covers what is returned", async (names, attributes, digest) => {
-    const [message] = Object.values(Object(await receive({ MessageAttributeNames: names })));
-    expect(Object(message)["MessageAttributes"]).toEqual(attributes);
-    expect(Object(message)["MD5OfMessageAttributes"]).toEqual(digest);
-  });
+  ])(
+    "selecting %j returns the matching attributes and their digest",
+    async (names, attributes, digest) => {
+      const [message] = Object.values(Object(await receive({ MessageAttributeNames: names })));
+      expect(Object(message)["MessageAttributes"]).toEqual(attributes);
+      expect(Object(message)["MD5OfMessageAttributes"]).toEqual(digest);
+    },
+  );
 });
 
-describe("waiting", () => {
-  test("a poll ends with a first message, at once", async () => {
+describe("long polling", () => {
+  test("a long poll returns as soon as the first message arrives", async () => {
     const poll = receive({ WaitTimeSeconds: 20, MaxNumberOfMessages: 10 });
     await sqs.sendMessage(url, "a");
     expect(await poll).toMatchObject([{ Body: "a" }]);
   });
 
-  test("a poll ends empty after its time", async () => {
+  test("a long poll returns empty when its wait time expires", async () => {
     const poll = receive({ WaitTimeSeconds: 20 });
     await Promise.resolve();
     sqs.clock.advance(20_000);
     expect(await poll).toEqual({});
   });
 
-  test("the queue's wait time is the default, and 0 goes before it", async () => {
+  test("the queue's wait time is the default, and WaitTimeSeconds 0 overrides it", async () => {
     const slow = await sqs.createQueue("slow", { ReceiveMessageWaitTimeSeconds: "20" });
     expect((await sqs.call("ReceiveMessage", { QueueUrl: slow, WaitTimeSeconds: 0 })).text).toBe(
       "{}",
@@ -247,7 +250,7 @@ describe("waiting", () => {
     expect((await poll).output["Messages"]).toMatchObject([{ Body: "a" }]);
   });
 
-  test("a client that hangs up is given nothing", async () => {
+  test("a long poll whose client disconnects receives no message", async () => {
     const hangUp = new AbortController();
     const input = { QueueUrl: url, WaitTimeSeconds: 20 };
     const poll = sqs.call("ReceiveMessage", input, {}, hangUp.signal);
@@ -260,10 +263,10 @@ describe("waiting", () => {
   });
 });
 
-describe("handing over", () => {
+describe("delivery tracking", () => {
   const counted = { MessageSystemAttributeNames: ["ApproximateReceiveCount"] };
 
-  test("an answer nobody got gives the message back, as if never received", async () => {
+  test("an undelivered response is undone, and the receive count is restored", async () => {
     await sqs.sendMessage(url, "a");
     const reply = await sqs.call("ReceiveMessage", { QueueUrl: url });
     reply.response.handover?.undelivered();
@@ -273,7 +276,7 @@ describe("handing over", () => {
     ]);
   });
 
-  test("an answer that comes too late is replaced by an empty one", async () => {
+  test("a response with less than half of its lease left is replaced by an empty one", async () => {
     await sqs.sendMessage(url, "a");
     const { response } = await sqs.call("ReceiveMessage", { QueueUrl: url });
     expect(response.handover?.stillFresh()).toBe(true);
@@ -282,7 +285,7 @@ describe("handing over", () => {
     expect(response.handover?.stale).toMatchObject({ status: 200, body: "{}" });
   });
 
-  test("an empty answer has nothing to hand over", async () => {
+  test("an empty response needs no delivery tracking", async () => {
     const { response } = await sqs.call("ReceiveMessage", { QueueUrl: url });
     expect(response.handover).toBeUndefined();
   });

@@ -28,7 +28,7 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
   const isFifo = isFifoQueueName(queue);
   if (isFifo) checkGroups(entries);
   const items = readEach(entries, (entry, at) => {
-    if ((optionalString(entry, "MessageBody") ?? "") === "") throw noBody(at);
+    if ((optionalString(entry, "MessageBody") ?? "") === "") throw emptyBodyError(at);
     return readOutgoingMessage(call, entry, queue);
   });
   const tooLong = findTooLong(call.limits, entries, items);
@@ -41,13 +41,13 @@ export const sendMessageBatch: SqsAction = async (call, input) => {
     const messages = outgoing.map(({ message }) => message);
     return call.broker.send(call.context, queue, messages);
   });
-  const json = call.protocol === "json" ? plainAnswer(entries, items, results) : undefined;
+  const json = call.protocol === "json" ? fastJsonResponse(entries, items, results) : undefined;
   if (json !== undefined) return { output: undefined, json };
   return batchResult(entries, await outcomesOf({ call, queue }, items, results));
 };
 
 /** The error for an entry without a body, which differs from that of SendMessage. */
-function noBody(at: number): SqsError {
+function emptyBodyError(at: number): SqsError {
   const member = `SendMessageBatchRequestEntry.${at + 1}.MessageBody`;
   return new SqsError("EmptyValue", `No Value Found for ${member}.`);
 }
@@ -105,14 +105,14 @@ type Result = SendResult | SqsError;
  * digest, which holds for nearly all batches. Returns undefined otherwise. Nothing needs escaping, because entry ids
  * are validated and the other values are generated. On Node 20 it takes a quarter of the time of `JSON.stringify`.
  */
-function plainAnswer(
+function fastJsonResponse(
   entries: readonly BatchEntry[],
   items: readonly Item[],
   results: readonly Result[],
 ): string | undefined {
   let successful = "";
   for (let at = 0; at < entries.length; at++) {
-    const { id } = must(entries[at], "entries are there up to their length");
+    const { id } = must(entries[at], "the index is within the entries");
     const item = must(items[at], "every entry was read");
     const result = must(results[at], "every entry has a result");
     if (item instanceof SqsError || result instanceof SqsError || !result.ok) return undefined;
@@ -137,8 +137,8 @@ async function outcomesOf(
     else if (result instanceof SqsError) outcomes.push(result);
     else if (result.ok) outcomes.push(sentMessage(result, item.digests));
     else {
-      const refusal = { error: result.error, inBatch: true };
-      outcomes.push(await rejectedMessageError(target.call, target.queue, refusal));
+      const rejection = { error: result.error, inBatch: true };
+      outcomes.push(await rejectedMessageError(target.call, target.queue, rejection));
     }
   }
   return outcomes;

@@ -26,18 +26,18 @@ async function send(input: Record<string, unknown>): Promise<unknown> {
 const SENT = { MessageId: expect.stringMatching(/^[0-9a-f-]{36}$/) };
 const TEST_MD5 = "098f6bcd4621d373cade4e832627b4f6";
 
-describe("bodies", () => {
-  test("the answer has the id and the digest, and nothing more", async () => {
+describe("message bodies", () => {
+  test("the send response has only the message id and the body digest", async () => {
     expect(await send({})).toEqual({ ...SENT, MD5OfMessageBody: TEST_MD5 });
   });
 
   test.each([
     ["a tab, line feed and carriage return", "\t\n\r"],
-    ["the ends of the first range", " \ud7ff"],
-    ["the ends of the second", "\ue000\ufffd"],
-    ["a pair of surrogates", "\u{10000}\u{10ffff}"],
+    ["the bounds of the first allowed range", " \ud7ff"],
+    ["the bounds of the second allowed range", "\ue000\ufffd"],
+    ["surrogate pairs", "\u{10000}\u{10ffff}"],
     ["a byte order mark", "\ufeffx"],
-  ])("%s goes through unchanged", async (_what, body) => {
+  ])("a body with %s is received unchanged", async (_what, body) => {
     await send({ MessageBody: body });
     const { output } = await sqs.call("ReceiveMessage", { QueueUrl: url });
     expect(output["Messages"]).toMatchObject([{ Body: body }]);
@@ -53,12 +53,12 @@ describe("bodies", () => {
     "\ud800\ud800",
     "\ufffe",
     "\uffff",
-  ])("%j is refused", async (body) => {
+  ])("the body %j is rejected", async (body) => {
     expect(await send({ MessageBody: body })).toEqual(errorOutput(CONTENTS, BAD_CHARACTERS));
   });
 
   test.each([{ MessageBody: "" }, { MessageBody: undefined }, { MessageBody: null }])(
-    "%j is missing",
+    "sending %j fails with a missing MessageBody",
     async (input) => {
       expect(await send(input)).toEqual(
         errorOutput(MISSING, "The request must contain the parameter MessageBody."),
@@ -66,7 +66,7 @@ describe("bodies", () => {
     },
   );
 
-  test("a body that is no string is malformed", async () => {
+  test("a body that is not a string is rejected as malformed", async () => {
     expect(await send({ MessageBody: 7 })).toEqual(
       errorOutput(
         "com.amazon.coral.service#SerializationException",
@@ -76,8 +76,8 @@ describe("bodies", () => {
   });
 });
 
-describe("delays", () => {
-  test.each([0, 900, "900"])("DelaySeconds %j is fine", async (seconds) => {
+describe("message delays", () => {
+  test.each([0, 900, "900"])("DelaySeconds %j is accepted", async (seconds) => {
     expect(await send({ DelaySeconds: seconds })).toMatchObject(SENT);
   });
 
@@ -96,7 +96,7 @@ describe("delays", () => {
     });
   });
 
-  test("a message's delay goes before the queue's", async () => {
+  test("a message's delay overrides the queue's", async () => {
     const slow = await sqs.createQueue("slow", { DelaySeconds: "10" });
     await sqs.call("SendMessage", { QueueUrl: slow, MessageBody: "now", DelaySeconds: 0 });
     await sqs.sendMessage(slow, "later");
@@ -110,8 +110,8 @@ describe("delays", () => {
   });
 });
 
-describe("sizes", () => {
-  test("a body of the limit is stored, one byte more is not; attributes count", async () => {
+describe("message sizes", () => {
+  test("a message at the size limit is stored and one byte more is rejected, counting attributes", async () => {
     const small = await sqs.createQueue("small", { MaximumMessageSize: "1024" });
     const reply = (body: string, attributes = {}) =>
       sqs.call("SendMessage", {
@@ -131,7 +131,7 @@ describe("sizes", () => {
     expect((await reply("x".repeat(1017), attributes)).output).toEqual(tooLong);
   });
 
-  test("it is bytes that count, and a mebibyte is the most", async () => {
+  test("the message size is counted in bytes, up to one mebibyte", async () => {
     expect(await send({ MessageBody: "ä".repeat(524_288) })).toMatchObject(SENT);
     expect(await send({ MessageBody: `${"ä".repeat(524_288)}x` })).toEqual(
       errorOutput(
@@ -142,12 +142,12 @@ describe("sizes", () => {
   });
 });
 
-describe("attributes", () => {
+describe("message attributes", () => {
   function text(name: string, type: string, value: string): Record<string, unknown> {
     return { MessageAttributes: { [name]: { DataType: type, StringValue: value } } };
   }
 
-  test("the answer has the digest of the attributes", async () => {
+  test("the send response has the digest of the attributes", async () => {
     expect(
       await send({
         MessageAttributes: {
@@ -162,7 +162,7 @@ describe("attributes", () => {
     });
   });
 
-  test("bytes come back as they were, under the recorded digest", async () => {
+  test("a binary attribute is received unchanged, with the digest recorded from Amazon SQS", async () => {
     const raw = "traceparent\u001e00-774062d6c37081a5a0b9b5b88e30627c-2d2482211f6489da-01";
     const attr1 = { DataType: "Binary", BinaryValue: Buffer.from(raw).toString("base64") };
     await send({ MessageAttributes: { attr1 } });
@@ -179,7 +179,7 @@ describe("attributes", () => {
   });
 
   test.each(["a", "A-b_c.9", "x".repeat(256), "ø", "awsome", "AWS", "a.b"])(
-    "the name %s is fine",
+    "the attribute name %s is accepted",
     async (name) => {
       expect(await send(text(name, "String", "v"))).toMatchObject(SENT);
     },
@@ -197,19 +197,19 @@ describe("attributes", () => {
     ".a",
     "a.",
     "a..b",
-  ])("the name %j is refused", async (name) => {
+  ])("the attribute name %j is rejected", async (name) => {
     expect(await send(text(name, "String", "v"))).toMatchObject({ __type: INVALID });
   });
 
   test.each(["String", "String.label", "String.", `String.${"x".repeat(249)}`])(
-    "the type %s is fine",
+    "the attribute type %s is accepted",
     async (type) => {
       expect(await send(text("a", type, "v"))).toMatchObject(SENT);
     },
   );
 
   test.each(["string", "Strings", "Text", " String", `String.${"x".repeat(250)}`])(
-    "the type %s is refused",
+    "the attribute type %s is rejected",
     async (type) => {
       expect(await send(text("a", type, "v"))).toEqual(
         errorOutput(
@@ -220,7 +220,7 @@ describe("attributes", () => {
     },
   );
 
-  test("a type must be there", async () => {
+  test("an attribute without a type is rejected", async () => {
     expect(await send({ MessageAttributes: { a: { StringValue: "v" } } })).toEqual(
       errorOutput(
         INVALID,
@@ -236,7 +236,7 @@ describe("attributes", () => {
     ["Number", { StringValue: "" }],
     ["Binary", { BinaryValue: "" }],
     ["Binary", { StringValue: "YQ==" }],
-  ])("an empty %s is refused: %j", async (type, value) => {
+  ])("a %s attribute without a value is rejected: %j", async (type, value) => {
     expect(await send({ MessageAttributes: { a: { DataType: `${type}.x`, ...value } } })).toEqual(
       errorOutput(
         INVALID,
@@ -258,7 +258,7 @@ describe("attributes", () => {
     "9".repeat(38),
     `0.${"0".repeat(127)}1`,
     `1${"0".repeat(60)}`,
-  ])("%s is a number", async (value) => {
+  ])("%s is accepted as a Number attribute", async (value) => {
     expect(await send(text("a", "Number", value))).toMatchObject(SENT);
   });
 
@@ -275,11 +275,11 @@ describe("attributes", () => {
     "1e127",
     "1e-129",
     "9".repeat(39),
-  ])("%j is no number", async (value) => {
+  ])("%j is rejected as a Number attribute", async (value) => {
     expect(await send(text("a", "Number", value))).toMatchObject({ __type: INVALID });
   });
 
-  test("a number as long as a message is refused at once, and holds nobody up", async () => {
+  test("a Number attribute with a million digits is rejected without excessive backtracking", async () => {
     const length = 1_000_000;
     const [ones, zeros] = ["1".repeat(length), "0".repeat(length)];
     for (const value of [`${ones}x`, `${ones}.${ones}e`, `1${zeros}1`, `${zeros}x`]) {
@@ -287,18 +287,18 @@ describe("attributes", () => {
     }
   });
 
-  test("a bad character in an attribute is an invalid parameter", async () => {
+  test("a forbidden character in an attribute fails with InvalidParameterValue", async () => {
     expect(await send(text("a", "String", "\u0000"))).toMatchObject({ __type: INVALID });
   });
 
-  test("bytes must be base64", async () => {
+  test("a binary attribute that is not base64 is rejected", async () => {
     const a = { DataType: "Binary", BinaryValue: "*" };
     expect(await send({ MessageAttributes: { a } })).toMatchObject({
       __type: "com.amazon.coral.service#SerializationException",
     });
   });
 
-  test("ten are fine, eleven are not", async () => {
+  test("a message can have ten attributes but not eleven", async () => {
     const many = (count: number): Record<string, unknown> => ({
       MessageAttributes: Object.fromEntries(
         Array.from({ length: count }, (_, at) => [
@@ -313,7 +313,7 @@ describe("attributes", () => {
     );
   });
 
-  test("list values are unsupported, empty lists are nothing", async () => {
+  test("list values are unsupported, and empty lists are ignored", async () => {
     const a = { DataType: "String", StringValue: "v", StringListValues: ["w"] };
     expect(await send({ MessageAttributes: { a } })).toMatchObject({ __type: UNSUPPORTED });
     const b = { DataType: "String", StringValue: "v", StringListValues: [], BinaryListValues: [] };
@@ -329,7 +329,7 @@ describe("trace headers", () => {
     return (await sqs.call("ReceiveMessage", input)).output["Messages"];
   }
 
-  test("the system attribute has a digest of its own", async () => {
+  test("the AWSTraceHeader system attribute has its own digest", async () => {
     const AWSTraceHeader = { DataType: "String", StringValue: root };
     expect(await send({ MessageSystemAttributes: { AWSTraceHeader } })).toEqual({
       ...SENT,
@@ -339,7 +339,7 @@ describe("trace headers", () => {
     expect(await received()).toMatchObject([{ Attributes: { AWSTraceHeader: root } }]);
   });
 
-  test("without it the HTTP header stands in, and has no digest", async () => {
+  test("the HTTP trace header stands in for a missing AWSTraceHeader and has no digest", async () => {
     const input = { QueueUrl: url, MessageBody: "test" };
     const reply = await sqs.call("SendMessage", input, { "x-amzn-trace-id": root });
     expect(reply.output).toEqual({ ...SENT, MD5OfMessageBody: TEST_MD5 });
@@ -349,13 +349,13 @@ describe("trace headers", () => {
   test.each([
     [1024, 200],
     [1025, 400],
-  ])("one of %i bytes is answered %i", async (bytes, status) => {
+  ])("an AWSTraceHeader of %i bytes gets status %i", async (bytes, status) => {
     const AWSTraceHeader = { DataType: "String", StringValue: "x".repeat(bytes) };
     const input = { QueueUrl: url, MessageBody: "a", MessageSystemAttributes: { AWSTraceHeader } };
     expect((await sqs.call("SendMessage", input)).status).toBe(status);
   });
 
-  test("another system attribute is refused", async () => {
+  test("system attributes other than AWSTraceHeader are rejected", async () => {
     const SenderId = { DataType: "String", StringValue: "me" };
     expect(await send({ MessageSystemAttributes: { SenderId } })).toMatchObject({
       __type: INVALID,
@@ -363,8 +363,8 @@ describe("trace headers", () => {
   });
 });
 
-describe("what needs FIFO queues or message groups", () => {
-  test("MessageDeduplicationId is not for standard queues", async () => {
+describe("FIFO parameters on a standard queue", () => {
+  test("MessageDeduplicationId is rejected on a standard queue", async () => {
     expect(await send({ MessageDeduplicationId: "X" })).toEqual(
       errorOutput(
         INVALID,
@@ -373,14 +373,14 @@ describe("what needs FIFO queues or message groups", () => {
     );
   });
 
-  test("MessageGroupId is kept and shown", async () => {
+  test("MessageGroupId is stored and returned on a standard queue", async () => {
     expect(await send({ MessageGroupId: "x".repeat(128) })).toMatchObject(SENT);
     const asked = { QueueUrl: url, AttributeNames: ["All"] };
     const { Messages: messages } = (await sqs.call("ReceiveMessage", asked)).output;
     expect(messages).toMatchObject([{ Attributes: { MessageGroupId: "x".repeat(128) } }]);
   });
 
-  test.each(["", "a b", "x".repeat(129)])("the group %j is not even one", async (group) => {
+  test.each(["", "a b", "x".repeat(129)])("the MessageGroupId %j is rejected", async (group) => {
     expect(await send({ MessageGroupId: group })).toEqual(
       errorOutput(
         INVALID,
@@ -399,7 +399,7 @@ describe("SendMessageBatch", () => {
     return { Id: id, MessageBody: body };
   }
 
-  test("ten entries are stored in their order", async () => {
+  test("a batch of ten entries is stored in order", async () => {
     const entries = Array.from({ length: 10 }, (_, at) => entry(`id-${at}`, `body ${at}`));
     expect(await batch(entries)).toEqual({
       Successful: entries.map(({ Id }) => ({
@@ -416,7 +416,7 @@ describe("SendMessageBatch", () => {
   test.each([
     [undefined, "EmptyBatchRequest"],
     [[], "EmptyBatchRequest"],
-  ])("%j is empty", async (entries, shape) => {
+  ])("Entries %j is rejected as an empty batch", async (entries, shape) => {
     expect(await batch(entries)).toEqual(
       errorOutput(
         `com.amazonaws.sqs#${shape}`,
@@ -425,7 +425,7 @@ describe("SendMessageBatch", () => {
     );
   });
 
-  test.each([11, 20])("%i entries are too many", async (count) => {
+  test.each([11, 20])("a batch of %i entries is rejected as too large", async (count) => {
     expect(await batch(Array.from({ length: count }, (_, at) => entry(`${at}`)))).toEqual(
       errorOutput(
         "com.amazonaws.sqs#TooManyEntriesInBatchRequest",
@@ -434,16 +434,19 @@ describe("SendMessageBatch", () => {
     );
   });
 
-  test.each(["", "a b", "a.b", "ä", "x".repeat(81)])("the id %j is refused", async (id) => {
-    expect(await batch([entry(id)])).toEqual(
-      errorOutput(
-        "com.amazonaws.sqs#InvalidBatchEntryId",
-        "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long.",
-      ),
-    );
-  });
+  test.each(["", "a b", "a.b", "ä", "x".repeat(81)])(
+    "the batch entry id %j is rejected",
+    async (id) => {
+      expect(await batch([entry(id)])).toEqual(
+        errorOutput(
+          "com.amazonaws.sqs#InvalidBatchEntryId",
+          "A batch entry id can only contain alphanumeric characters, hyphens and underscores. It can be at most 80 letters long.",
+        ),
+      );
+    },
+  );
 
-  test("an id of eighty is fine; one that is missing is named", async () => {
+  test("an entry id of 80 characters is accepted, and a missing one is reported by position", async () => {
     expect(await batch([entry("x".repeat(80))])).toMatchObject({ Successful: [{}] });
     expect(await batch([entry("a"), { MessageBody: "b" }])).toEqual(
       errorOutput(
@@ -453,14 +456,14 @@ describe("SendMessageBatch", () => {
     );
   });
 
-  test("the first repeated id is named", async () => {
+  test("the error for duplicate entry ids names the first repetition", async () => {
     const ids = ["id_1", "id_2", "id_2", "id_1"];
     expect(await batch(ids.map((id) => entry(id)))).toEqual(
       errorOutput("com.amazonaws.sqs#BatchEntryIdsNotDistinct", "Id id_2 repeated."),
     );
   });
 
-  test("the bytes of all entries fit in a mebibyte", async () => {
+  test("the entries of a batch may total at most one mebibyte", async () => {
     const half = "x".repeat(524_288);
     expect(await batch([entry("a", half), entry("b", half)])).toMatchObject({
       Successful: [{}, {}],
@@ -478,7 +481,7 @@ describe("SendMessageBatch", () => {
     });
   });
 
-  test("an entry that is wrong fails alone", async () => {
+  test("an invalid entry fails without affecting the others", async () => {
     const small = await sqs.createQueue("small", { MaximumMessageSize: "1024" });
     const Entries = [
       entry("good"),
@@ -523,7 +526,7 @@ describe("SendMessageBatch", () => {
     });
   });
 
-  test("what was stored is told beside what is too long, though the queue can't be asked then", async () => {
+  test("stored and oversized entries are both reported even if the queue cannot be described", async () => {
     const attributes = { MaximumMessageSize: "1024" };
     await sqs.call("SetQueueAttributes", { QueueUrl: url, Attributes: attributes });
     const { broker } = sqs.node;
@@ -533,13 +536,13 @@ describe("SendMessageBatch", () => {
     expect(reply.output).toMatchObject({ Successful: [{ Id: "a" }], Failed: [{ Id: "long" }] });
   });
 
-  test("a cluster without a leader fails the whole batch, to be tried again", async () => {
+  test("without a leader the whole batch fails with a retryable 503", async () => {
     sqs.node.failWith(new KQueueyError("UNAVAILABLE", "no leader"));
     const reply = await sqs.call("SendMessageBatch", { QueueUrl: url, Entries: [entry("a")] });
     expect(reply.status).toBe(503);
   });
 
-  test("the queue comes before the entries, be they all wrong", async () => {
+  test("a missing queue is reported before invalid or missing entries", async () => {
     const input = { QueueUrl: `${QUEUES_URL}/nowhere`, Entries: [{ Id: "a", MessageBody: "" }] };
     const gone = { __type: "com.amazonaws.sqs#QueueDoesNotExist" };
     expect((await sqs.call("SendMessageBatch", input)).output).toMatchObject(gone);
