@@ -1,4 +1,6 @@
-/** What the broker says when its engine answers otherwise than it should, or that a queue is gone. */
+/**
+ * Tests how the broker handles engine replies: unexpected reply kinds, deleted queues, waiting receives and statistics.
+ */
 import { encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
@@ -33,7 +35,7 @@ async function setUp(): Promise<{ cluster: MemoryCluster; broker: EngineBroker }
   return { cluster, broker };
 }
 
-/** Every call there is, on queue `q` with one message that was received. */
+/** Returns a function for every broker call on queue `q`, after sending and receiving one message. */
 async function callsOn(broker: EngineBroker) {
   await broker.send(call, "q", [MESSAGE]);
   const delivery = await broker.receive(call, "q", { maxMessages: 1 });
@@ -113,7 +115,7 @@ test("an answer of another kind is an error, and a queue that is gone is said to
   }
 });
 
-/** Moves time on, and lets who waits for it go on. */
+/** Advances virtual time in steps, letting pending promises run after each step. */
 async function pass(cluster: MemoryCluster, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 100) {
     cluster.advance(100);

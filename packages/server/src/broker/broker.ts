@@ -1,7 +1,7 @@
 /**
- * What the APIs ask of the cluster, in domain terms: SQS and the native API translate to this and
- * from it. Every call throws `KQueueyError`; a batch answers per entry. Any node offers it; the
- * implementation finds the leader.
+ * The `Broker` interface: the cluster's operations in domain terms. The SQS and native APIs translate their requests
+ * into these calls. Every call may throw `KQueueyError`, and a batch returns one result per entry. Any node can serve
+ * any call, because the implementation forwards it to the leader.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { LastBackup } from "../backup/last-backup.ts";
@@ -23,36 +23,43 @@ export interface QueueAttributes {
   readonly maximumMessageBytes: number;
   /** 0 … 20,000; 0 by default. */
   readonly receiveWaitMs: number;
-  /** Where a message goes that was received `maximumReceives` times (1 … 1,000) without a tombstone. */
+  /** The queue to which a message is moved after `maximumReceives` (1 … 1,000) receives without a tombstone. */
   readonly deadLetter: { readonly queue: string; readonly maximumReceives: number } | undefined;
-  /** Of a FIFO queue; undefined for a standard one. The scope is fixed with the queue. */
+  /** The settings of a FIFO queue, or undefined for a standard queue. The scope cannot be changed after creation. */
   readonly fifo:
     | {
         readonly deduplicationScope: "queue" | "messageGroup";
-        /** Messages without a deduplication id of their own get one of their body. */
+        /** Messages without a deduplication id get one derived from their body. */
         readonly contentBasedDeduplication: boolean;
       }
     | undefined;
-  /** Of a standard queue: when a message group is noisy; undefined: 30 messages, and more than 10 %. */
+  /**
+   * Standard queues only: when a message group counts as noisy. Defaults to at least 30 in-flight messages and more
+   * than 10 %.
+   */
   readonly fairness:
     | {
-        /** 1 … 1,000,000 messages in flight, at least. */
+        /** The minimum number of in-flight messages of a noisy group: 1 … 1,000,000. */
         readonly inFlightMin: number;
-        /** 1 … 100: more than this part of all in flight. With 100 no group is noisy ever. */
+        /** The share of all in-flight messages that a noisy group exceeds: 1 … 100. At 100, no group is ever noisy. */
         readonly inFlightPercent: number;
       }
     | undefined;
 }
 
-/** Attributes to set; an absent one is left (or takes its default), `deadLetter: undefined` with the key present removes it. */
+/**
+ * Attributes to set. An omitted attribute keeps its value or default. An explicit `deadLetter: undefined` removes the
+ * dead-letter queue.
+ */
 export type QueueAttributeChanges = {
   readonly [K in keyof QueueAttributes]?: QueueAttributes[K] | undefined;
 };
 
+/** A queue's attributes, tags and message counts. */
 export interface QueueDescription {
   readonly name: string;
   readonly attributes: QueueAttributes;
-  /** Texts that an API stores with the queue and the engine does not read (SQS: Policy, KmsMasterKeyId …), by name. */
+  /** Opaque attributes that an API stores with the queue and the engine never reads (SQS: Policy, KmsMasterKeyId …). */
   readonly extra: Readonly<Record<string, string>>;
   readonly tags: Readonly<Record<string, string>>;
   /** Ready to be received. */
@@ -61,18 +68,18 @@ export interface QueueDescription {
   readonly inFlight: number;
   /** Waiting for their delay to end. */
   readonly delayed: number;
-  /** Message groups of a standard queue that are noisy. */
+  /** Number of noisy message groups in a standard queue. */
   readonly noisyGroups: number;
-  /** Ready to be received, and of no noisy group. */
+  /** Ready to be received and not in a noisy group. */
   readonly availableQuiet: number;
   /** Wall clock, ms. */
   readonly createdAtMs: number;
   readonly modifiedAtMs: number;
-  /** Since when receives get nothing, wall clock, ms; undefined: the queue is not paused. */
+  /** Wall-clock time in ms at which the queue was paused, or undefined if it is not paused. */
   readonly pausedAtMs: number | undefined;
 }
 
-/** A message attribute as SQS has it. `type` is String, Number or Binary, with an optional `.label`. */
+/** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
 export interface MessageAttribute {
   readonly name: string;
   readonly type: string;
@@ -80,42 +87,47 @@ export interface MessageAttribute {
   readonly value: Uint8Array;
 }
 
+/** A message to be sent. */
 export interface NewMessage {
   readonly body: Uint8Array;
   /** MD5 of the body, 16 bytes, when the API has computed it already. */
   readonly bodyMd5?: Uint8Array;
-  /** Absent: the queue's delay. */
+  /** Defaults to the queue's delay. */
   readonly delayMs?: number;
   readonly attributes: readonly MessageAttribute[];
   readonly traceHeader?: string;
-  /** 1 to 128 characters; FIFO queues need it. */
+  /** 1 to 128 characters. Required for FIFO queues. */
   readonly groupId?: string;
-  /** 1 to 128 characters; FIFO queues alone. */
+  /** 1 to 128 characters. Messages with the same id are stored only once, in both FIFO and standard queues. */
   readonly deduplicationId?: string;
 }
 
-/** Why a FIFO queue refuses a message without a deduplication id that it does not make itself; clients compare it. */
+/**
+ * The error for a FIFO message that has no deduplication id when content-based deduplication is off. Clients match on
+ * this text.
+ */
 export const NO_DEDUPLICATION_ID: string =
   "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly";
 
+/** The result for one sent message. */
 export type SendResult =
   | {
       readonly ok: true;
       readonly messageId: string;
-      /** Where it is in its queue; a message that repeats another has that one's. */
+      /** The message's position in its queue. A duplicate reports the position of the original. */
       readonly sequence: number;
-      /** Of a FIFO queue: 20 digits. */
+      /** FIFO queues only: 20 digits. */
       readonly sequenceNumber?: string;
     }
   | { readonly ok: false; readonly error: KQueueyError };
 
-/** Bodies of messages that have nothing else, one after another; `lengths` add up to the bytes. */
+/** The concatenated bodies of messages that have no other fields. `lengths` add up to the length of `bytes`. */
 export interface PackedBodies {
   readonly bytes: Uint8Array;
   readonly lengths: Uint32Array;
 }
 
-/** The same as messages, one object each: for what is not the fast way. */
+/** Converts packed bodies to one object per message, for code outside the fast path. */
 export function unpackBodies({ bytes, lengths }: PackedBodies): NewMessage[] {
   const messages: NewMessage[] = [];
   let from = 0;
@@ -126,31 +138,31 @@ export function unpackBodies({ bytes, lengths }: PackedBodies): NewMessage[] {
   return messages;
 }
 
-/** Every body was stored, in a run of sequences. */
+/** The result of a packed send in which every body was stored, with consecutive sequence numbers. */
 export interface PackedSent {
   readonly firstSequence: number;
   readonly count: number;
-  /** 16 bytes each. Computed when asked for: most senders do not look at them. */
+  /** 16 bytes per message. Computed on demand, because most senders do not use them. */
   messageIds(): Uint8Array;
 }
 
-/** Receipts of one grant: what a handle is made of, 8 bytes of `parts` for each. */
+/** Receipts of one grant in packed form: a shared head and tail, and 8 bytes of `parts` per receipt. */
 export interface ReceiptRun {
   readonly head: Uint8Array;
   readonly parts: Uint8Array;
   readonly tail: Uint8Array;
 }
 
-/** Deliveries of one grant as columns; value i is of message i. */
+/** The deliveries of one grant in columnar form. Element i of each column belongs to message i. */
 export interface PackedMessages {
   readonly bodyLengths: Uint32Array;
   readonly bodyBytes: number;
-  /** Where each body lies. */
+  /** The stored record of each message. `bodyStarts` gives the offset of the body within it. */
   readonly records: readonly Uint8Array[];
   readonly bodyStarts: Uint32Array;
   readonly messageIds: Uint8Array;
   readonly receipts: ReceiptRun;
-  /** Of the first message; the others' follow it. */
+  /** The fencing token of the first message. Each following message has the next higher token. */
   readonly fencingToken: number;
   readonly sender: string;
   readonly sentAtMs: number;
@@ -161,135 +173,149 @@ export interface PackedMessages {
   readonly leaseRemainingMs: number;
 }
 
+/** Options of `Broker.receive`. */
 export interface ReceiveOptions {
   /** 1 … 1,000 messages. */
   readonly maxMessages: number;
-  /** Absent: the queue's visibility timeout. */
+  /** Defaults to the queue's visibility timeout. */
   readonly visibilityTimeoutMs?: number;
-  /** How long to wait for a first message; absent: the queue's receive wait time. */
+  /** How long to wait for a first message. Defaults to the queue's receive wait time. */
   readonly waitMs?: number;
-  /** Refuses with LIMIT_REACHED while so many messages are in flight, and grants no more than are left of it. */
+  /**
+   * Caps the queue's in-flight messages: the receive is granted only the remainder, and fails with LIMIT_REACHED if
+   * there is none.
+   */
   readonly inFlightMax?: number;
-  /** Stop adding messages to the answer past this many body bytes (at least one is given). */
+  /** Stop adding messages to the response after this many body bytes. At least one message is returned. */
   readonly maxBytes?: number;
-  /** FIFO queues: the same for all tries of one receive, 1 to 128 characters. */
+  /** FIFO queues only: identifies a receive across its retries. 1 to 128 characters. */
   readonly attemptId?: string;
 }
 
+/** One delivered message with its receipt and lease. */
 export interface ReceivedMessage {
   readonly messageId: string;
   readonly receiptHandle: string;
   readonly body: Uint8Array;
-  /** MD5 of the body, 16 bytes, where the broker kept it: saves the API from computing it again. */
+  /** The 16-byte MD5 of the body, if it was stored at send time. It saves the API from recomputing it. */
   readonly bodyMd5?: Uint8Array | undefined;
   readonly attributes: readonly MessageAttribute[];
   readonly traceHeader: string | undefined;
   readonly groupId?: string | undefined;
-  /** Of a FIFO queue; a dead letter's is its message id. */
+  /** FIFO queues only. For a dead-lettered message, this is its message id. */
   readonly deduplicationId?: string | undefined;
-  /** Of a FIFO queue: 20 digits, growing. */
+  /** FIFO queues only: an increasing number of 20 digits. */
   readonly sequenceNumber?: string | undefined;
   readonly sender: string;
   /** Wall clock, ms. */
   readonly sentAtMs: number;
   readonly firstReceivedAtMs: number;
-  /** This delivery included: 1 or more. */
+  /** Includes this delivery, so it is at least 1. */
   readonly receiveCount: number;
-  /** Grows with every lease of the queue: storage that the worker writes to can reject an older one. */
+  /** Increases with every lease in the queue, so storage that the worker writes to can reject an older token. */
   readonly fencingToken: number;
-  /** Milliseconds of the lease that were left when the answer was made. */
+  /** Milliseconds left on the lease when the response was built. */
   readonly leaseRemainingMs: number;
-  /** For a dead letter: the queue it came from. */
+  /** For a dead-lettered message, the queue that it came from. */
   readonly deadLetterSource: string | undefined;
-  /** Why the worker that had it last failed, in its own words; absent when it didn't say. */
+  /** The failure reason reported by the last worker that processed the message, if it gave one. */
   readonly lastFailure?: string | undefined;
 }
 
-/** A lease that its worker gives up. */
+/** A lease that a worker releases before its deadline. */
 export interface LeaseRelease {
   readonly receiptHandle: string;
   readonly delayMs: number;
-  /** Why, for the next worker and in the dead-letter queue. What is longer than 256 bytes is cut. */
+  /** The failure reason, shown to the next worker and in the dead-letter queue. It is truncated to 256 bytes. */
   readonly failure?: string | undefined;
-  /** No other try will do: a dead letter at once, where the queue has such. */
+  /** A permanent failure: the message is dead-lettered immediately if the queue has a dead-letter queue. */
   readonly isFinal?: boolean | undefined;
 }
 
-/** What a receive was granted. The API must call exactly one of `written` and `undelivered`. */
+/** The messages granted to a receive. The API must call exactly one of `written` and `undelivered`. */
 export interface Delivery {
-  /** Messages here. */
+  /** Number of messages. */
   readonly count: number;
-  /** Made when asked for. */
+  /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
-  /** The same as columns, when all messages are bodies alone and were granted just now. */
+  /** Returns the messages in columnar form. Available only for a new grant whose messages have only bodies. */
   packed(): PackedMessages | undefined;
-  /** False once less than half of the lease is left: call `undelivered` and answer empty instead. */
+  /**
+   * False once less than half of the lease is left. The API must then call `undelivered` and send an empty response.
+   */
   stillFresh(): boolean;
-  /** The bytes were handed to the socket. */
+  /** Reports that the response was written to the socket. */
   written(): void;
-  /** Nobody will see the answer: the messages come back at once and their receive counts are restored. */
+  /**
+   * Reports that the response will not reach the client. The messages become available again and their receive counts
+   * are restored.
+   */
   undelivered(): void;
 }
 
-/** What became of a tombstone, an extension or a release. */
+/** The result of a tombstone, an extension or a release for one receipt. */
 export type ReceiptResult =
   | { readonly ok: true; readonly effective: true }
   /**
-   * A well-formed handle whose lease is over; nothing was changed. `reason`: gone (already deleted), stale
-   * (held by another).
+   * The handle is valid but its lease has ended, so nothing was changed. `reason` is "gone" if the message was already
+   * deleted, or "stale" if this receipt no longer holds it.
    */
   | { readonly ok: true; readonly effective: false; readonly reason: "gone" | "stale" }
   | { readonly ok: false; readonly error: KQueueyError };
 
-/** A task that moves the messages of a queue, mostly dead letters, to others. */
+/** A task that moves a queue's messages to other queues, usually to redrive a dead-letter queue. */
 export interface MoveTask {
   /** A UUID. */
   readonly taskId: string;
   readonly status: "running" | "completed" | "cancelled" | "failed";
-  /** A message that came from no queue, a queue that is gone, more time than tasks have; undefined: it did not fail. */
+  /** Why the task failed: a message has no source queue, a queue was deleted, or the task exceeded its time limit. */
   readonly failure: "no-source" | "queue-gone" | "too-long" | undefined;
-  /** Undefined: each message goes to the queue that it came from; or the queue is gone. */
+  /** Undefined if each message returns to its source queue, or if the destination no longer exists. */
   readonly destination: string | undefined;
-  /** Undefined: as fast as tasks usually are. */
+  /** Undefined if the task runs at the default rate. */
   readonly messagesPerSecond: number | undefined;
   readonly moved: number;
-  /** Messages that were available when it began. */
+  /** Number of messages that were available when the task started. */
   readonly toMove: number;
   /** Wall clock, ms. */
   readonly startedAtMs: number;
 }
 
+/** A request to change the remaining time of one lease. */
 export interface LeaseExtension {
   readonly receiptHandle: string;
   readonly visibilityTimeoutMs: number;
 }
 
+/** One node's entry in the cluster status. */
 export interface NodeStatus extends NodeAbout {
   readonly id: number;
-  /** "" where it has none. */
+  /** Empty if the node has no zone. */
   readonly zone: string;
   readonly role: "leader" | "follower" | "candidate" | "learner" | "probation" | "unknown";
   readonly clientUrl: string;
   readonly peerAddress: string;
   readonly appliedIndex: number;
   readonly healthy: boolean;
-  /** What is wrong with it though it goes on, such as `disk.full`; none where it does not say. */
+  /** The node's non-fatal problems, such as `disk.full`. Empty if it reports none. */
   readonly conditions: readonly string[];
 }
 
+/** The cluster's state as the responding node sees it. */
 export interface ClusterStatus {
   readonly clusterId: string;
   /** Node id of the leader of group 0, or undefined while there is none. */
   readonly leader: number | undefined;
   readonly term: number;
   readonly nodes: readonly NodeStatus[];
-  /** By name, in its order. */
+  /** The names of the paused queues, sorted. */
   readonly pausedQueues: readonly string[];
-  /** Of features, as docs/internals/levels.md has them. */
+  /** The feature level (see docs/internals/levels.md). */
   readonly level: number;
   readonly lastBackup: LastBackup | undefined;
 }
 
+/** The queue, message and cluster operations that the APIs call. */
 export interface Broker extends Looking {
   createQueue(
     context: CallContext,
@@ -301,12 +327,12 @@ export interface Broker extends Looking {
     },
   ): Promise<{ readonly created: boolean }>;
   describeQueue(context: CallContext, name: string): Promise<QueueDescription>;
-  /** Names in byte order, after `after` exclusively, at most `limit`. */
+  /** Returns at most `limit` queue names in byte order, starting after `after`. */
   listQueues(
     context: CallContext,
     options: { readonly prefix: string; readonly after: string; readonly limit: number },
   ): Promise<readonly string[]>;
-  /** An `extra` value of "" removes that text, an undefined tag removes that tag. */
+  /** An `extra` value of "" removes that attribute, and an undefined tag value removes that tag. */
   setQueueAttributes(
     context: CallContext,
     name: string,
@@ -317,8 +343,8 @@ export interface Broker extends Looking {
     },
   ): Promise<void>;
   /**
-   * Sets one of the queue's `extra` texts if it still is what the caller read ("": it has none); false, and nothing
-   * changed, when it is not.
+   * Compare-and-set for one `extra` attribute, where "" means unset. Returns false and changes nothing if the current
+   * value is not `from`.
    */
   replaceText(
     context: CallContext,
@@ -326,26 +352,28 @@ export interface Broker extends Looking {
     change: { readonly name: string; readonly from: string; readonly to: string },
   ): Promise<boolean>;
   deleteQueue(context: CallContext, name: string): Promise<void>;
-  /** False, and nothing happened, within `intervalMs` of another purge that named an interval. */
+  /** Returns false and does nothing if called within `intervalMs` of another purge that specified an interval. */
   purgeQueue(
     context: CallContext,
     name: string,
     options?: { readonly intervalMs?: number },
   ): Promise<boolean>;
-  /** Receives get nothing from a paused queue, as if it were empty. False: it was so already. */
+  /**
+   * Pauses or resumes a queue. A paused queue appears empty to receives. Returns false if it was already in that state.
+   */
   pauseQueue(context: CallContext, name: string, isPaused: boolean): Promise<boolean>;
   /**
-   * Begins to move the messages that are in the queue now to `destination`, or each to the queue that it came from as
-   * a dead letter. TASK_RUNNING while another task does so.
+   * Starts moving the messages currently in the queue to `destination`, or each one back to the queue that
+   * dead-lettered it. Fails with TASK_RUNNING if the queue already has a running task.
    */
   startMoveTask(
     context: CallContext,
     queue: string,
     options: { readonly destination?: string; readonly messagesPerSecond?: number },
   ): Promise<{ readonly taskId: string }>;
-  /** The ten newest, newest first. */
+  /** Returns the ten most recent tasks, newest first. */
   listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]>;
-  /** Ends a running task, TASK_NOT_FOUND when it is none; what it moved stays moved. */
+  /** Cancels a running task, or fails with TASK_NOT_FOUND. Messages that were already moved stay moved. */
   cancelMoveTask(
     context: CallContext,
     queue: string,
@@ -356,7 +384,7 @@ export interface Broker extends Looking {
     queue: string,
     messages: readonly NewMessage[],
   ): Promise<readonly SendResult[]>;
-  /** `send` of bodies alone. Per-message results when not all of them were stored. */
+  /** Like `send`, for bodies without metadata. Returns per-message results if not all of them were stored. */
   sendPacked(
     context: CallContext,
     queue: string,
@@ -368,29 +396,29 @@ export interface Broker extends Looking {
     queue: string,
     receiptHandles: readonly string[],
   ): Promise<readonly ReceiptResult[]>;
-  /** `tombstone` of packed receipts; results in the order of the runs and their parts. */
+  /** Like `tombstone`, for packed receipts. The results are in the order of the runs and their parts. */
   tombstoneRuns(
     context: CallContext,
     queue: string,
     runs: readonly ReceiptRun[],
   ): Promise<readonly ReceiptResult[]>;
-  /** The lease then lasts `visibilityTimeoutMs` from now; 0 releases. */
+  /** Sets each lease to expire `visibilityTimeoutMs` from now. A value of 0 releases the message. */
   extend(
     context: CallContext,
     queue: string,
     entries: readonly LeaseExtension[],
     options?: {
-      /** Also leases that are over, while nobody was given the message since. */
+      /** Also extends an expired lease, provided that the message has not been redelivered. */
       readonly revives: boolean;
     },
   ): Promise<readonly ReceiptResult[]>;
-  /** Gives a message back before its deadline, to be available after `delayMs`. */
+  /** Releases messages before their deadline. Each becomes available after its `delayMs`. */
   release(
     context: CallContext,
     queue: string,
     entries: readonly LeaseRelease[],
     options?: {
-      /** Nobody has begun to work on them: available at once, and not counted as received. */
+      /** The messages were never processed: they become available immediately and the receive is not counted. */
       readonly notBegun: boolean;
     },
   ): Promise<readonly ReceiptResult[]>;

@@ -1,20 +1,22 @@
+/** The per-call context that the APIs pass to every broker call. */
 import type { CallSignal } from "./call-signal.ts";
 
-/** Who calls, and until when the caller waits. */
+/** Identifies the caller and signals when it stops waiting. */
 export interface CallContext {
   /** "anonymous" while authentication is off. */
   readonly principal: string;
-  /** The address that the call came from, where it is known. */
+  /** The caller's network address, if known. */
   readonly from?: string | undefined;
-  /** Whether it came by TLS, here or at a trusted proxy, where it is known. */
+  /** Whether the call arrived over TLS, at this node or at a trusted proxy, if known. */
   readonly isEncrypted?: boolean | undefined;
   /**
-   * Makes a mutating call retry-safe: equal keys (1 to 64 bytes) for equal (principal, action, queue, content) within
-   * the window are one call. Absent: the broker draws one for its own forwarding retries.
+   * An idempotency key of 1 to 64 bytes that makes a mutating call safe to retry. Within the deduplication window,
+   * calls with the same request id, principal, action, queue and content are one call. If omitted, the broker generates
+   * one to protect its own forwarding retries.
    */
   readonly requestId?: string;
-  /** The caller says that this is no retry: a call that had the same key before was another one. */
+  /** The caller states that this is not a retry, so an earlier call with the same request id was a different call. */
   readonly isFirstTry?: boolean;
-  /** The caller hung up, or its time is over. A waiting receive is then granted nothing. */
+  /** Aborts when the caller disconnects or its deadline passes. A waiting receive is then granted nothing. */
   readonly signal: CallSignal;
 }

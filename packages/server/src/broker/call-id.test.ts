@@ -1,3 +1,4 @@
+/** Tests that correlation ids appear in responses, errors and the log output of every node involved in a call. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
@@ -9,7 +10,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { callIdOf, withCallId } from "./call-id.ts";
 import { HangUp } from "./call-signal.ts";
 
-/** Three nodes that write logs; calls come to one that does not lead. */
+/** Starts three nodes whose log output is captured. Calls are sent to a follower. */
 function setUp(level: "info" | "debug") {
   const lines: { readonly event: string; readonly requestId: string; readonly node: number }[] = [];
   const clock = { ms: 0 };

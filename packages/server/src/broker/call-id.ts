@@ -1,26 +1,29 @@
 /**
- * Request ids, by which people find a call in the logs: the caller's own where the header `x-request-id` has one, and
- * fresh otherwise. Answers have them, and errors that are the cluster's fault.
+ * Correlation ids for finding a call in the log output. The id comes from the caller's `x-request-id` header, or is
+ * generated. It is included in responses and in the details of server-side errors.
  */
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
 
-/** The header that callers and proxies name a request in, and that answers of the native API have it in. */
+/** The header that carries the correlation id in requests and in native API responses. */
 export const CALL_ID_HEADER = "x-request-id";
 
 const CHARACTERS_MAX = 128;
 
-/** What is usable of the id that was given: it goes into logs, headers and XML as it is. */
+/**
+ * Sanitises the caller's id, which is copied unescaped into logs, headers and XML. Calls `make` if nothing usable is
+ * left.
+ */
 export function callIdOf(given: string | undefined, make: () => string): string {
   const usable = given?.replace(/[^\w.:@=+/-]/g, "").slice(0, CHARACTERS_MAX);
   return usable === undefined || usable === "" ? make() : usable;
 }
 
-/** Whether a call failed for what its caller has no part in, so that the logs should have it. */
+/** Returns whether the error is the server's fault rather than the caller's, and should therefore be logged. */
 export function isClustersFault(code: ErrorCode): boolean {
   return ERRORS[code].http >= 500 && code !== "UNSUPPORTED";
 }
 
-/** The error as its caller is told it. */
+/** Adds the correlation id to the details of a server-side error. Other errors are returned unchanged. */
 export function withCallId(error: KQueueyError, callId: string | undefined): KQueueyError {
   if (callId === undefined || !isClustersFault(error.code)) return error;
   const details = { ...error.details, requestId: callId };

@@ -1,3 +1,4 @@
+/** Tests of the lightweight abort signal. */
 import { expect, test } from "vitest";
 import { HangUp } from "./call-signal.ts";
 

@@ -1,16 +1,16 @@
 /**
- * How a call learns that its caller is gone: the part of `AbortSignal` that is used here, so that either will
- * do. Every request needs one, and the host's own costs as much as reading the request.
+ * Tells a call that its caller has gone away. This is the subset of `AbortSignal` that the broker uses, so a real one
+ * also works. Every request needs a signal, and creating a native one costs as much as parsing the request.
  */
 export interface CallSignal {
   readonly aborted: boolean;
-  /** What people find the call by, in its answer and in the logs of all nodes that worked on it. */
+  /** The correlation id of the call, shown in its response and in the log output of every node that handles it. */
   readonly callId?: string | undefined;
   addEventListener(type: "abort", listener: () => void, options?: { once?: boolean }): void;
   removeEventListener(type: "abort", listener: () => void): void;
 }
 
-/** A signal that its owner aborts. Each listener is called once. */
+/** A lightweight signal that its owner can abort. Each listener is called once. */
 export class HangUp implements CallSignal {
   #aborted = false;
   #listeners: (() => void)[] | undefined;
@@ -38,13 +38,13 @@ export class HangUp implements CallSignal {
   }
 }
 
-/** The same signal for a call that has an id. The id is put together when somebody reads it, which is rarely. */
+/** Wraps a signal and adds a correlation id. The id string is built only when it is read, which is rare. */
 export class KnownCall implements CallSignal {
   readonly #signal: CallSignal;
   readonly #name: string;
   readonly #number: number | undefined;
 
-  /** `number`: which of those with the same name. */
+  /** `number` distinguishes calls that share the same `name`. */
   constructor(signal: CallSignal, name: string, number?: number) {
     this.#signal = signal;
     this.#name = name;

@@ -1,4 +1,4 @@
-/** Calls on an engine that says what the test wants. */
+/** Tests `callEngine` against a stub engine, and the mapping of rejections to error codes. */
 import { groupId } from "@kqueuey/base";
 import { queueId, type RejectionReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
@@ -21,7 +21,7 @@ class Caller implements CallSignal {
   }
 }
 
-/** Answers at once when it has an answer, or when `answer` is called. */
+/** A stub engine that replies immediately if it was given a reply, and otherwise when the test calls `respond`. */
 class Engine {
   readonly cancelled: number[] = [];
   answer: ((reply: EngineReply) => void) | undefined;
@@ -57,7 +57,7 @@ describe("a call on the engine", () => {
     const [hangUp] = caller.listeners;
     engine.answer?.(DESCRIBED);
     expect([await asked, caller.listeners.size]).toEqual([DESCRIBED, 0]);
-    // Its caller went just when the answer came.
+    // The caller aborts just as the reply arrives.
     hangUp?.();
     expect(engine.cancelled).toEqual([]);
   });

@@ -1,4 +1,4 @@
-/** Calls on the engine as promises, and its refusals as errors of the table. */
+/** Wraps engine calls as promises and converts the engine's rejections to `KQueueyError`s. */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { RejectionReason } from "@kqueuey/queue";
@@ -7,7 +7,10 @@ import type { CallSignal } from "./call-signal.ts";
 
 type Answer = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
 
-/** Asks the group's leader; rejects with the engine's failure, or CANCELLED once its caller's signal aborts. */
+/**
+ * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
+ * aborts.
+ */
 export function callEngine(
   engine: Pick<NodeEngine, "call" | "cancel">,
   group: GroupId,
@@ -41,8 +44,9 @@ function cancelled(): KQueueyError {
 }
 
 /**
- * The call's id is known, of another queue: an earlier try took effect on one of the same name that was deleted since.
- * All else that makes two calls differ is in the id.
+ * The request id was already used on a different queue: an earlier attempt took effect on a queue of the same name that
+ * has since been deleted. This is the only possible cause, because the id covers everything else that distinguishes
+ * calls.
  */
 export class TriedOnFormerQueue extends KQueueyError {
   constructor(queue: string) {
@@ -53,7 +57,10 @@ export class TriedOnFormerQueue extends KQueueyError {
   }
 }
 
-/** For `catch`: what an earlier try did to a former queue is not done to the present one, and answered as it was. */
+/**
+ * Returns a `catch` handler that turns `AppliedToDeletedQueueError` into `result`. A retry thus reports the original
+ * success and is not applied to the new queue.
+ */
 export function answerOfFormer<T>(answer: T): (error: unknown) => T {
   return (error) => {
     if (error instanceof TriedOnFormerQueue) return answer;
@@ -61,7 +68,7 @@ export function answerOfFormer<T>(answer: T): (error: unknown) => T {
   };
 }
 
-/** The error that callers see for a command that was refused. */
+/** Converts the reason for which the state machine rejected a command into the error that the caller sees. */
 export function refusalError(reason: RejectionReason, queue: string): KQueueyError {
   switch (reason) {
     case "queue-not-found":
@@ -101,11 +108,12 @@ export function refusalError(reason: RejectionReason, queue: string): KQueueyErr
   }
 }
 
+/** Creates the QUEUE_NOT_FOUND error for `queue`. */
 export function queueNotFound(queue: string): KQueueyError {
   return new KQueueyError("QUEUE_NOT_FOUND", `queue ${queue} does not exist: create it first`);
 }
 
-/** An answer of a kind that the request cannot have: nodes of different minds about the protocol. */
+/** Creates the error for a reply of the wrong kind, which means that the nodes disagree about the protocol. */
 export function unexpected(reply: Answer): KQueueyError {
   return new KQueueyError("INTERNAL", `the engine answered with "${reply.kind}"`);
 }

@@ -1,14 +1,19 @@
-/** The cluster's secret, of which receipts and message ids are made. The first leader gives it to the log. */
+/**
+ * Access to the cluster secret, from which receipt handles and message ids are derived. The first leader writes it to
+ * the Raft log.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "./directory.ts";
 import { Receipts } from "./receipts.ts";
 
+/** The secret's bytes and the receipt codec keyed with them. */
 export interface Secret {
   readonly bytes: Uint8Array;
   readonly receipts: Receipts;
 }
 
+/** Reads the secret from the local replica on first use and caches it. */
 export class ClusterSecret {
   readonly #engine: NodeEngine;
   #secret: Secret | undefined;
@@ -17,7 +22,7 @@ export class ClusterSecret {
     this.#engine = engine;
   }
 
-  /** Throws UNAVAILABLE while this node has not read so far. */
+  /** Throws UNAVAILABLE until this node has applied the entry that contains the secret. */
   get(): Secret {
     if (this.#secret !== undefined) return this.#secret;
     const bytes = this.#engine.replica(CATALOGUE)?.machine.secret;

@@ -1,35 +1,41 @@
 /**
- * Small things that every node has to know: access keys, paused queues, who belongs to the cluster. Named values,
- * replicated like queues; reading them is a look into this node's own memory.
+ * A small replicated key-value store for data that every node needs, such as access keys, paused queues and membership
+ * records. Values are replicated like queues and are read from the local node's memory.
  */
 
+/** One named value. */
 export interface Setting {
   readonly name: string;
   readonly value: string;
 }
 
+/** Reads and writes the replicated settings. */
 export interface ClusterSettings {
-  /** As this node knows it now; undefined when it is not set. */
+  /** Returns the value from the local replica, or undefined if it is not set. */
   get(name: string): string | undefined;
-  /** Those whose names begin with `prefix`, in the order of their names. */
+  /** Returns the settings whose names start with `prefix`, sorted by name. */
   list(prefix: string): readonly Setting[];
   /**
-   * Sets a value on all nodes; done when this node has it, too. With `from` only while it has that value now
-   * (undefined: none); false when it has another. Rejects with a KQueueyError when no leader can be asked.
+   * Sets a value cluster-wide and resolves once the local replica has applied it. With `only`, this is a
+   * compare-and-set that returns false unless the current value is `only.from` (undefined means unset). Rejects with a
+   * KQueueyError if no leader is reachable.
    */
   put(name: string, value: string, only?: { readonly from: string | undefined }): Promise<boolean>;
-  /** Removes a value; false when there was none. */
+  /** Removes a value. Returns false if it was not set. */
   delete(name: string): Promise<boolean>;
-  /** Calls back after each change that this node learns of, whoever made it, until the function it gives is called. */
+  /**
+   * Calls `listener` after each change applied on this node, whichever node made it. Returns a function that
+   * unsubscribes.
+   */
   onChange(listener: () => void): () => void;
 }
 
-/** Bytes of a name in UTF-8: letters, digits, and `/ . _ -`. */
+/** Maximum length of a name in bytes. Names consist of letters, digits and `/ . _ -`. */
 export const SETTING_NAME_BYTES_MAX = 200;
-/** Bytes of a value in UTF-8. */
+/** Maximum length of a value in UTF-8 bytes. */
 export const SETTING_VALUE_BYTES_MAX: number = 16 * 1024;
 
-/** Settings of nobody else: for tests of what uses them. */
+/** Creates unreplicated in-memory settings, for tests. */
 export function memorySettings(): ClusterSettings {
   const values = new Map<string, string>();
   const listeners = new Set<() => void>();

@@ -1,3 +1,4 @@
+/** Tests buffer reuse and the size limits of the command writer pool. */
 import { expect, test } from "vitest";
 import { CommandWriters } from "./command-writers.ts";
 

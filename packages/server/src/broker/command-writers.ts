@@ -1,6 +1,6 @@
 /**
- * Buffers for large commands, used again when their call is over. Fresh memory for each would be garbage at the rate
- * of the traffic, and the collector marks the whole heap for every few MiB of it.
+ * A pool of buffers for encoding large commands. Allocating a buffer per call would create garbage at the rate of the
+ * traffic, and every few MiB of it makes the garbage collector mark the whole heap.
  */
 import { ByteWriter } from "@kqueuey/base";
 
@@ -9,11 +9,12 @@ const SPARE_MIN: number = 16 * 1024;
 const SPARES_MAX = 64;
 const SPARE_BYTES_MAX: number = 8 * 1024 * 1024;
 
+/** A bounded pool of `ByteWriter`s. */
 export class CommandWriters {
   readonly #spare: ByteWriter[] = [];
   #spareBytes = 0;
 
-  /** An empty writer with room for about `bytes`. */
+  /** Returns an empty writer with a capacity of at least `bytes`. */
   take(bytes: number): ByteWriter {
     const found = bytes < SPARE_MIN ? -1 : this.#spare.findIndex((each) => each.capacity >= bytes);
     const [writer] = found < 0 ? [] : this.#spare.splice(found, 1);
@@ -23,7 +24,7 @@ export class CommandWriters {
     return writer;
   }
 
-  /** The call is over, and nobody reads its command any more. */
+  /** Returns a writer to the pool. The call must have finished, so that nothing still reads its command. */
   giveBack(writer: ByteWriter): void {
     const { capacity } = writer;
     if (capacity < SPARE_MIN || capacity + this.#spareBytes > SPARE_BYTES_MAX) return;

@@ -1,3 +1,4 @@
+/** Tests how grants become deliveries: checksum verification, the packed form, moved messages and undo. */
 import { crc32 } from "node:zlib";
 import { ByteWriter, clusterTime, duration, groupId, must, wallTime } from "@kqueuey/base";
 import {
@@ -63,14 +64,14 @@ function recordOf(changes: Partial<BodyRecord> = {}): Uint8Array {
   return writer.take();
 }
 
-/** The record of "hello", its last letter another one. */
+/** Returns the record of "hello" with its last byte changed. */
 function damagedRecord(): Uint8Array {
   const bytes = recordOf();
   bytes[bytes.length - 1] = 0x70;
   return bytes;
 }
 
-/** Two messages. */
+/** A grant of two messages. */
 const two: GrantedOutcome = {
   ...grant,
   grantFirst: 4,

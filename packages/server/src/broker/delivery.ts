@@ -1,4 +1,7 @@
-/** A grant as the APIs see it: messages with their receipts, and what to do when nobody gets to see them. */
+/**
+ * Turns a grant into a `Delivery`: the messages with their receipts, and the means to undo the grant if the response
+ * never reaches the client.
+ */
 import type { ClusterTimeMs, Crc32, GroupId } from "@kqueuey/base";
 import { decodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -20,23 +23,24 @@ import type { Delivery, PackedMessages, ReceivedMessage } from "./broker.ts";
 import { sequenceNumberOf } from "./fifo-messages.ts";
 import type { Receipts } from "./receipts.ts";
 
+/** What a delivery needs from the broker. */
 export interface DeliveryContext {
   readonly group: GroupId;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
   readonly crc32: Crc32;
-  /** The best known cluster time of the group; undefined before it is open. */
+  /** The best available estimate of the group's cluster time, or undefined before the group is open. */
   clusterNow(): ClusterTimeMs | undefined;
   nameOf(queue: QueueId): string | undefined;
-  /** Gives the grant back. */
+  /** Undoes the grant. */
   undo(grant: GrantedOutcome): void;
-  /** The grant's bodies were written, or nobody wants them. */
+  /** Called when the grant's body buffers are no longer needed. */
   released(records: readonly Uint8Array[]): void;
 }
 
 /**
- * `packed` and `messages` throw INTERNAL when a body is not what its sender's node wrote. The grant is given back then:
- * there is nothing to answer with.
+ * Creates the delivery for a grant. `packed` and `messages` throw INTERNAL if a body fails its checksum. The grant is
+ * then undone, because no response can be built.
  */
 export function makeDelivery(granted: Granted, context: DeliveryContext): Delivery {
   return new GrantDelivery(granted, context);
@@ -87,21 +91,21 @@ class GrantDelivery implements Delivery {
   undelivered(): void {
     const { grant, records } = this.#granted;
     this.#context.released(records);
-    // What a retry was answered with may be in the hands of an earlier try's client: its deadline ends it.
+    // A replayed grant is not undone, because an earlier attempt may have delivered it. Its leases are left to expire.
     if (this.#settled || grant.count === 0 || grant.replayed) return;
     this.#settled = true;
     this.#context.undo(grant);
   }
 }
 
-/** Undefined unless every record is a body alone, of one sender, and the grant is whole and new. */
+/** Returns undefined unless the grant is new and complete, and all records have only a body and share one sender. */
 function packMessages(
   { grant, records, checked }: Granted,
   context: DeliveryContext,
 ): PackedMessages | undefined {
   const { count } = grant;
   if (count === 0 || grant.replayed || grant.originQueues !== undefined) return undefined;
-  // A run of tokens is told by its first one.
+  // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
   const columns = {
     bodyLengths: new Uint32Array(count),
@@ -149,7 +153,7 @@ function packMessages(
 }
 
 const NOTHING: Uint8Array = new Uint8Array(0);
-/** Read into again and again, and never held. */
+/** A scratch object that is reused for every record and never retained. */
 const plain: PlainRecord = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
 
 function sameSender(bytes: Uint8Array, first: Uint8Array | undefined, end: number): boolean {
@@ -157,7 +161,7 @@ function sameSender(bytes: Uint8Array, first: Uint8Array | undefined, end: numbe
   return true;
 }
 
-/** 0 also where the grant has no such column. */
+/** Returns 0 if the grant has no such column. */
 function valueAt(column: Float64Array | Uint32Array | undefined, at: number): number {
   return column?.[at] ?? 0;
 }
@@ -171,7 +175,7 @@ function messageIds(grant: GrantedOutcome, secret: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Times as their least and what to add; undefined when they are too far apart for 32 bits. */
+/** Encodes times as their minimum plus offsets. Returns undefined if an offset does not fit in 32 bits. */
 function relativeTo(
   times: Float64Array,
   count: number,
@@ -229,14 +233,17 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
   return messages;
 }
 
-/** A message that was moved keeps the id that its first queue gave it. */
+/** Returns the queue and sequence from which the message id is derived. A moved message keeps its original id. */
 function originOf(grant: GrantedOutcome, i: number): [QueueId, Sequence] {
   const queue = valueAt(grant.originQueues, i);
   if (queue === 0) return [grant.queueId, sequence(valueAt(grant.sequences, i))];
   return [queueId(queue), sequence(valueAt(grant.originSequences, i))];
 }
 
-/** What FIFO queues say of a message. A moved one has its message id for a deduplication id: it repeats nothing. */
+/**
+ * Returns the FIFO fields of a message. A moved message uses its message id as deduplication id, so it is never a
+ * duplicate.
+ */
 function groupingOf(
   record: BodyRecord,
   of: { readonly sequence: number; readonly movedAs: string | undefined },
@@ -250,7 +257,7 @@ function groupingOf(
   };
 }
 
-/** Zeroes stand for a digest that nobody computed. */
+/** All zeroes mean that no digest was computed at send time. */
 function hasDigest(md5: Uint8Array): boolean {
   for (const byte of md5) if (byte !== 0) return true;
   return false;

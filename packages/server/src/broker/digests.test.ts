@@ -1,3 +1,4 @@
+/** Compares the fast digests with those of `node:crypto`. */
 import { createHash, createHmac } from "node:crypto";
 import { expect, test } from "vitest";
 import { digestOf, macUnder } from "./digests.ts";

@@ -1,8 +1,11 @@
-/** Hashes in the form that Node makes soonest: as texts, a character for each byte, at half of what buffers cost. */
+/**
+ * Fast truncated SHA-256 and HMAC. The digests are requested from Node as latin1 strings, which costs half as much as
+ * buffers.
+ */
 import { hash } from "node:crypto";
 import { assert } from "@kqueuey/base";
 
-/** Of SHA-256: what it takes at a time, and what it gives. */
+/** The block size and the digest size of SHA-256. */
 const BLOCK_BYTES = 64;
 const HASH_BYTES = 32;
 
@@ -12,8 +15,8 @@ export function digestOf(text: string, count: number): Uint8Array {
 }
 
 /**
- * Makes the first `count` bytes of the HMAC-SHA-256 (RFC 2104) of bytes under `secret`: of two plain hashes, at a third
- * of what Node's own object for it costs.
+ * Returns a function that computes the first `count` bytes of HMAC-SHA-256 (RFC 2104) keyed with `secret`. It uses two
+ * one-shot hashes, which cost a third as much as Node's `Hmac` object.
  */
 export function macUnder(secret: Uint8Array, count: number): (bytes: Uint8Array) => Uint8Array {
   assert(secret.length <= BLOCK_BYTES, "a longer secret would have to be hashed first");

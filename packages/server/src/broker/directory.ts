@@ -1,4 +1,4 @@
-/** Queue names, ids and attributes as this node knows them; the leader is asked for what it does not know. */
+/** Resolves queue names, ids and attributes, either from the local replica (which may be stale) or from the leader. */
 import type { GroupId } from "@kqueuey/base";
 import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
@@ -6,7 +6,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
 import { callEngine, queueNotFound, unexpected } from "./calls.ts";
 
-/** Where a queue lives. */
+/** A queue's id and the Raft group that holds it. */
 export interface QueuePlace {
   readonly queueId: QueueId;
   readonly group: GroupId;
@@ -15,6 +15,7 @@ export interface QueuePlace {
 /** Group 0 holds the catalogue. */
 export const CATALOGUE: GroupId = groupId(0);
 
+/** Looks up queues in the catalogue. */
 export class Directory {
   readonly #engine: NodeEngine;
 
@@ -22,13 +23,13 @@ export class Directory {
     this.#engine = engine;
   }
 
-  /** Where the queue lives by this node's copy. */
+  /** Looks up a queue in the local replica. */
   findHere(name: string): QueuePlace | undefined {
     const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(name);
     return entry?.state === "active" ? entry : undefined;
   }
 
-  /** Where the queue lives by the leader's; rejects with QUEUE_NOT_FOUND. */
+  /** Looks up a queue at the leader. Rejects with QUEUE_NOT_FOUND. */
   async findAtLeader(name: string, signal: CallSignal | undefined): Promise<QueuePlace> {
     const request = { kind: "find", name, caller: signal } as const;
     const reply = await callEngine(this.#engine, CATALOGUE, request);
@@ -37,12 +38,12 @@ export class Directory {
     return reply.entry;
   }
 
-  /** The queue's attributes by this node's copy. */
+  /** Returns the queue's attributes from the local replica. */
   attributesHere({ group, queueId }: QueuePlace): QueueAttributes | undefined {
     return this.#engine.replica(group)?.machine.attributes(queueId);
   }
 
-  /** The queue's attributes as the leader has them. */
+  /** Returns the queue's attributes from the leader. */
   async attributesAtLeader(
     name: string,
     place: QueuePlace,
@@ -53,7 +54,7 @@ export class Directory {
     return view.attributes;
   }
 
-  /** The queue as the leader has it; undefined when it is gone. */
+  /** Returns the leader's view of the queue, or undefined if it was deleted. */
   async viewAtLeader(
     { group, queueId }: QueuePlace,
     signal: CallSignal | undefined,
@@ -64,17 +65,17 @@ export class Directory {
     return reply.view;
   }
 
-  /** The name of a queue by its id; undefined when it is gone. */
+  /** Returns the name of a queue from the leader, or undefined if it was deleted. */
   async nameAtLeader(
     place: QueuePlace,
     signal: CallSignal | undefined,
   ): Promise<string | undefined> {
-    // Where the leader is, its copy is no older than the answer that the id came with.
+    // On the leader, the local replica is at least as recent as the response that contained the id.
     if (this.#engine.replica(CATALOGUE)?.isLeader === true) return this.nameOf(place.queueId);
     return (await this.viewAtLeader(place, signal))?.name;
   }
 
-  /** The name of a queue by its id, as this node knows it. */
+  /** Returns the name of a queue from the local replica. */
   nameOf(queueId: QueueId): string | undefined {
     return this.#engine.replica(CATALOGUE)?.machine.catalogueEntry(queueId)?.name;
   }

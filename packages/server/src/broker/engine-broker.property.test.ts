@@ -1,7 +1,7 @@
 /**
- * The broker of one node, and of three where each call goes to another and leaders change, does what a plain queue in
- * this file does: what was sent is received once a lease, batches are answered in their order, and every node tells the
- * same of the queue.
+ * Model-based test of the broker against a simple in-memory queue. It runs on one node, and on three nodes with
+ * rotating entry points and leader changes. Each message is delivered once per lease, batch results keep their order,
+ * and all nodes describe the queue identically.
  */
 import { decodeUtf8, encodeUtf8, must, toHex } from "@kqueuey/base";
 import fc from "fast-check";
@@ -16,13 +16,13 @@ const DELAY_MS = 1_000;
 const SMALL = 1_024;
 const LARGE = 2_048;
 
-/** `putOff`: a release with a delay. */
+/** `putOff` is a release with a delay. */
 type Settling = "delete" | "release" | "putOff";
 
 type Step =
   | { readonly kind: "send"; readonly lengths: readonly number[] }
   | { readonly kind: "receive"; readonly most: number }
-  /** Of the leases that were ever given, by number. */
+  /** `which` holds indexes into the list of all leases granted so far. */
   | { readonly kind: Settling; readonly which: readonly number[] }
   | { readonly kind: "limit"; readonly bytes: number }
   | { readonly kind: "purge" | "expire" | "wait" | "changeLeader" | "check" };
@@ -47,7 +47,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constantFrom("purge" as const, "check" as const) }),
 );
 
-/** A message of the plain queue; `lease` numbers the receive that holds it, or held it last. */
+/** A message in the model. `lease` is the index of its current or most recent lease. */
 interface Message {
   readonly id: string;
   readonly body: string;
@@ -60,7 +60,7 @@ const AFTER = { delete: "gone", release: "ready", putOff: "delayed" } as const;
 class Comparison {
   readonly #cluster: MemoryCluster;
   readonly #messages: Message[] = [];
-  /** Every lease ever given. */
+  /** All leases granted so far. */
   readonly #leases: { readonly message: Message; readonly handle: string }[] = [];
   #bytesMax = SMALL;
   #calls = 0;
@@ -70,7 +70,7 @@ class Comparison {
     this.#cluster = cluster;
   }
 
-  /** Each call goes to another node. */
+  /** Returns the broker of the next node in rotation. */
   get #broker(): Broker {
     this.#calls += 1;
     const { nodes } = this.#cluster;
@@ -98,7 +98,7 @@ class Comparison {
           attributes: { maximumMessageBytes: step.bytes },
           extra: {},
         });
-        // At once, and at another node.
+        // The new limit must apply immediately, also on another node.
         return this.#send([SMALL + 1]);
       case "purge":
         await this.#broker.purgeQueue(CALL, "q");
@@ -173,7 +173,7 @@ class Comparison {
         : await this.#broker.release(CALL, "q", releases);
     const expected = leases.map(({ message }, at) => {
       const isLast = message.lease === numbers[at];
-      // The last handle deletes a message whose time is over, and gives none back.
+      // After its lease has expired, the most recent handle can still delete the message but cannot release it.
       const isEffective =
         isLast && (message.state === "leased" || (kind === "delete" && message.state !== "gone"));
       if (isEffective) message.state = AFTER[kind];
@@ -182,7 +182,9 @@ class Comparison {
     expect(results.map((result) => result.ok && result.effective)).toEqual(expected);
   }
 
-  /** Every node tells the same, at once. Asking brings their copies up to date, so it is not done after every step. */
+  /**
+   * Checks that every node reports the same state. This refreshes their replicas, so it does not run after every step.
+   */
   async check(): Promise<void> {
     const count = (state: Message["state"]): number =>
       this.#messages.filter((message) => message.state === state).length;

@@ -1,4 +1,4 @@
-/** What a node says while it starts, and what calls mean when their options are left out. */
+/** Tests the broker's behaviour during startup and the defaults of optional call parameters. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

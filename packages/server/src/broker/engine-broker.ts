@@ -1,4 +1,7 @@
-/** The broker over this node's engine: what the APIs ask, as commands and reads of the queue's group. */
+/**
+ * The `Broker` implementation on top of this node's engine. It turns API calls into commands and reads for the queue's
+ * Raft group.
+ */
 import { SETTING_MARK } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { lastBackup } from "../backup/last-backup.ts";
@@ -32,12 +35,14 @@ import { Receiving, type ReceivingPorts } from "./receiving.ts";
 import { Sending, type SendingPorts } from "./sending.ts";
 import { Settling } from "./settling.ts";
 
+/** Dependencies of `EngineBroker`. */
 export interface EngineBrokerOptions extends SendingPorts, ReceivingPorts {
   readonly clusterId: string;
-  /** Knows which queues are paused. */
+  /** The replicated settings, which record the paused queues. */
   readonly settings: ClusterSettings;
 }
 
+/** A facade that delegates each call to the class for its subject. */
 export class EngineBroker implements Broker {
   readonly #engine: NodeEngine;
   readonly #options: EngineBrokerOptions;
@@ -78,7 +83,7 @@ export class EngineBroker implements Broker {
     context: CallContext,
     options: { readonly prefix: string; readonly after: string; readonly limit: number },
   ): Promise<readonly string[]> {
-    // Settings are queues that nobody lists.
+    // Settings are stored as hidden queues, which must not be listed.
     if (options.prefix.startsWith(SETTING_MARK)) return [];
     const request = { kind: "list", ...options, caller: context.signal } as const;
     const reply = await callEngine(this.#engine, CATALOGUE, request);

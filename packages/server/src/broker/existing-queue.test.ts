@@ -1,3 +1,4 @@
+/** Tests the comparison of an existing queue with a create request. */
 import { groupId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,

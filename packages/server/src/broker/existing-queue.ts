@@ -1,7 +1,7 @@
-/** Whether a queue that is there already is the one that somebody wants to create. */
+/** Compares an existing queue with a create request, which makes queue creation idempotent. */
 import type { QueueAttributeChanges, QueueView } from "@kqueuey/queue";
 
-/** Attributes that are a number each. */
+/** The attributes whose value is a single number. */
 export const PLAIN_ATTRIBUTES = [
   "visibilityTimeoutMs",
   "delayMs",
@@ -10,7 +10,7 @@ export const PLAIN_ATTRIBUTES = [
   "receiveWaitMs",
 ] as const;
 
-/** The first attribute that the queue has otherwise than it was asked for; undefined when there is none. */
+/** Returns the first attribute whose requested value differs from the queue's, or undefined if all match. */
 export function differingAttribute(
   { attributes, extra }: QueueView,
   asked: {

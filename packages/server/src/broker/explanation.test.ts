@@ -1,3 +1,4 @@
+/** Tests the wording and the fields of message explanations. */
 import { describe, expect, test } from "vitest";
 import { explainBy, formatSpan, type Reasons } from "./explanation.ts";
 

@@ -1,8 +1,12 @@
-/** Why a message isn't delivered now, in one sentence that says who has to do what, or how long it takes. */
+/**
+ * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
+ * wait.
+ */
 import type { Explanation } from "./inspect-api.ts";
 
+/** The facts about a message and its queue from which an explanation is derived. */
 export interface Reasons {
-  /** Undefined: neither the queue nor its dead-letter queue has the message. */
+  /** Undefined if the message is in neither the queue nor its dead-letter queue. */
   readonly message:
     | {
         readonly state: "ready" | "delayed" | "in_flight" | "moving";
@@ -32,6 +36,7 @@ export interface Reasons {
 
 type Verdict = Pick<Explanation, "reason" | "text"> & { readonly remainingMs?: number | undefined };
 
+/** Picks the most relevant reason and describes it. */
 export function explainBy(reasons: Reasons): Explanation {
   const { message, blocker, deadLetterQueue } = reasons;
   const { reason, text, remainingMs } = judge(reasons);
@@ -101,7 +106,7 @@ function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
   return ahead === 1 ? "another message comes" : `${count} other messages come`;
 }
 
-/** What is wrong most often: nobody works. */
+/** Describes the most recent receive. The most common problem is that no worker is running. */
 function whenAsked(agoMs: number | undefined): string {
   if (agoMs === undefined) return "no worker has asked since this leader was elected";
   if (agoMs < 1_000) return "a worker asked just now";
@@ -123,7 +128,7 @@ const UNITS = [
   [1, "s"],
 ] as const;
 
-/** In two units at most: 14 s, 4 min 10 s, 3 h 5 min. */
+/** Formats a duration with at most two units: 14 s, 4 min 10 s, 3 h 5 min. */
 export function formatSpan(ms: number): string {
   let seconds = Math.max(0, Math.round(ms / 1_000));
   const parts: string[] = [];

@@ -1,4 +1,4 @@
-/** What a worker says when it gives up on a message, and who reads it. */
+/** Tests the failure reason that a worker gives when it releases a message. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

@@ -1,7 +1,7 @@
 /**
- * A FIFO queue behind the broker of one node, and of three where each call goes to another and leaders change, does
- * what the lists in this file do: groups in their order, none while one of its messages is in flight, and an id that
- * was sent within five minutes is answered and not stored.
+ * Model-based test of a FIFO queue behind the broker. It runs on one node, and on three nodes with rotating entry
+ * points and leader changes. Each group is delivered in order, a group is blocked while one of its messages is in
+ * flight, and a deduplication id repeated within five minutes is acknowledged but not stored.
  */
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import fc from "fast-check";
@@ -19,7 +19,7 @@ const GROUPS = 3;
 type Step =
   | { readonly kind: "send"; readonly messages: readonly Sent[] }
   | { readonly kind: "receive"; readonly most: number }
-  /** Of the leases that were ever given, by number. */
+  /** `which` is an index into the list of all leases granted so far. */
   | { readonly kind: "delete" | "release"; readonly which: number }
   | { readonly kind: "forget" | "expire" | "changeLeader" };
 
@@ -50,19 +50,19 @@ interface Message {
   readonly id: string;
   readonly body: string;
   readonly group: number;
-  /** Numbers the lease that holds it, or held it last; -1: none did. */
+  /** The index of the message's current or most recent lease, or -1 if it has had none. */
   lease: number;
-  /** In flight until then. */
+  /** The message is in flight until this time. */
   untilMs: number;
 }
 
 class Comparison {
   readonly #cluster: MemoryCluster;
-  /** Those that are in the queue, by group, in their order. */
+  /** The queued messages of each group, in order. */
   readonly #groups: Message[][] = Array.from({ length: GROUPS }, () => []);
-  /** Every lease ever given. */
+  /** All leases granted so far. */
   readonly #leases: { readonly message: Message; readonly handle: string }[] = [];
-  /** What was sent under each deduplication id, and when. */
+  /** The message sent with each deduplication id, and when. */
   readonly #known = new Map<number, { readonly messageId: string; readonly atMs: number }>();
   #nowMs = 0;
   #calls = 0;
@@ -72,7 +72,7 @@ class Comparison {
     this.#cluster = cluster;
   }
 
-  /** Each call goes to another node. */
+  /** Returns the broker of the next node in rotation. */
   get #broker(): Broker {
     this.#calls += 1;
     const { nodes } = this.#cluster;
@@ -104,7 +104,7 @@ class Comparison {
     }
   }
 
-  /** Past the moment, and not near it: a change of leaders takes time, too. */
+  /** Advances well past the deadline, because leader changes also consume time that the model does not track. */
   #advance(ms: number): void {
     this.#cluster.advance(ms + MARGIN_MS);
     this.#nowMs += ms + MARGIN_MS;

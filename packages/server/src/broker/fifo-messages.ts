@@ -1,11 +1,14 @@
-/** Messages with groups: their groups and deduplication ids as the state machine knows them. */
+/**
+ * Validates FIFO messages and hashes group ids and deduplication ids into the fixed-size keys that the state machine
+ * uses.
+ */
 import { hash } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type FifoMessage, type GroupedMessage, KEY_BYTES, type SendMessage } from "@kqueuey/queue";
 import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "./broker.ts";
 import { digestOf } from "./digests.ts";
 
-/** Why nothing is sent: a message that does not say all that a FIFO queue needs. */
+/** Returns the error that rejects the whole batch if any message is invalid for a FIFO queue. */
 export function fifoRefusal(
   messages: readonly NewMessage[],
   fifo: NonNullable<QueueAttributes["fifo"]>,
@@ -28,7 +31,7 @@ function invalid(text: string): KQueueyError {
   return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** The message with its keys; one without a deduplication id gets the SHA-256 of its body, in hex digits. */
+/** Adds the group key and the deduplication key. The default deduplication id is the hex SHA-256 of the body. */
 export function fifoMessage(message: SendMessage): FifoMessage {
   const deduplicationId = message.deduplicationId ?? hash("sha256", message.body, "hex");
   return {
@@ -39,18 +42,18 @@ export function fifoMessage(message: SendMessage): FifoMessage {
   };
 }
 
-/** The message with the key of its group, if it has one: for a standard queue. */
+/** For standard queues: adds the group key if the message has a group id. */
 export function groupedMessage(message: SendMessage): GroupedMessage {
   const { groupId } = message;
   return groupId === undefined ? message : { groupKey: keyOf(groupId), ...message };
 }
 
-/** 16 bytes that stand for a text. */
+/** Hashes a group id or deduplication id to a 16-byte key. */
 export function keyOf(text: string): Uint8Array {
   return digestOf(text, KEY_BYTES);
 }
 
-/** A message's place in its FIFO queue in 20 digits, the first of which is not 0. */
+/** Formats a FIFO sequence number as 20 digits with no leading zero. */
 export function sequenceNumberOf(sequence: number): string {
   return `1${String(sequence).padStart(19, "0")}`;
 }

@@ -1,4 +1,4 @@
-/** Calls whose answers were lost, tried again when their queue had been deleted and made anew under its name. */
+/** Tests retries that arrive after the queue was deleted and recreated under the same name. */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -18,7 +18,7 @@ async function remake(broker: Broker): Promise<void> {
   await broker.createQueue(call, "q", PLAIN);
 }
 
-/** The bodies that a receive gets. */
+/** Receives from `q` and returns the bodies. */
 async function receive(
   broker: Broker,
   context: CallContext = call,

@@ -1,23 +1,29 @@
-/** What the APIs ask of who wants to see queues and messages, and takes none: a part of `Broker`. */
+/**
+ * The read-only part of `Broker`: peeking at messages, explaining them and listing queue statistics. No call leases a
+ * message.
+ */
 import type { BodyAttribute } from "@kqueuey/queue";
 import type { CallContext } from "./call-context.ts";
 
+/** Selects the messages that a peek returns. */
 export type PeekedState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
 
+/** The parameters of a peek. */
 export interface PeekQuery {
   readonly state: PeekedState;
-  /** Only messages after this sequence; 0: all. */
+  /** Returns only messages after this sequence number. 0 starts at the beginning. */
   readonly after: number;
   readonly limit: number;
-  /** How much of each body is shown. */
+  /** Maximum number of bytes returned of each body. */
   readonly bodyBytes: number;
 }
 
+/** A message as a peek shows it. */
 export interface PeekedMessage {
   readonly messageId: string;
   readonly sequence: number;
   readonly state: "ready" | "delayed" | "in_flight" | "moving";
-  /** What is shown of the body. */
+  /** The body, truncated to `bodyBytes`. */
   readonly body: Uint8Array;
   readonly bodyLength: number;
   readonly attributes: readonly BodyAttribute[];
@@ -27,24 +33,26 @@ export interface PeekedMessage {
   readonly sentAtMs: number;
   readonly firstReceivedAtMs: number | undefined;
   readonly receiveCount: number;
-  /** Of its delay or lease. */
+  /** Time left on the message's delay or lease. */
   readonly remainingMs: number | undefined;
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
   readonly deadLetterSource: string | undefined;
-  /** No disk has its body any more. */
+  /** The body was lost on all replicas. */
   readonly isLost: boolean;
   readonly lastFailure: string | undefined;
 }
 
+/** One page of peeked messages. */
 export interface PeekedPage {
   readonly messages: readonly PeekedMessage[];
   /** Undefined on the last page. */
   readonly nextAfter: number | undefined;
-  /** Where the messages are. */
+  /** The queue that holds the messages, which is the dead-letter queue for the state "dead_letters". */
   readonly queue: string;
 }
 
+/** The machine-readable reason of an `Explanation`. */
 export type WhyNot =
   | "ready"
   | "behind"
@@ -57,23 +65,24 @@ export type WhyNot =
   | "dead_letter"
   | "gone";
 
-/** Why a message isn't delivered now. */
+/** Explains why a message is not being delivered right now. */
 export interface Explanation {
   /** One sentence. */
   readonly text: string;
   readonly reason: WhyNot;
   readonly sequence: number | undefined;
   readonly receiveCount: number;
-  /** How long what holds it back lasts. */
+  /** Time left on the delay or lease that holds the message back. */
   readonly remainingMs: number | undefined;
   /** The id of the message that its group waits for. */
   readonly blockedBy: string | undefined;
   readonly deadLetterQueue: string | undefined;
 }
 
+/** Filters, sorts and pages a listing of queue statistics. */
 export interface FiguresQuery {
   readonly search: string;
-  /** Only these; none: all. */
+  /** Restricts the result to these queues. Empty means all queues. */
   readonly queues: readonly string[];
   readonly sort: string;
   readonly descending: boolean;
@@ -81,6 +90,7 @@ export interface FiguresQuery {
   readonly limit: number;
 }
 
+/** The message counts and rates of one queue. */
 export interface QueueFigures {
   readonly queue: string;
   readonly available: number;
@@ -95,6 +105,7 @@ export interface QueueFigures {
   readonly deadLetterQueue?: string | undefined;
 }
 
+/** One page of queue statistics, with totals. */
 export interface FiguresPage {
   readonly queues: readonly QueueFigures[];
   readonly found: number;
@@ -102,6 +113,7 @@ export interface FiguresPage {
   readonly queueCount: number;
 }
 
+/** The broker's read-only calls. */
 export interface Looking {
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage>;
   explainMessage(context: CallContext, queue: string, messageId: string): Promise<Explanation>;

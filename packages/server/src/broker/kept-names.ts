@@ -1,22 +1,23 @@
 /**
- * The names of the queues that move tasks brought messages to, kept with the queue that they came from: a task is shown
- * for longer than its destination may be there. Older programs keep the text as they keep any.
+ * Stores the names of move task destinations in an `extra` attribute of the source queue, because a task stays listed
+ * even after its destination is deleted. Older versions preserve the attribute like any other.
  */
 import type { QueueId } from "@kqueuey/queue";
 
-/** The text's name: none that an API uses. */
+/** The attribute's name, which no API uses. */
 export const KEPT_NAMES = "kqueuey.destinations";
-/** As many as tasks are remembered. */
+/** Equal to the number of move tasks that a queue retains. */
 const NAMES_MAX = 10;
 
 type Kept = readonly (readonly [number, string])[];
 
-/** The text with one more name in it, the newest last. */
+/** Returns the attribute value with the given destination appended as the newest entry. */
 export function keepName(text: string, queueId: QueueId, name: string): string {
   const others = read(text).filter(([id]) => id !== queueId);
   return JSON.stringify([...others, [queueId, name]].slice(-NAMES_MAX));
 }
 
+/** Returns the stored name of the destination `queueId`, if any. */
 export function keptName(text: string, queueId: QueueId): string | undefined {
   return read(text).find(([id]) => id === queueId)?.[1];
 }

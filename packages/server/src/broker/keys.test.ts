@@ -1,4 +1,4 @@
-/** Messages with a key on a standard queue, as every API sends them. */
+/** Tests deduplication keys on standard queues. */
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";

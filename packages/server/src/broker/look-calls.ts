@@ -1,4 +1,7 @@
-/** Looks at queues and messages, where the group's leader is; here its numbers get names and times. */
+/**
+ * Implements the read-only calls. It queries the group's leader and converts internal ids and cluster times into names
+ * and durations.
+ */
 import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { PeekOrder } from "@kqueuey/queue";
@@ -40,11 +43,13 @@ const NOTHING: Uint8Array = new Uint8Array(0);
 
 type Answer<Kind extends LookAnswer["kind"]> = Extract<LookAnswer, { kind: Kind }>;
 
+/** The clocks that `Inspector` reads. */
 export interface LookPorts {
   monotonicMs(): MonotonicMs;
   wallMs(): number;
 }
 
+/** Serves peek, explain and queue statistics. */
 export class LookCalls implements Looking {
   readonly #calls: QueueCalls;
   readonly #pausing: Pausing;
@@ -150,7 +155,7 @@ export class LookCalls implements Looking {
     return reply.answer;
   }
 
-  /** The dead-letter queue of a queue. */
+  /** Returns the name of the queue's dead-letter queue. */
   #lettersOf(context: CallContext, queue: string): Promise<string> {
     return this.#calls.onQueue(context, queue, async (place) => {
       const { directory } = this.#calls;
@@ -190,7 +195,7 @@ export class LookCalls implements Looking {
     };
   }
 
-  /** What a message is called, where it is, and for how long. */
+  /** Returns a message's id, its state and the time left in that state. */
   #named(
     group: GroupId,
     view: SeenMessage["view"],
