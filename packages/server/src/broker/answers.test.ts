@@ -13,7 +13,14 @@ import { EngineBroker } from "./engine-broker.ts";
 const call = { principal: "tester", signal: new HangUp() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
 const PEEK = { state: "all", after: 0, limit: 1, bodyBytes: 1 } as const;
-const FIGURES = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
+const STATS_QUERY = {
+  search: "",
+  queues: [],
+  sort: "name",
+  descending: false,
+  offset: 0,
+  limit: 1,
+};
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 
 function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): EngineBroker {
@@ -49,7 +56,7 @@ async function callsOn(broker: EngineBroker) {
     tasks: () => broker.listMoveTasks(call, "q"),
     peek: () => broker.peekMessages(call, "q", PEEK),
     explain: () => broker.explainMessage(call, "q", messageId),
-    figures: () => broker.listQueueFigures(call, FIGURES),
+    figures: () => broker.listQueueFigures(call, STATS_QUERY),
     receive: () => broker.receive(call, "q", { maxMessages: 1 }),
     late: () => broker.send(call, "q", [{ ...MESSAGE, delayMs: 1_000_000 }]),
     create: () => broker.createQueue(call, "new", PLAIN),
@@ -66,13 +73,13 @@ async function callsOn(broker: EngineBroker) {
   };
 }
 
-test("an answer of another kind is an error, and a queue that is gone is said to be", async () => {
+test("every broker call maps an unexpected reply to INTERNAL and a deleted queue to QUEUE_NOT_FOUND", async () => {
   const { cluster, broker } = await setUp();
   const calls = await callsOn(broker);
   type Name = keyof typeof calls;
   const all = Object.keys(calls) as Name[];
   const commands = all.slice(all.indexOf("create"));
-  const answers: [EngineReply, string, readonly Name[]][] = [
+  const replies: [EngineReply, string, readonly Name[]][] = [
     [{ kind: "found", entry: undefined }, "INTERNAL", all],
     [
       { kind: "described", view: undefined },
@@ -98,44 +105,46 @@ test("an answer of another kind is an error, and a queue that is gone is said to
     ],
   ];
   const { engine } = cluster.node;
-  const ask = engine.call.bind(engine);
-  for (const [reply, code, names] of answers) {
+  const realCall = engine.call.bind(engine);
+  for (const [reply, code, names] of replies) {
     engine.call = (group, request, done) => {
-      if (request.kind === "find") return ask(group, request, done);
+      if (request.kind === "find") return realCall(group, request, done);
       done(reply);
       return 0;
     };
     for (const name of names) {
       const found = await calls[name]().then(
-        () => "an answer",
+        () => "a successful response",
         (error: unknown) => error,
       );
-      expect(found, `${name} when told ${JSON.stringify(reply)}`).toMatchObject({ code });
+      expect(found, `${name} with the engine reply ${JSON.stringify(reply)}`).toMatchObject({
+        code,
+      });
     }
   }
 });
 
 /** Advances virtual time in steps, letting pending promises run after each step. */
-async function pass(cluster: MemoryCluster, ms: number): Promise<void> {
+async function advance(cluster: MemoryCluster, ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= 100) {
     cluster.advance(100);
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-test("who looks at messages sees when they were received, and how long that lasts", async () => {
+test("peek shows when an in-flight message was first received and how long its lease has left", async () => {
   const { broker } = await setUp();
   await broker.send(call, "q", [MESSAGE, MESSAGE]);
   await broker.receive(call, "q", { maxMessages: 1, visibilityTimeoutMs: 5_000 });
   const { messages } = await broker.peekMessages(call, "q", { ...PEEK, limit: 5 });
-  const seen = messages.map((each) => [each.state, each.firstReceivedAtMs, each.remainingMs]);
-  expect(seen).toEqual([
+  const states = messages.map((each) => [each.state, each.firstReceivedAtMs, each.remainingMs]);
+  expect(states).toEqual([
     ["in_flight", expect.any(Number), 5_000],
     ["ready", undefined, undefined],
   ]);
 });
 
-test("a receive waits while too much is in flight, until its time is over or there is room", async () => {
+test("a receive at the in-flight limit waits until it times out or a message is acknowledged", async () => {
   const { cluster, broker } = await setUp();
   await broker.send(call, "q", [MESSAGE, MESSAGE]);
   const [first] = (await broker.receive(call, "q", { maxMessages: 1 })).messages;
@@ -146,32 +155,32 @@ test("a receive waits while too much is in flight, until its time is over or the
     );
   expect(await receive(0)).toMatchObject({ code: "LIMIT_REACHED", details: {} });
   const late = receive(1_000);
-  await pass(cluster, 2_000);
+  await advance(cluster, 2_000);
   expect(await late).toMatchObject({ code: "LIMIT_REACHED", details: { waitMs: 1_000 } });
   const next = receive(20_000);
-  await pass(cluster, 500);
+  await advance(cluster, 500);
   await broker.tombstone(call, "q", [first?.receiptHandle ?? ""]);
-  await pass(cluster, 2_000);
+  await advance(cluster, 2_000);
   expect(await next).toBe(1);
 });
 
-test("on a node that stops a receive waits no more while too much is in flight", async () => {
+test("a receive at the in-flight limit stops waiting when the node shuts down", async () => {
   const { cluster, broker } = await setUp();
   await broker.send(call, "q", [MESSAGE, MESSAGE]);
   await broker.receive(call, "q", { maxMessages: 1 });
   let isStopping = false;
   const stopping = brokerOn(cluster, () => isStopping);
   const options = { maxMessages: 1, inFlightMax: 1, waitMs: 20_000 };
-  const asked = stopping.receive(call, "q", options).catch((error: unknown) => error);
-  await pass(cluster, 500);
+  const pending = stopping.receive(call, "q", options).catch((error: unknown) => error);
+  await advance(cluster, 500);
   isStopping = true;
-  await pass(cluster, 1_000);
-  const waits = new Promise((resolve) => setImmediate(() => resolve("it waits")));
-  const answer = await Promise.race([asked, waits]);
-  expect(answer).toMatchObject({ code: "LIMIT_REACHED", details: { waitMs: 20_000 } });
+  await advance(cluster, 1_000);
+  const waits = new Promise((resolve) => setImmediate(() => resolve("still waiting")));
+  const result = await Promise.race([pending, waits]);
+  expect(result).toMatchObject({ code: "LIMIT_REACHED", details: { waitMs: 20_000 } });
 });
 
-test("a receive that does not say how long it waits does so for as long as the queue says", async () => {
+test("a receive without a wait time uses the queue's receive wait time", async () => {
   const { cluster, broker } = await setUp();
   const attributes = { receiveWaitMs: 1_000 };
   await broker.setQueueAttributes(call, "q", { ...PLAIN, attributes });
@@ -180,26 +189,26 @@ test("a receive that does not say how long it waits does so for as long as the q
     broker.receive(call, "q", { maxMessages: 1 }).then(({ count }) => {
       counts.push(count);
     });
-  const asked = receive();
-  await pass(cluster, 800);
+  const pending = receive();
+  await advance(cluster, 800);
   expect(counts).toEqual([]);
-  await pass(cluster, 400);
+  await advance(cluster, 400);
   expect(counts).toEqual([0]);
   const again = receive();
-  await pass(cluster, 500);
+  await advance(cluster, 500);
   await broker.send(call, "q", [MESSAGE]);
-  await Promise.all([asked, again]);
+  await Promise.all([pending, again]);
   expect(counts).toEqual([0, 1]);
 });
 
-test("the figures of a queue say how old its first message is, and where its letters go", async () => {
+test("queue statistics include the age of the oldest message and the dead-letter queue", async () => {
   const { cluster, broker } = await setUp();
   const deadLetter = { queue: "q", maximumReceives: 1 };
   await broker.createQueue(call, "b", { ...PLAIN, attributes: { deadLetter } });
   cluster.advance(86_400_000);
   await broker.send(call, "q", [MESSAGE]);
   cluster.advance(10_000);
-  const { queues, total } = await broker.listQueueFigures(call, { ...FIGURES, limit: 5 });
+  const { queues, total } = await broker.listQueueFigures(call, { ...STATS_QUERY, limit: 5 });
   expect(queues).toMatchObject([
     { queue: "b", oldestMs: 0, deadLetterQueue: "q" },
     { queue: "q", available: 1, deadLetterQueue: undefined, isPaused: false },

@@ -48,10 +48,10 @@ function setUp(level: "info" | "debug") {
   return { call, clock, cluster, follower, lines };
 }
 
-test("one id is in the answer, in the log of the node that was asked and in the leader's", async () => {
+test("the same correlation id appears in the response, the receiving node's log and the leader's log", async () => {
   const { call, cluster, follower, lines } = setUp("debug");
-  const answer = await call("CreateQueue", { QueueName: "orders" }, "checkout <7>\n");
-  expect(answer.headers["x-amzn-RequestId"]).toBe("checkout7");
+  const response = await call("CreateQueue", { QueueName: "orders" }, "checkout <7>\n");
+  expect(response.headers["x-amzn-RequestId"]).toBe("checkout7");
   const found = lines.filter(({ requestId }) => requestId === "checkout7");
   const nodes = (event: string) =>
     new Set(found.filter((line) => line.event === event).map(({ node }) => node));
@@ -60,7 +60,7 @@ test("one id is in the answer, in the log of the node that was asked and in the 
   expect((await call("ListQueues", {})).headers["x-amzn-RequestId"]).toBe("made-here");
 });
 
-test("by default only what failed by no fault of its caller is told, and no more than people read", async () => {
+test("by default only server-side failures are logged, and their rate is limited", async () => {
   const { call, clock, follower, lines } = setUp("info");
   await call("CreateQueue", { QueueName: "orders" }, "good");
   await call("GetQueueUrl", { QueueName: "nothing" }, "misspelt");
@@ -83,7 +83,7 @@ test("by default only what failed by no fault of its caller is told, and no more
   ]);
 });
 
-test("an id is taken as far as it can stand in a line, and errors of the cluster tell it", () => {
+test("correlation ids are sanitised and truncated, and only server-side errors include them", () => {
   const make = (): string => "fresh";
   expect(callIdOf(undefined, make)).toBe("fresh");
   expect(callIdOf(" \r\n", make)).toBe("fresh");

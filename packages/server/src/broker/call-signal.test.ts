@@ -2,37 +2,37 @@
 import { expect, test } from "vitest";
 import { HangUp } from "./call-signal.ts";
 
-test("listeners are told of the end once, those that were taken away are not", () => {
-  const hangUp = new HangUp();
-  const told: string[] = [];
+test("abort calls each listener once and skips removed listeners", () => {
+  const aborter = new HangUp();
+  const calls: string[] = [];
   const stays = (): void => {
-    told.push("stays");
+    calls.push("stays");
   };
   const goes = (): void => {
-    told.push("goes");
+    calls.push("goes");
   };
-  hangUp.addEventListener("abort", stays);
-  hangUp.addEventListener("abort", goes);
-  hangUp.removeEventListener("abort", goes);
-  hangUp.removeEventListener("abort", goes);
-  expect(hangUp.aborted).toBe(false);
-  hangUp.abort();
-  hangUp.abort();
-  expect(hangUp.aborted).toBe(true);
-  expect(told).toEqual(["stays"]);
+  aborter.addEventListener("abort", stays);
+  aborter.addEventListener("abort", goes);
+  aborter.removeEventListener("abort", goes);
+  aborter.removeEventListener("abort", goes);
+  expect(aborter.aborted).toBe(false);
+  aborter.abort();
+  aborter.abort();
+  expect(aborter.aborted).toBe(true);
+  expect(calls).toEqual(["stays"]);
 });
 
-test("a listener may take itself away while it is told", () => {
-  const hangUp = new HangUp();
-  let told = 0;
+test("a listener that removes itself during abort does not prevent the next one from running", () => {
+  const aborter = new HangUp();
+  let calls = 0;
   const once = (): void => {
-    told += 1;
-    hangUp.removeEventListener("abort", once);
+    calls += 1;
+    aborter.removeEventListener("abort", once);
   };
-  hangUp.addEventListener("abort", once);
-  hangUp.addEventListener("abort", () => {
-    told += 1;
+  aborter.addEventListener("abort", once);
+  aborter.addEventListener("abort", () => {
+    calls += 1;
   });
-  hangUp.abort();
-  expect(told).toBe(2);
+  aborter.abort();
+  expect(calls).toBe(2);
 });

@@ -25,15 +25,15 @@ class Caller implements CallSignal {
 class Engine {
   readonly cancelled: number[] = [];
   answer: ((reply: EngineReply) => void) | undefined;
-  readonly #atOnce: EngineReply | undefined;
+  readonly #immediateReply: EngineReply | undefined;
 
-  constructor(atOnce?: EngineReply) {
-    this.#atOnce = atOnce;
+  constructor(immediateReply?: EngineReply) {
+    this.#immediateReply = immediateReply;
   }
 
   call(_group: number, _request: unknown, done: (reply: EngineReply) => void): number {
     this.answer = done;
-    if (this.#atOnce !== undefined) done(this.#atOnce);
+    if (this.#immediateReply !== undefined) done(this.#immediateReply);
     return 7;
   }
 
@@ -42,51 +42,51 @@ class Engine {
   }
 }
 
-function ask(engine: Engine, caller: CallSignal | undefined): Promise<unknown> {
+function describeQueue(engine: Engine, caller: CallSignal | undefined): Promise<unknown> {
   const request = { kind: "describe", queueId: queueId(1), caller } as const;
   return callEngine(engine, groupId(3), request);
 }
 
-describe("a call on the engine", () => {
-  test("ends with the answer, and its caller is let go", async () => {
+describe("callEngine", () => {
+  test("a call resolves with the engine's reply and removes its abort listener", async () => {
     const caller = new Caller();
-    expect(await ask(new Engine(DESCRIBED), caller)).toBe(DESCRIBED);
+    expect(await describeQueue(new Engine(DESCRIBED), caller)).toBe(DESCRIBED);
     expect(caller.listeners.size).toBe(0);
     const engine = new Engine();
-    const asked = ask(engine, caller);
-    const [hangUp] = caller.listeners;
+    const pending = describeQueue(engine, caller);
+    const [onAbort] = caller.listeners;
     engine.answer?.(DESCRIBED);
-    expect([await asked, caller.listeners.size]).toEqual([DESCRIBED, 0]);
+    expect([await pending, caller.listeners.size]).toEqual([DESCRIBED, 0]);
     // The caller aborts just as the reply arrives.
-    hangUp?.();
+    onAbort?.();
     expect(engine.cancelled).toEqual([]);
   });
 
-  test("fails as the engine does", async () => {
-    const failed: EngineReply = { kind: "failed", code: "LIMIT_REACHED", message: "no room" };
-    await expect(ask(new Engine(failed), undefined)).rejects.toMatchObject({
+  test("a call rejects with the engine's error, or with UNAVAILABLE if there is no leader", async () => {
+    const failed: EngineReply = { kind: "failed", code: "LIMIT_REACHED", message: "limit reached" };
+    await expect(describeQueue(new Engine(failed), undefined)).rejects.toMatchObject({
       code: "LIMIT_REACHED",
-      message: "no room",
+      message: "limit reached",
     });
-    const answer = ask(new Engine({ kind: "not-leader", leader: 0 }), undefined);
+    const answer = describeQueue(new Engine({ kind: "not-leader", leader: 0 }), undefined);
     await expect(answer).rejects.toMatchObject({ code: "UNAVAILABLE" });
   });
 
-  test("is cancelled when its caller is gone, and not begun when that was so before", async () => {
+  test("an abort cancels a pending call, and an already aborted call never reaches the engine", async () => {
     const caller = new Caller();
     const engine = new Engine();
-    const asked = ask(engine, caller);
-    for (const hangUp of caller.listeners) hangUp();
-    await expect(asked).rejects.toMatchObject({ code: "CANCELLED" });
+    const pending = describeQueue(engine, caller);
+    for (const onAbort of caller.listeners) onAbort();
+    await expect(pending).rejects.toMatchObject({ code: "CANCELLED" });
     expect(engine.cancelled).toEqual([7]);
     caller.aborted = true;
     const other = new Engine(DESCRIBED);
-    await expect(ask(other, caller)).rejects.toMatchObject({ code: "CANCELLED" });
+    await expect(describeQueue(other, caller)).rejects.toMatchObject({ code: "CANCELLED" });
     expect(other.answer).toBeUndefined();
   });
 });
 
-test("every refusal is an error of the table", () => {
+test("every rejection reason maps to the expected error code", () => {
   const codes: Readonly<Record<RejectionReason, string>> = {
     "queue-not-found": "QUEUE_NOT_FOUND",
     "queue-deleted": "QUEUE_NOT_FOUND",

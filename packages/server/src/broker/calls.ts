@@ -5,7 +5,7 @@ import type { RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
 
-type Answer = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
+type SuccessReply = Exclude<EngineReply, { kind: "failed" } | { kind: "not-leader" }>;
 
 /**
  * Sends a request to the group's leader. Rejects with the engine's failure, or with CANCELLED if the caller's signal
@@ -15,32 +15,32 @@ export function callEngine(
   engine: Pick<NodeEngine, "call" | "cancel">,
   group: GroupId,
   request: EngineRequest & { readonly caller: CallSignal | undefined },
-): Promise<Answer> {
+): Promise<SuccessReply> {
   const { caller: signal } = request;
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) {
       reject(cancelled());
       return;
     }
-    let over = false;
+    let isDone = false;
     const handle = engine.call(group, request, (reply) => {
-      over = true;
+      isDone = true;
       signal?.removeEventListener("abort", onAbort);
       if (reply.kind === "failed") reject(new KQueueyError(reply.code, reply.message));
       else if (reply.kind === "not-leader") reject(new KQueueyError("UNAVAILABLE", "no leader"));
       else resolve(reply);
     });
     function onAbort(): void {
-      if (over) return;
+      if (isDone) return;
       engine.cancel(handle);
       reject(cancelled());
     }
-    if (!over) signal?.addEventListener("abort", onAbort);
+    if (!isDone) signal?.addEventListener("abort", onAbort);
   });
 }
 
 function cancelled(): KQueueyError {
-  return new KQueueyError("CANCELLED", "the caller ended the call");
+  return new KQueueyError("CANCELLED", "the caller cancelled the call");
 }
 
 /**
@@ -52,7 +52,7 @@ export class TriedOnFormerQueue extends KQueueyError {
   constructor(queue: string) {
     super(
       "INVALID_ARGUMENT",
-      `the request id was used for an earlier queue ${queue}: draw a new one for each call`,
+      `the request id was already used on an earlier queue named ${queue}: use a unique request id per call`,
     );
   }
 }
@@ -61,9 +61,9 @@ export class TriedOnFormerQueue extends KQueueyError {
  * Returns a `catch` handler that turns `AppliedToDeletedQueueError` into `result`. A retry thus reports the original
  * success and is not applied to the new queue.
  */
-export function answerOfFormer<T>(answer: T): (error: unknown) => T {
+export function answerOfFormer<T>(result: T): (error: unknown) => T {
   return (error) => {
-    if (error instanceof TriedOnFormerQueue) return answer;
+    if (error instanceof TriedOnFormerQueue) return result;
     throw error;
   };
 }
@@ -75,36 +75,45 @@ export function refusalError(reason: RejectionReason, queue: string): KQueueyErr
     case "queue-deleted":
       return queueNotFound(queue);
     case "session-expired":
-      return new KQueueyError("SESSION_EXPIRED", "the session is no longer known: open a new one");
+      return new KQueueyError("SESSION_EXPIRED", "the session has expired: open a new one");
     case "request-id-reused":
       return new TriedOnFormerQueue(queue);
     case "in-flight-limit":
       return new KQueueyError(
         "LIMIT_REACHED",
-        `as many messages of queue ${queue} are in flight as may be: tombstone or release some`,
+        `queue ${queue} has reached its limit of in-flight messages: acknowledge or release some`,
       );
     case "limit-reached":
       return new KQueueyError(
         "LIMIT_REACHED",
-        `queue ${queue}: too many texts, move tasks at once, message groups or deduplication ids`,
+        `queue ${queue} has reached a limit: too many tags or stored attributes, concurrent move tasks, message groups or deduplication ids`,
       );
     case "task-running":
-      return new KQueueyError("TASK_RUNNING", `another task moves the messages of ${queue}`);
+      return new KQueueyError("TASK_RUNNING", `a move task is already running for queue ${queue}`);
     case "task-not-found":
-      return new KQueueyError("TASK_NOT_FOUND", `no such task moves the messages of ${queue}`);
+      return new KQueueyError(
+        "TASK_NOT_FOUND",
+        `queue ${queue} has no running move task with this id`,
+      );
     case "wrong-kind":
       return new KQueueyError(
         "INVALID_ARGUMENT",
-        `queue ${queue} is of the other kind: FIFO queues take messages with a group, and only they do`,
+        `the command does not match the type of queue ${queue}: FIFO queues require FIFO messages with a group id, and standard queues reject them`,
       );
     case "purged-recently":
-      return new KQueueyError("LIMIT_REACHED", `queue ${queue} was purged a moment ago: wait`);
+      return new KQueueyError(
+        "LIMIT_REACHED",
+        `queue ${queue} was purged recently: try again later`,
+      );
     case "not-as-expected":
     case "wrong-state":
     case "wrong-group":
       return new KQueueyError("UNAVAILABLE", `queue ${queue} is being changed: try again`);
     case "malformed":
-      return new KQueueyError("INTERNAL", "the engine could not read a command of this node");
+      return new KQueueyError(
+        "INTERNAL",
+        "the engine could not decode a command created by this node",
+      );
   }
 }
 
@@ -114,6 +123,6 @@ export function queueNotFound(queue: string): KQueueyError {
 }
 
 /** Creates the error for a reply of the wrong kind, which means that the nodes disagree about the protocol. */
-export function unexpected(reply: Answer): KQueueyError {
-  return new KQueueyError("INTERNAL", `the engine answered with "${reply.kind}"`);
+export function unexpected(reply: SuccessReply): KQueueyError {
+  return new KQueueyError("INTERNAL", `unexpected engine reply of kind "${reply.kind}"`);
 }

@@ -39,7 +39,7 @@ export const SETTING_VALUE_BYTES_MAX: number = 16 * 1024;
 export function memorySettings(): ClusterSettings {
   const values = new Map<string, string>();
   const listeners = new Set<() => void>();
-  const tell = (): void => {
+  const notify = (): void => {
     for (const listener of listeners) listener();
   };
   return {
@@ -52,12 +52,12 @@ export function memorySettings(): ClusterSettings {
     put(name, value, only) {
       if (only !== undefined && values.get(name) !== only.from) return Promise.resolve(false);
       values.set(name, value);
-      tell();
+      notify();
       return Promise.resolve(true);
     },
     delete(name) {
       const had = values.delete(name);
-      if (had) tell();
+      if (had) notify();
       return Promise.resolve(had);
     },
     onChange(listener) {

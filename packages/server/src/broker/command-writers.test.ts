@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { CommandWriters } from "./command-writers.ts";
 
-test("a large writer is used again once it was given back, and is empty then", () => {
+test("a recycled large writer is reused and is empty", () => {
   const writers = new CommandWriters();
   const [first, second] = [writers.take(100_000), writers.take(100_000)];
   expect(second).not.toBe(first);
@@ -15,7 +15,7 @@ test("a large writer is used again once it was given back, and is empty then", (
   expect(writers.take(50_000)).not.toBe(first);
 });
 
-test("small writers and more than a few megabytes are not kept", () => {
+test("the pool discards small writers and those beyond its byte limit", () => {
   const writers = new CommandWriters();
   const small = writers.take(300);
   writers.giveBack(small);
@@ -26,7 +26,7 @@ test("small writers and more than a few megabytes are not kept", () => {
   expect(again.filter((each) => large.includes(each))).toHaveLength(2);
 });
 
-test("writers are kept from 16 KiB on, and 64 of them or 8 MiB at most", () => {
+test("the pool keeps writers of at least 16 KiB, up to 64 writers or 8 MiB", () => {
   const half = 4 * 1_048_576;
   const keptOf = (sizes: readonly number[]): number => {
     const writers = new CommandWriters();
@@ -41,7 +41,7 @@ test("writers are kept from 16 KiB on, and 64 of them or 8 MiB at most", () => {
   expect([keptOf([half, half]), keptOf([half, half + 1])]).toEqual([2, 1]);
 });
 
-test("a writer is used again as often as it is given back", () => {
+test("the same writer can be recycled repeatedly", () => {
   const writers = new CommandWriters();
   const only = writers.take(3_000_000);
   for (let times = 0; times < 5; times++) {

@@ -65,7 +65,7 @@ function recordOf(changes: Partial<BodyRecord> = {}): Uint8Array {
 }
 
 /** Returns the record of "hello" with its last byte changed. */
-function damagedRecord(): Uint8Array {
+function corruptRecord(): Uint8Array {
   const bytes = recordOf();
   bytes[bytes.length - 1] = 0x70;
   return bytes;
@@ -88,37 +88,37 @@ function granted(changes: Partial<GrantedOutcome>, records = [recordOf(), record
   return { kind: "granted", grant: { ...two, ...changes }, records, checked: false };
 }
 
-describe("a body that was damaged on its way", () => {
-  const fromPeer: Granted = { kind: "granted", grant, records: [damagedRecord()], checked: false };
+describe("a body corrupted in transit", () => {
+  const fromPeer: Granted = { kind: "granted", grant, records: [corruptRecord()], checked: false };
 
-  test("from another node is given to nobody", () => {
+  test("a corrupt body received from another node is not delivered", () => {
     const delivery = makeDelivery(fromPeer, context);
-    expect(() => delivery.messages).toThrow("a message body is damaged");
-    expect(() => delivery.packed()).toThrow("a message body is damaged");
+    expect(() => delivery.messages).toThrow("a message body is corrupt");
+    expect(() => delivery.packed()).toThrow("a message body is corrupt");
   });
 
-  test("has the whole grant given back, once", () => {
+  test("a corrupt body undoes the whole grant exactly once", () => {
     const log: string[] = [];
-    const noted = { ...context, undo: () => log.push("undo") };
-    const records = [recordOf(), damagedRecord()];
+    const recording = { ...context, undo: () => log.push("undo") };
+    const records = [recordOf(), corruptRecord()];
     for (const read of ["messages", "packed"] as const) {
-      const delivery = makeDelivery(granted({}, records), noted);
-      expect(() => (read === "packed" ? delivery.packed() : delivery.messages)).toThrow("damaged");
+      const delivery = makeDelivery(granted({}, records), recording);
+      expect(() => (read === "packed" ? delivery.packed() : delivery.messages)).toThrow("corrupt");
       delivery.written();
       delivery.undelivered();
     }
     expect(log).toEqual(["undo", "undo"]);
   });
 
-  test("is not looked for where the records were checked already", () => {
+  test("records that were already verified are not checked again", () => {
     const delivery = makeDelivery({ ...fromPeer, checked: true }, context);
     expect(new TextDecoder().decode(delivery.messages[0]?.body)).toBe("hellp");
     expect(delivery.packed()?.bodyBytes).toBe(5);
   });
 });
 
-describe("a grant in columns", () => {
-  test("says the same as its messages", () => {
+describe("the packed form of a grant", () => {
+  test("the packed form has the same content as the individual messages", () => {
     const records = [
       recordOf({ sentAtMs: wallTime(30) }),
       recordOf({ sentAtMs: wallTime(20), body: new Uint8Array(3) }),
@@ -152,10 +152,10 @@ describe("a grant in columns", () => {
   });
 
   test.each([[[8]], [[8, 9, 10]], [[8, 9, 11]], [[8, 10, 11]], [[8, 11, 10]]])(
-    "has the ids of the messages %j, and how long their lease lasts",
+    "the packed form of the sequences %j has the right message ids and remaining lease time",
     (numbers) => {
       const count = numbers.length;
-      const about = {
+      const fields = {
         count,
         grantCount: count,
         sequences: Float64Array.from(numbers),
@@ -167,7 +167,7 @@ describe("a grant in columns", () => {
       const records = numbers.map(() => recordOf());
       const packedAt = (nowMs: number): PackedMessages => {
         const now = { ...context, clusterNow: () => clusterTime(nowMs) };
-        return must(makeDelivery(granted(about, records), now).packed(), "a grant in columns");
+        return must(makeDelivery(granted(fields, records), now).packed(), "a packed grant");
       };
       const ids = numbers.map((number) => messageId(secret, queueId(1), sequence(number)));
       const bytes = ids.flatMap((id) => [...(messageIdBytes(id) ?? [])]);
@@ -178,7 +178,7 @@ describe("a grant in columns", () => {
     },
   );
 
-  test("is there for new grants of bodies alone, of one sender", () => {
+  test("only new, complete grants of plain bodies from one sender can be packed", () => {
     const far = 0x1_0000_0000;
     const others = [
       granted({ count: 0 }),
@@ -199,8 +199,8 @@ describe("a grant in columns", () => {
   });
 });
 
-test("a message that was moved has the id that it had at first, and says where it failed", () => {
-  const about = {
+test("a moved message keeps its original id and reports its source queue and last failure", () => {
+  const fields = {
     originQueues: Float64Array.of(0, 6),
     originSequences: Float64Array.of(0, 77),
     sourceQueues: Float64Array.of(0, 5),
@@ -209,7 +209,7 @@ test("a message that was moved has the id that it had at first, and says where i
     nowMs: clusterTime(900),
   };
   const fifo = { groupId: "g", deduplicationId: "d", bodyMd5: new Uint8Array(16).fill(1) };
-  const { messages } = makeDelivery(granted(about, [recordOf(fifo), recordOf(fifo)]), {
+  const { messages } = makeDelivery(granted(fields, [recordOf(fifo), recordOf(fifo)]), {
     ...context,
     clusterNow: () => undefined,
     nameOf: (queue) => `q${queue}`,
@@ -243,16 +243,16 @@ test("a message that was moved has the id that it had at first, and says where i
   ]);
 });
 
-test("what nobody got to see is given back once, unless another may have seen it", () => {
+test("an undelivered grant is undone once, unless it was written, replayed or empty", () => {
   const log: string[] = [];
-  const noted = {
+  const recording = {
     ...context,
     undo: () => log.push("undo"),
     released: () => log.push("released"),
   };
   const after = (changes: Partial<GrantedOutcome>, isWritten = false): string => {
     log.length = 0;
-    const delivery = makeDelivery(granted(changes), noted);
+    const delivery = makeDelivery(granted(changes), recording);
     if (isWritten) delivery.written();
     delivery.undelivered();
     delivery.undelivered();

@@ -118,7 +118,7 @@ function packMessages(
   for (let i = 0; i < count; i++) {
     const bytes = records[i];
     if (bytes === undefined || !(checked || isIntactBodyRecord(bytes, context.crc32))) {
-      throw new KQueueyError("INTERNAL", "a message body is damaged");
+      throw new KQueueyError("INTERNAL", "a message body is corrupt");
     }
     if (!readPlainRecord(bytes, plain)) return undefined;
     if (i === 0) senderEnd = plain.senderEnd;
@@ -131,7 +131,7 @@ function packMessages(
   }
   const sent = relativeTo(columns.sentAt, count);
   const received = relativeTo(grant.firstReceived, count);
-  const sender = decodeUtf8(first?.subarray(PLAIN_SENDER_START, senderEnd) ?? NOTHING);
+  const sender = decodeUtf8(first?.subarray(PLAIN_SENDER_START, senderEnd) ?? NO_BYTES);
   if (sent === undefined || received === undefined || sender === undefined) return undefined;
   const now = context.clusterNow() ?? grant.nowMs;
   return {
@@ -152,7 +152,7 @@ function packMessages(
   };
 }
 
-const NOTHING: Uint8Array = new Uint8Array(0);
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** A scratch object that is reused for every record and never retained. */
 const plain: PlainRecord = { sentAtMs: 0, senderEnd: 0, bodyStart: 0 };
 
@@ -205,7 +205,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
   for (let i = 0; i < grant.count; i++) {
     const bytes = records[i];
     const record = bytes === undefined ? undefined : read(bytes);
-    if (record === undefined) throw new KQueueyError("INTERNAL", "a message body is damaged");
+    if (record === undefined) throw new KQueueyError("INTERNAL", "a message body is corrupt");
     const source = valueAt(grant.sourceQueues, i);
     const [originQueue, originSequence] = originOf(grant, i);
     const id = messageId(context.secret, originQueue, originSequence);

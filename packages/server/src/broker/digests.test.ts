@@ -3,7 +3,7 @@ import { createHash, createHmac } from "node:crypto";
 import { expect, test } from "vitest";
 import { digestOf, macUnder } from "./digests.ts";
 
-test("digests are the first bytes of what Node gives as buffers", () => {
+test("digestOf and createMac match Node's SHA-256 and HMAC", () => {
   for (let i = 0; i < 100; i++) {
     const text = `orders ü ${i}`;
     const whole = createHash("sha256").update(text).digest();

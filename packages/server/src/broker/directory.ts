@@ -46,10 +46,10 @@ export class Directory {
   /** Returns the queue's attributes from the leader. */
   async attributesAtLeader(
     name: string,
-    place: QueuePlace,
+    location: QueuePlace,
     signal: CallSignal | undefined,
   ): Promise<QueueAttributes> {
-    const view = await this.viewAtLeader(place, signal);
+    const view = await this.viewAtLeader(location, signal);
     if (view === undefined) throw queueNotFound(name);
     return view.attributes;
   }
@@ -67,12 +67,12 @@ export class Directory {
 
   /** Returns the name of a queue from the leader, or undefined if it was deleted. */
   async nameAtLeader(
-    place: QueuePlace,
+    location: QueuePlace,
     signal: CallSignal | undefined,
   ): Promise<string | undefined> {
     // On the leader, the local replica is at least as recent as the response that contained the id.
-    if (this.#engine.replica(CATALOGUE)?.isLeader === true) return this.nameOf(place.queueId);
-    return (await this.viewAtLeader(place, signal))?.name;
+    if (this.#engine.replica(CATALOGUE)?.isLeader === true) return this.nameOf(location.queueId);
+    return (await this.viewAtLeader(location, signal))?.name;
   }
 
   /** Returns the name of a queue from the local replica. */

@@ -17,13 +17,13 @@ const SMALL = 1_024;
 const LARGE = 2_048;
 
 /** `putOff` is a release with a delay. */
-type Settling = "delete" | "release" | "putOff";
+type ReceiptAction = "delete" | "release" | "putOff";
 
 type Step =
   | { readonly kind: "send"; readonly lengths: readonly number[] }
   | { readonly kind: "receive"; readonly most: number }
   /** `which` holds indexes into the list of all leases granted so far. */
-  | { readonly kind: Settling; readonly which: readonly number[] }
+  | { readonly kind: ReceiptAction; readonly which: readonly number[] }
   | { readonly kind: "limit"; readonly bytes: number }
   | { readonly kind: "purge" | "expire" | "wait" | "changeLeader" | "check" };
 
@@ -37,7 +37,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   }),
   fc.record({ kind: fc.constant("receive" as const), most: fc.integer({ min: 1, max: 5 }) }),
   fc.record({
-    kind: fc.constantFrom<Settling[]>("delete", "release", "putOff"),
+    kind: fc.constantFrom<ReceiptAction[]>("delete", "release", "putOff"),
     which: fc.array(fc.nat(20), { minLength: 1, maxLength: 3 }),
   }),
   fc.record({ kind: fc.constant("limit" as const), bytes: fc.constantFrom(SMALL, LARGE) }),
@@ -57,7 +57,7 @@ interface Message {
 
 const AFTER = { delete: "gone", release: "ready", putOff: "delayed" } as const;
 
-class Comparison {
+class ModelComparison {
   readonly #cluster: MemoryCluster;
   readonly #messages: Message[] = [];
   /** All leases granted so far. */
@@ -134,7 +134,7 @@ class Comparison {
     expect(results.map(({ ok }) => ok)).toEqual(lengths.map((length) => length <= this.#bytesMax));
     results.forEach((result, at) => {
       if (!result.ok) return;
-      const body = must(bodies[at], "a result is of a message");
+      const body = must(bodies[at], "each result has a message");
       this.#messages.push({ id: result.messageId, body, state: "ready", lease: -1 });
     });
     expect(new Set(this.#messages.map(({ id }) => id)).size).toBe(this.#messages.length);
@@ -160,10 +160,10 @@ class Comparison {
     }
   }
 
-  async #settle(kind: Settling, which: readonly number[]): Promise<void> {
+  async #settle(kind: ReceiptAction, which: readonly number[]): Promise<void> {
     const numbers = [...new Set(which)].filter((number) => number < this.#leases.length);
     if (numbers.length === 0) return;
-    const leases = numbers.map((number) => must(this.#leases[number], "it was given"));
+    const leases = numbers.map((number) => must(this.#leases[number], "the lease exists"));
     const handles = leases.map(({ handle }) => handle);
     const delayMs = kind === "putOff" ? DELAY_MS : 0;
     const releases = handles.map((receiptHandle) => ({ receiptHandle, delayMs }));
@@ -203,10 +203,10 @@ class Comparison {
 test.each([
   [1, 25],
   [3, 12],
-])("%i nodes do what a plain queue does", async (nodes, numRuns) => {
+])("a cluster of %i nodes behaves like the model queue", async (nodes, numRuns) => {
   await fc.assert(
     fc.asyncProperty(fc.array(steps, { maxLength: 30 }), async (history) => {
-      const comparison = new Comparison(new MemoryCluster({ nodes }));
+      const comparison = new ModelComparison(new MemoryCluster({ nodes }));
       await comparison.begin();
       for (const step of history) await comparison.take(step);
       await comparison.check();

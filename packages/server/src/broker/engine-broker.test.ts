@@ -20,7 +20,7 @@ async function receive(broker: Broker): Promise<ReceivedMessage> {
   return must(messages[0], "a message");
 }
 
-test("a node that starts knows of no leader, says that it starts, and stores nothing", async () => {
+test("a starting node reports no leader and rejects sends as UNAVAILABLE without storing them", async () => {
   const cluster = await setUp();
   const { node } = cluster;
   cluster.crash(node);
@@ -41,12 +41,12 @@ test("a node that starts knows of no leader, says that it starts, and stores not
   expect(await node.broker.clusterStatus(call)).toMatchObject({ leader: 1 });
 });
 
-test("the cluster's secret is read once", async () => {
+test("the cluster secret is cached after the first read", async () => {
   const secret = new ClusterSecret((await setUp()).node.engine);
   expect(secret.get()).toBe(secret.get());
 });
 
-test("a lease that is over is extended only where that is asked for", async () => {
+test("an expired lease is extended only with the revives option", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
   await broker.send(call, "q", [MESSAGE]);
@@ -58,7 +58,7 @@ test("a lease that is over is extended only where that is asked for", async () =
   expect(revived).toEqual([{ ok: true, effective: true }]);
 });
 
-test("a release counts as a receive, unless nobody had begun", async () => {
+test("a released delivery counts as a receive unless notBegun is set", async () => {
   const { broker } = await setUp();
   await broker.send(call, "q", [MESSAGE]);
   const release = async (options?: { readonly notBegun: boolean }): Promise<number> => {

@@ -45,26 +45,26 @@ export interface EngineBrokerOptions extends SendingPorts, ReceivingPorts {
 /** A facade that delegates each call to the class for its subject. */
 export class EngineBroker implements Broker {
   readonly #engine: NodeEngine;
-  readonly #options: EngineBrokerOptions;
+  readonly #deps: EngineBrokerOptions;
   readonly #admin: QueueAdmin;
   readonly #moves: MoveCalls;
-  readonly #sending: Sending;
-  readonly #receiving: Receiving;
-  readonly #settling: Settling;
-  readonly #pausing: Pausing;
-  readonly #looks: LookCalls;
+  readonly #sender: Sending;
+  readonly #receiver: Receiving;
+  readonly #receiptActions: Settling;
+  readonly #pauses: Pausing;
+  readonly #inspector: LookCalls;
 
   constructor(engine: NodeEngine, options: EngineBrokerOptions) {
     this.#engine = engine;
-    this.#options = options;
+    this.#deps = options;
     const calls = new QueueCalls(engine);
-    this.#pausing = new Pausing({ engine, calls }, options);
-    this.#looks = new LookCalls(calls, this.#pausing, options);
-    this.#admin = new QueueAdmin(calls, this.#pausing);
+    this.#pauses = new Pausing({ engine, calls }, options);
+    this.#inspector = new LookCalls(calls, this.#pauses, options);
+    this.#admin = new QueueAdmin(calls, this.#pauses);
     this.#moves = new MoveCalls(calls);
-    this.#sending = new Sending(calls, options);
-    this.#receiving = new Receiving(calls, options);
-    this.#settling = new Settling(calls);
+    this.#sender = new Sending(calls, options);
+    this.#receiver = new Receiving(calls, options);
+    this.#receiptActions = new Settling(calls);
   }
 
   createQueue(
@@ -120,23 +120,23 @@ export class EngineBroker implements Broker {
   }
 
   pauseQueue(context: CallContext, name: string, isPaused: boolean): Promise<boolean> {
-    return this.#pausing.set(context, name, isPaused);
+    return this.#pauses.set(context, name, isPaused);
   }
 
-  peekMessages(...asked: Parameters<Broker["peekMessages"]>): ReturnType<Broker["peekMessages"]> {
-    return this.#looks.peekMessages(...asked);
+  peekMessages(...args: Parameters<Broker["peekMessages"]>): ReturnType<Broker["peekMessages"]> {
+    return this.#inspector.peekMessages(...args);
   }
 
   explainMessage(
-    ...asked: Parameters<Broker["explainMessage"]>
+    ...args: Parameters<Broker["explainMessage"]>
   ): ReturnType<Broker["explainMessage"]> {
-    return this.#looks.explainMessage(...asked);
+    return this.#inspector.explainMessage(...args);
   }
 
   listQueueFigures(
-    ...asked: Parameters<Broker["listQueueFigures"]>
+    ...args: Parameters<Broker["listQueueFigures"]>
   ): ReturnType<Broker["listQueueFigures"]> {
-    return this.#looks.listQueueFigures(...asked);
+    return this.#inspector.listQueueFigures(...args);
   }
 
   startMoveTask(
@@ -164,7 +164,7 @@ export class EngineBroker implements Broker {
     queue: string,
     messages: readonly NewMessage[],
   ): Promise<readonly SendResult[]> {
-    return this.#sending.send(context, queue, messages);
+    return this.#sender.send(context, queue, messages);
   }
 
   sendPacked(
@@ -172,11 +172,11 @@ export class EngineBroker implements Broker {
     queue: string,
     bodies: PackedBodies,
   ): Promise<PackedSent | readonly SendResult[]> {
-    return this.#sending.sendPacked(context, queue, bodies);
+    return this.#sender.sendPacked(context, queue, bodies);
   }
 
   receive(context: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
-    return this.#receiving.receive(context, queue, options);
+    return this.#receiver.receive(context, queue, options);
   }
 
   tombstone(
@@ -184,7 +184,7 @@ export class EngineBroker implements Broker {
     queue: string,
     receiptHandles: readonly string[],
   ): Promise<readonly ReceiptResult[]> {
-    return this.#settling.tombstone(context, queue, receiptHandles);
+    return this.#receiptActions.tombstone(context, queue, receiptHandles);
   }
 
   tombstoneRuns(
@@ -192,7 +192,7 @@ export class EngineBroker implements Broker {
     queue: string,
     runs: readonly ReceiptRun[],
   ): Promise<readonly ReceiptResult[]> {
-    return this.#settling.tombstoneRuns(context, queue, runs);
+    return this.#receiptActions.tombstoneRuns(context, queue, runs);
   }
 
   extend(
@@ -201,7 +201,7 @@ export class EngineBroker implements Broker {
     entries: readonly LeaseExtension[],
     { revives }: { readonly revives: boolean } = { revives: false },
   ): Promise<readonly ReceiptResult[]> {
-    return this.#settling.extend(context, queue, { entries, revives });
+    return this.#receiptActions.extend(context, queue, { entries, revives });
   }
 
   release(
@@ -210,21 +210,21 @@ export class EngineBroker implements Broker {
     entries: readonly { readonly receiptHandle: string; readonly delayMs: number }[],
     options?: { readonly notBegun: boolean },
   ): Promise<readonly ReceiptResult[]> {
-    if (options?.notBegun === true) return this.#settling.giveBack(context, queue, entries);
-    return this.#settling.release(context, queue, entries);
+    if (options?.notBegun === true) return this.#receiptActions.giveBack(context, queue, entries);
+    return this.#receiptActions.release(context, queue, entries);
   }
 
   async clusterStatus(_context: CallContext): Promise<ClusterStatus> {
     const role = this.#engine.replica(CATALOGUE)?.role;
-    const reports = this.#engine.reports(this.#options.monotonicMs());
+    const reports = this.#engine.reports(this.#deps.monotonicMs());
     const addresses = new Map(this.#engine.members.map(({ id, address }) => [id, address]));
     return {
-      clusterId: this.#options.clusterId,
+      clusterId: this.#deps.clusterId,
       leader: role === undefined || role.leader === 0 ? undefined : role.leader,
       term: role?.term ?? 0,
-      pausedQueues: this.#pausing.names,
+      pausedQueues: this.#pauses.names,
       level: this.#engine.replica(CATALOGUE)?.machine.level ?? 1,
-      lastBackup: lastBackup(this.#options.settings),
+      lastBackup: lastBackup(this.#deps.settings),
       nodes: reports.map((report) => ({
         id: report.id,
         role: report.role,
@@ -234,7 +234,7 @@ export class EngineBroker implements Broker {
         healthy: report.healthy,
         conditions: report.conditions ?? [],
         ...readAbout(report.about),
-        zone: zoneOf(this.#options.settings, report.id),
+        zone: zoneOf(this.#deps.settings, report.id),
       })),
     };
   }

@@ -11,7 +11,7 @@ import { differingAttribute } from "./existing-queue.ts";
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 const FAIRNESS = { inFlightMin: 5, inFlightPercent: 20 };
-const LETTERS = { queueId: queueId(9), group: groupId(0), maximumReceives: 3 };
+const DEAD_LETTER = { queueId: queueId(9), group: groupId(0), maximumReceives: 3 };
 
 function viewOf(attributes: QueueAttributeChanges): QueueView {
   return {
@@ -32,14 +32,14 @@ function viewOf(attributes: QueueAttributeChanges): QueueView {
   };
 }
 
-test("a queue that is there already is the one that was asked for, or it says what differs", () => {
-  const standard = viewOf({ delayMs: 7, fairness: FAIRNESS, deadLetter: LETTERS });
+test("differingAttribute names the attribute that differs, or returns undefined if the queue matches", () => {
+  const standard = viewOf({ delayMs: 7, fairness: FAIRNESS, deadLetter: DEAD_LETTER });
   const fifo = viewOf({ fifo: FIFO });
   const differs = (view: QueueView, changes: QueueAttributeChanges): string | undefined =>
     differingAttribute(view, { changes, extra: new Map() });
   const same: [QueueView, QueueAttributeChanges][] = [
     [standard, {}],
-    [standard, { delayMs: 7, fairness: { ...FAIRNESS }, deadLetter: { ...LETTERS } }],
+    [standard, { delayMs: 7, fairness: { ...FAIRNESS }, deadLetter: { ...DEAD_LETTER } }],
     [fifo, { fifo: { ...FIFO } }],
   ];
   expect(same.map(([view, changes]) => differs(view, changes))).toEqual(same.map(() => undefined));
@@ -56,9 +56,9 @@ test("a queue that is there already is the one that was asked for, or it says wh
     [standard, { retentionMs: 1_000 }, "retentionMs"],
     [standard, { maximumMessageBytes: 1 }, "maximumMessageBytes"],
     [standard, { receiveWaitMs: 1 }, "receiveWaitMs"],
-    [standard, { deadLetter: { ...LETTERS, queueId: queueId(8) } }, "deadLetter"],
-    [standard, { deadLetter: { ...LETTERS, maximumReceives: 4 } }, "deadLetter"],
-    [viewOf({}), { deadLetter: LETTERS }, "deadLetter"],
+    [standard, { deadLetter: { ...DEAD_LETTER, queueId: queueId(8) } }, "deadLetter"],
+    [standard, { deadLetter: { ...DEAD_LETTER, maximumReceives: 4 } }, "deadLetter"],
+    [viewOf({}), { deadLetter: DEAD_LETTER }, "deadLetter"],
   ];
   expect(others.map(([view, changes]) => differs(view, changes))).toEqual(
     others.map(([, , attribute]) => attribute),

@@ -13,12 +13,12 @@ export const PLAIN_ATTRIBUTES = [
 /** Returns the first attribute whose requested value differs from the queue's, or undefined if all match. */
 export function differingAttribute(
   { attributes, extra }: QueueView,
-  asked: {
+  requested: {
     readonly changes: QueueAttributeChanges;
     readonly extra: ReadonlyMap<string, string>;
   },
 ): string | undefined {
-  const { fifo, fairness, deadLetter } = asked.changes;
+  const { fifo, fairness, deadLetter } = requested.changes;
   const isSameFifo =
     (attributes.fifo === undefined) === (fifo === undefined) &&
     attributes.fifo?.deduplicationScope === fifo?.deduplicationScope &&
@@ -30,7 +30,7 @@ export function differingAttribute(
       fairness.inFlightPercent === attributes.fairness.inFlightPercent);
   if (!isSameFairness) return "fairness";
   for (const key of PLAIN_ATTRIBUTES) {
-    const value = asked.changes[key];
+    const value = requested.changes[key];
     if (value !== undefined && value !== attributes[key]) return key;
   }
   const isSameDeadLetter =
@@ -38,6 +38,6 @@ export function differingAttribute(
     (deadLetter.queueId === attributes.deadLetter?.queueId &&
       deadLetter.maximumReceives === attributes.deadLetter.maximumReceives);
   if (!isSameDeadLetter) return "deadLetter";
-  for (const [key, text] of asked.extra) if (extra.get(key) !== text) return key;
+  for (const [key, text] of requested.extra) if (extra.get(key) !== text) return key;
   return undefined;
 }

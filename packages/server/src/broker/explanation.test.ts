@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import { explainBy, formatSpan, type Reasons } from "./explanation.ts";
 
-type Seen = NonNullable<Reasons["message"]>;
+type MessageFacts = NonNullable<Reasons["message"]>;
 
-const READY: Seen = {
+const READY: MessageFacts = {
   state: "ready",
   sequence: 7,
   receiveCount: 2,
@@ -12,7 +12,7 @@ const READY: Seen = {
   groupId: undefined,
   lastFailure: undefined,
 };
-const REASONS: Reasons = {
+const FACTS: Reasons = {
   message: READY,
   deadLetterQueue: undefined,
   blocker: undefined,
@@ -25,13 +25,13 @@ const REASONS: Reasons = {
   askedAgoMs: undefined,
 };
 
-function textOf(reasons: Partial<Reasons>, message: Partial<Seen> = {}): string {
-  const { reason, text } = explainBy({ ...REASONS, message: { ...READY, ...message }, ...reasons });
+function textOf(reasons: Partial<Reasons>, message: Partial<MessageFacts> = {}): string {
+  const { reason, text } = explainBy({ ...FACTS, message: { ...READY, ...message }, ...reasons });
   return `${reason}: ${text}`;
 }
 
-describe("why a message isn't delivered", () => {
-  test("is said of one that nobody can have", () => {
+describe("buildExplanation", () => {
+  test("explains a message that is gone, moving, in flight, delayed or dead-lettered", () => {
     expect([
       textOf({ message: undefined }),
       textOf({}, { state: "moving" }),
@@ -42,18 +42,18 @@ describe("why a message isn't delivered", () => {
       textOf({ deadLetterQueue: "dead" }),
       textOf({ deadLetterQueue: "dead" }, { receiveCount: 1, lastFailure: "a time-out" }),
     ]).toEqual([
-      "gone: gone: it was deleted, its retention is over, or it never was in this queue",
-      "moving: on its way to another queue",
+      "gone: gone: it was deleted, its retention period expired, or it was never in this queue",
+      "moving: being moved to another queue",
       "in_flight: leased to a worker for 14 s more, received 2 times so far",
       "in_flight: leased to a worker for less than a second more, received once so far",
       "delayed: delayed for less than a second more",
       "delayed: delayed for 1 s more",
-      "dead_letter: a dead letter in dead, received 2 times without success",
-      "dead_letter: a dead letter in dead, received once without success; it failed with: a time-out",
+      "dead_letter: dead-lettered to dead after being received 2 times",
+      "dead_letter: dead-lettered to dead after being received once; last error: a time-out",
     ]);
   });
 
-  test("is said of one that waits for others", () => {
+  test("explains a ready message that is held back by a pause, a limit or other messages", () => {
     const blocker = { messageId: "x", remainingMs: 2_000 };
     expect([
       textOf({ pausedForMs: 5_000, isFull: true }),
@@ -69,8 +69,8 @@ describe("why a message isn't delivered", () => {
       "paused: the queue has been paused for 5 s: resume it",
       "blocked: its group waits for message x, which is delayed for 2 s more",
       "blocked: group a waits for message x, which is leased to a worker for 2 s more",
-      "full: as many messages of the queue are in flight as a FIFO queue may have",
-      "behind: ready, but group a has much in flight: messages of other groups come first",
+      "full: the queue has reached the in-flight limit of FIFO queues",
+      "behind: ready, but group a has many messages in flight: messages of other groups come first",
       "behind: ready: another message comes first",
       "behind: ready: 1,234 other messages come first",
       "behind: ready: another group comes first",
@@ -78,32 +78,34 @@ describe("why a message isn't delivered", () => {
     ]);
   });
 
-  test("may be that no worker asks", () => {
+  test("the explanation mentions the last receive when no worker is waiting", () => {
     const idle = (askedAgoMs: number | undefined, ahead = 0): string =>
       textOf({ waiting: 0, askedAgoMs, ahead });
     expect([idle(undefined), idle(999), idle(1_000, 1)]).toEqual([
-      "ready: ready: the next receive gets it; no worker has asked since this leader was elected",
-      "ready: ready: the next receive gets it; a worker asked just now",
-      "behind: ready: another message comes first; no worker has asked for 1 s",
+      "ready: ready: the next receive gets it; no worker has called receive since this leader was elected",
+      "ready: ready: the next receive gets it; a worker called receive just now",
+      "behind: ready: another message comes first; no worker has called receive for 1 s",
     ]);
-    expect(textOf({ waiting: 0, isNoisy: true })).toMatch(/first; no worker has asked since/);
+    expect(textOf({ waiting: 0, isNoisy: true })).toMatch(
+      /first; no worker has called receive since/,
+    );
     expect(textOf({})).toBe("ready: ready: the next receive gets it");
   });
 
-  test("comes with what programs need", () => {
+  test("the explanation includes machine-readable fields", () => {
     const blocker = { messageId: "x", state: "in_flight", remainingMs: 2_000 } as const;
-    expect(explainBy({ ...REASONS, blocker })).toMatchObject({
+    expect(explainBy({ ...FACTS, blocker })).toMatchObject({
       remainingMs: 2_000,
       sequence: 7,
       receiveCount: 2,
       blockedBy: "x",
     });
-    expect(explainBy({ ...REASONS, blocker, pausedForMs: 1 }).blockedBy).toBeUndefined();
-    expect(explainBy({ ...REASONS, message: undefined })).toMatchObject({ receiveCount: 0 });
+    expect(explainBy({ ...FACTS, blocker, pausedForMs: 1 }).blockedBy).toBeUndefined();
+    expect(explainBy({ ...FACTS, message: undefined })).toMatchObject({ receiveCount: 0 });
   });
 });
 
-test("a span is told in two units at most", () => {
+test("a duration is formatted with at most two units", () => {
   const spans = [
     -5, 0, 499, 500, 59_499, 60_000, 61_000, 250_000, 3_600_000, 11_100_000, 86_399_499,
   ];

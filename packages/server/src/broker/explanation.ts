@@ -34,12 +34,14 @@ export interface Reasons {
   readonly askedAgoMs: number | undefined;
 }
 
-type Verdict = Pick<Explanation, "reason" | "text"> & { readonly remainingMs?: number | undefined };
+type Diagnosis = Pick<Explanation, "reason" | "text"> & {
+  readonly remainingMs?: number | undefined;
+};
 
 /** Picks the most relevant reason and describes it. */
-export function explainBy(reasons: Reasons): Explanation {
-  const { message, blocker, deadLetterQueue } = reasons;
-  const { reason, text, remainingMs } = judge(reasons);
+export function explainBy(facts: Reasons): Explanation {
+  const { message, blocker, deadLetterQueue } = facts;
+  const { reason, text, remainingMs } = diagnose(facts);
   return {
     reason,
     text,
@@ -51,31 +53,32 @@ export function explainBy(reasons: Reasons): Explanation {
   };
 }
 
-function judge(reasons: Reasons): Verdict {
-  const { message, deadLetterQueue } = reasons;
+function diagnose(facts: Reasons): Diagnosis {
+  const { message, deadLetterQueue } = facts;
   if (message === undefined) {
-    const text = "gone: it was deleted, its retention is over, or it never was in this queue";
+    const text =
+      "gone: it was deleted, its retention period expired, or it was never in this queue";
     return { reason: "gone", text };
   }
   const { state, receiveCount, remainingMs } = message;
   if (deadLetterQueue !== undefined) {
-    const why = message.lastFailure === undefined ? "" : `; it failed with: ${message.lastFailure}`;
-    const text = `a dead letter in ${deadLetterQueue}, received ${times(receiveCount)} without success${why}`;
+    const why = message.lastFailure === undefined ? "" : `; last error: ${message.lastFailure}`;
+    const text = `dead-lettered to ${deadLetterQueue} after being received ${times(receiveCount)}${why}`;
     return { reason: "dead_letter", text };
   }
-  if (state === "moving") return { reason: state, text: "on its way to another queue" };
+  if (state === "moving") return { reason: state, text: "being moved to another queue" };
   if (state === "in_flight") {
-    const text = `leased to a worker for ${lasting(remainingMs)}, received ${times(receiveCount)} so far`;
+    const text = `leased to a worker for ${formatRemaining(remainingMs)}, received ${times(receiveCount)} so far`;
     return { reason: state, text, remainingMs };
   }
   if (state === "delayed") {
-    return { reason: state, text: `delayed for ${lasting(remainingMs)}`, remainingMs };
+    return { reason: state, text: `delayed for ${formatRemaining(remainingMs)}`, remainingMs };
   }
-  return judgeReady(reasons, message.groupId);
+  return diagnoseReady(facts, message.groupId);
 }
 
-function judgeReady(reasons: Reasons, groupId: string | undefined): Verdict {
-  const { blocker, pausedForMs, ahead, isFull, waiting } = reasons;
+function diagnoseReady(facts: Reasons, groupId: string | undefined): Diagnosis {
+  const { blocker, pausedForMs, ahead, isFull, waiting } = facts;
   if (pausedForMs !== undefined) {
     const text = `the queue has been paused for ${formatSpan(pausedForMs)}: resume it`;
     return { reason: "paused", text };
@@ -84,20 +87,21 @@ function judgeReady(reasons: Reasons, groupId: string | undefined): Verdict {
   if (blocker !== undefined) {
     const { messageId, remainingMs } = blocker;
     const how = blocker.state === "delayed" ? "delayed" : "leased to a worker";
-    const text = `${group} waits for message ${messageId}, which is ${how} for ${lasting(remainingMs)}`;
+    const text = `${group} waits for message ${messageId}, which is ${how} for ${formatRemaining(remainingMs)}`;
     return { reason: "blocked", text, remainingMs };
   }
   if (isFull) {
-    const text = "as many messages of the queue are in flight as a FIFO queue may have";
+    const text = "the queue has reached the in-flight limit of FIFO queues";
     return { reason: "full", text };
   }
-  const asked = waiting > 0 ? "" : `; ${whenAsked(reasons.askedAgoMs)}`;
-  if (reasons.isNoisy) {
-    const text = `ready, but ${group} has much in flight: messages of other groups come first${asked}`;
+  const lastReceive = waiting > 0 ? "" : `; ${describeLastReceive(facts.askedAgoMs)}`;
+  if (facts.isNoisy) {
+    const text = `ready, but ${group} has many messages in flight: messages of other groups come first${lastReceive}`;
     return { reason: "behind", text };
   }
-  if (ahead === 0) return { reason: "ready", text: `ready: the next receive gets it${asked}` };
-  return { reason: "behind", text: `ready: ${formatAhead(reasons)} first${asked}` };
+  if (ahead === 0)
+    return { reason: "ready", text: `ready: the next receive gets it${lastReceive}` };
+  return { reason: "behind", text: `ready: ${formatAhead(facts)} first${lastReceive}` };
 }
 
 function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
@@ -107,13 +111,13 @@ function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
 }
 
 /** Describes the most recent receive. The most common problem is that no worker is running. */
-function whenAsked(agoMs: number | undefined): string {
-  if (agoMs === undefined) return "no worker has asked since this leader was elected";
-  if (agoMs < 1_000) return "a worker asked just now";
-  return `no worker has asked for ${formatSpan(agoMs)}`;
+function describeLastReceive(agoMs: number | undefined): string {
+  if (agoMs === undefined) return "no worker has called receive since this leader was elected";
+  if (agoMs < 1_000) return "a worker called receive just now";
+  return `no worker has called receive for ${formatSpan(agoMs)}`;
 }
 
-function lasting(ms: number | undefined): string {
+function formatRemaining(ms: number | undefined): string {
   return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatSpan(ms)} more`;
 }
 

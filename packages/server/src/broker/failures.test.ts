@@ -20,7 +20,7 @@ async function failOn(
   return message?.lastFailure;
 }
 
-test("the next worker reads why the one before it failed, and so does the dead-letter queue", async () => {
+test("a failure reason is passed to the next worker and to the dead-letter queue", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   cluster.advance(1_000);
   const { leader, follower } = cluster;
@@ -35,13 +35,13 @@ test("the next worker reads why the one before it failed, and so does the dead-l
   expect(await failOn(broker, "q", {})).toBe("ü".repeat(128));
   expect(await failOn(broker, "q", { failure: "no such order", isFinal: true })).toBeUndefined();
   cluster.advance(200);
-  const letters = await follower.broker.receive(call, "dead", { maxMessages: 10 });
-  expect(letters.messages).toMatchObject([
+  const deadLetters = await follower.broker.receive(call, "dead", { maxMessages: 10 });
+  expect(deadLetters.messages).toMatchObject([
     { lastFailure: "no such order", deadLetterSource: "q", receiveCount: 5 },
   ]);
 });
 
-test("where no dead letters are kept a final failure comes back, with its reason", async () => {
+test("without a dead-letter queue, a permanently failed message is redelivered with its reason", async () => {
   const { broker } = new MemoryCluster();
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   await broker.send(call, "q", [{ body: encodeUtf8("order 7"), attributes: [] }]);

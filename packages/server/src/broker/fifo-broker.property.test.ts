@@ -56,7 +56,7 @@ interface Message {
   untilMs: number;
 }
 
-class Comparison {
+class ModelComparison {
   readonly #cluster: MemoryCluster;
   /** The queued messages of each group, in order. */
   readonly #groups: Message[][] = Array.from({ length: GROUPS }, () => []);
@@ -172,10 +172,10 @@ class Comparison {
 test.each([
   [1, 40],
   [3, 8],
-])("a FIFO queue of %i nodes does what lists do", async (nodes, numRuns) => {
+])("a FIFO queue on %i nodes behaves like the model", async (nodes, numRuns) => {
   await fc.assert(
     fc.asyncProperty(fc.array(steps, { maxLength: 40 }), async (history) => {
-      const comparison = new Comparison(new MemoryCluster({ nodes }));
+      const comparison = new ModelComparison(new MemoryCluster({ nodes }));
       await comparison.begin();
       for (const step of history) await comparison.take(step);
     }),

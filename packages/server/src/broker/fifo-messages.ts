@@ -21,7 +21,9 @@ export function fifoRefusal(
       return invalid(NO_DEDUPLICATION_ID);
     }
     if (delayMs !== undefined && delayMs > 0) {
-      return invalid("a message of a FIFO queue has no delay of its own: set the queue's");
+      return invalid(
+        "FIFO queues do not support per-message delays: set the delay on the queue instead",
+      );
     }
   }
   return undefined;

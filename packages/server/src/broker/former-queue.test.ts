@@ -13,7 +13,7 @@ function messageOf(text: string): { readonly body: Uint8Array; readonly attribut
   return { body: encodeUtf8(text), attributes: [] };
 }
 
-async function remake(broker: Broker): Promise<void> {
+async function recreate(broker: Broker): Promise<void> {
   await broker.deleteQueue(call, "q");
   await broker.createQueue(call, "q", PLAIN);
 }
@@ -34,7 +34,7 @@ async function setUp(): Promise<Broker> {
   return broker;
 }
 
-test("a message is in the queue once, however often it is sent again", async () => {
+test("a send retried after the queue was recreated is stored exactly once in the new queue", async () => {
   const broker = await setUp();
   const bodies = { bytes: encodeUtf8("b"), lengths: Uint32Array.of(1) };
   const packed = { ...retried, requestId: "p" };
@@ -43,14 +43,14 @@ test("a message is in the queue once, however often it is sent again", async () 
     await broker.sendPacked(packed, "q", bodies),
   ];
   const [before] = await send();
-  await remake(broker);
+  await recreate(broker);
   const [after] = await send();
   expect(after).not.toEqual(before);
   expect((await send())[0]).toEqual(after);
   expect(await receive(broker)).toEqual(["a", "b"]);
 });
 
-test("a message that the new queue does not take is refused for that", async () => {
+test("a retried send is validated against the limits of the new queue", async () => {
   const broker = await setUp();
   const large = messageOf("a".repeat(2_000));
   await broker.send(retried, "q", [large]);
@@ -61,43 +61,43 @@ test("a message that the new queue does not take is refused for that", async () 
   ]);
 });
 
-test("a receive gets messages of the new queue", async () => {
+test("a retried receive gets messages from the new queue", async () => {
   const broker = await setUp();
   await broker.send(call, "q", [messageOf("old")]);
   expect(await receive(broker, retried)).toEqual(["old"]);
-  await remake(broker);
+  await recreate(broker);
   await broker.send(call, "q", [messageOf("new")]);
   expect(await receive(broker, retried)).toEqual(["new"]);
 });
 
-test("what was done to the former queue is a success, and not done to the new one", async () => {
+test("a retried admin call reports its original success and is not applied to the new queue", async () => {
   const broker = await setUp();
   await broker.createQueue(call, "other", PLAIN);
   const options = { destination: "other" };
   const change = { name: "Policy", from: "", to: "all" };
-  const ask = async (): Promise<unknown[]> => [
+  const runCalls = async (): Promise<unknown[]> => [
     await broker.purgeQueue(retried, "q", { intervalMs: 60_000 }),
     await broker.setQueueAttributes(retried, "q", { attributes: { delayMs: 5_000 }, extra: {} }),
     await broker.replaceText(retried, "q", change),
     await broker.startMoveTask(retried, "q", options),
   ];
-  const first = await ask();
-  await remake(broker);
+  const first = await runCalls();
+  await recreate(broker);
   await broker.send(call, "q", [messageOf("new")]);
-  expect(await ask()).toEqual(first);
+  expect(await runCalls()).toEqual(first);
   const { available, attributes, extra } = await broker.describeQueue(call, "q");
   expect([available, attributes.delayMs, extra["Policy"]]).toEqual([1, 0, undefined]);
   expect(await broker.listMoveTasks(call, "q")).toEqual([]);
 });
 
-test("the end of a task of the former queue is none of the new one's", async () => {
+test("a retried cancellation of the old queue's move task fails with TASK_NOT_FOUND", async () => {
   const broker = await setUp();
   await broker.createQueue(call, "other", PLAIN);
   await broker.send(call, "q", [messageOf("a"), messageOf("b")]);
   const options = { destination: "other", messagesPerSecond: 1 };
   const { taskId } = await broker.startMoveTask(call, "q", options);
   await broker.cancelMoveTask(retried, "q", taskId);
-  await remake(broker);
+  await recreate(broker);
   await expect(broker.cancelMoveTask(retried, "q", taskId)).rejects.toMatchObject({
     code: "TASK_NOT_FOUND",
   });

@@ -9,7 +9,7 @@ export const KEPT_NAMES = "kqueuey.destinations";
 /** Equal to the number of move tasks that a queue retains. */
 const NAMES_MAX = 10;
 
-type Kept = readonly (readonly [number, string])[];
+type DestinationNames = readonly (readonly [number, string])[];
 
 /** Returns the attribute value with the given destination appended as the newest entry. */
 export function keepName(text: string, queueId: QueueId, name: string): string {
@@ -22,7 +22,7 @@ export function keptName(text: string, queueId: QueueId): string | undefined {
   return read(text).find(([id]) => id === queueId)?.[1];
 }
 
-function read(text: string): Kept {
+function read(text: string): DestinationNames {
   const value: unknown = text === "" ? [] : JSON.parse(text);
   return Array.isArray(value) ? value.filter(isPair) : [];
 }

@@ -12,7 +12,7 @@ function message(text: string, key?: string): NewMessage {
   return { body, attributes: [], ...(key === undefined ? {} : { deduplicationId: key }) };
 }
 
-test("the same key is one message, whoever sends it, alone or among others", async () => {
+test("messages with the same deduplication key are stored once, across senders and within a batch", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
   await leader.broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
@@ -35,7 +35,7 @@ test("the same key is one message, whoever sends it, alone or among others", asy
   expect(new Set(ids).size).toBe(4);
 });
 
-test("another queue's key is another one, also of a queue with the same name", async () => {
+test("deduplication keys do not carry over to a recreated queue", async () => {
   const { broker } = new MemoryCluster();
   for (let times = 0; times < 2; times++) {
     await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });

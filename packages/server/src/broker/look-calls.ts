@@ -39,9 +39,9 @@ const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   all: "all",
   dead_letters: "all",
 };
-const NOTHING: Uint8Array = new Uint8Array(0);
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-type Answer<Kind extends LookAnswer["kind"]> = Extract<LookAnswer, { kind: Kind }>;
+type ResponseOf<Kind extends LookAnswer["kind"]> = Extract<LookAnswer, { kind: Kind }>;
 
 /** The clocks that `Inspector` reads. */
 export interface LookPorts {
@@ -52,51 +52,54 @@ export interface LookPorts {
 /** Serves peek, explain and queue statistics. */
 export class LookCalls implements Looking {
   readonly #calls: QueueCalls;
-  readonly #pausing: Pausing;
+  readonly #pauses: Pausing;
   readonly #ports: LookPorts;
 
-  constructor(calls: QueueCalls, pausing: Pausing, ports: LookPorts) {
+  constructor(calls: QueueCalls, pauses: Pausing, ports: LookPorts) {
     this.#calls = calls;
-    this.#pausing = pausing;
+    this.#pauses = pauses;
     this.#ports = ports;
   }
 
   async peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
     const { state, ...rest } = query;
-    const from = state === "dead_letters" ? await this.#lettersOf(context, queue) : queue;
-    return this.#calls.onQueue(context, from, async (place) => {
-      const { queueId } = place;
+    const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
+    return this.#calls.onQueue(context, from, async (location) => {
+      const { queueId } = location;
       const question = { kind: "peek", queueId, order: ORDERS[state], ...rest } as const;
-      const answer = await this.#ask(context, place, question);
-      if (answer.kind !== "peeked") throw wrongAnswer(answer, from);
+      const response = await this.#query(context, location, question);
+      if (response.kind !== "peeked") throw unexpectedResponse(response, from);
       const messages = await Promise.all(
-        answer.messages.map((seen) => this.#shown(context, place, seen)),
+        response.messages.map((seen) => this.#toPeekedMessage(context, location, seen)),
       );
-      return { messages, nextAfter: answer.nextAfter, queue: from };
+      return { messages, nextAfter: response.nextAfter, queue: from };
     });
   }
 
   explainMessage(context: CallContext, queue: string, id: string): Promise<Explanation> {
     const bytes = messageIdBytes(id);
     if (bytes === undefined) {
-      const text = `"${id.slice(0, 100)}" is no message id: it must be a UUID, as send and peek tell it`;
+      const text = `"${id.slice(0, 100)}" is not a message id: expected a UUID as returned by send or peek`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    return this.#calls.onQueue(context, queue, async (place) => {
-      const { queueId, group } = place;
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const { queueId, group } = location;
       const question = { kind: "explain", queueId, id: bytes } as const;
-      const answer = await this.#ask(context, place, question);
-      if (answer.kind !== "explained") throw wrongAnswer(answer, queue);
-      const { message: seen, blocker, waiting, askedAgoMs } = answer;
-      const { deadLetterQueue: letters, ...why } = answer.why;
-      const pausedAtMs = this.#pausing.pausedAtMs(queueId);
+      const response = await this.#query(context, location, question);
+      if (response.kind !== "explained") throw unexpectedResponse(response, queue);
+      const { message: seen, blocker, waiting, askedAgoMs } = response;
+      const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
+      const pausedAtMs = this.#pauses.pausedAtMs(queueId);
       return explainBy({
         ...why,
-        message: seen && (await this.#shown(context, place, seen)),
-        blocker: blocker && this.#named(group, blocker),
+        message: seen && (await this.#toPeekedMessage(context, location, seen)),
+        blocker: blocker && this.#summarize(group, blocker),
         deadLetterQueue:
-          letters &&
-          (await this.#calls.directory.nameAtLeader({ group, queueId: letters }, context.signal)),
+          deadLetterQueueId &&
+          (await this.#calls.directory.nameAtLeader(
+            { group, queueId: deadLetterQueueId },
+            context.signal,
+          )),
         pausedForMs: pausedAtMs && this.#ports.wallMs() - pausedAtMs,
         waiting,
         askedAgoMs,
@@ -111,10 +114,10 @@ export class LookCalls implements Looking {
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     const question = { ...query, kind: "figures", sort, names: query.queues } as const;
-    const answer = await this.#ask(context, { group: CATALOGUE }, question);
-    if (answer.kind !== "figures") throw wrongAnswer(answer, "");
+    const response = await this.#query(context, { group: CATALOGUE }, question);
+    if (response.kind !== "figures") throw unexpectedResponse(response, "");
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
-    const figuresOf = (
+    const statsOf = (
       seen: Omit<SeenQueue, "id" | "name" | "deadLetterQueue">,
     ): Omit<QueueFigures, "queue"> => ({
       available: seen.available,
@@ -129,22 +132,22 @@ export class LookCalls implements Looking {
       isPaused: false,
     });
     return {
-      queues: answer.queues.map((seen) => ({
+      queues: response.queues.map((seen) => ({
         queue: seen.name,
-        ...figuresOf(seen),
-        isPaused: this.#pausing.pausedAtMs(seen.id) !== undefined,
+        ...statsOf(seen),
+        isPaused: this.#pauses.pausedAtMs(seen.id) !== undefined,
         deadLetterQueue:
           seen.deadLetterQueue === 0
             ? undefined
             : this.#calls.directory.nameOf(seen.deadLetterQueue),
       })),
-      total: { queue: "", ...figuresOf(answer.total) },
-      found: answer.found,
-      queueCount: answer.queueCount,
+      total: { queue: "", ...statsOf(response.total) },
+      found: response.found,
+      queueCount: response.queueCount,
     };
   }
 
-  async #ask(
+  async #query(
     context: CallContext,
     { group }: Pick<QueuePlace, "group">,
     question: LookQuestion,
@@ -156,18 +159,18 @@ export class LookCalls implements Looking {
   }
 
   /** Returns the name of the queue's dead-letter queue. */
-  #lettersOf(context: CallContext, queue: string): Promise<string> {
-    return this.#calls.onQueue(context, queue, async (place) => {
+  #deadLetterQueueOf(context: CallContext, queue: string): Promise<string> {
+    return this.#calls.onQueue(context, queue, async (location) => {
       const { directory } = this.#calls;
-      const { deadLetter } = await directory.attributesAtLeader(queue, place, context.signal);
+      const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
       const name = deadLetter && (await directory.nameAtLeader(deadLetter, context.signal));
       if (name !== undefined) return name;
-      const text = `queue ${queue} has no dead-letter queue: messages that fail come again until retention is over`;
+      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered until their retention period expires`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     });
   }
 
-  async #shown(
+  async #toPeekedMessage(
     context: CallContext,
     { group }: QueuePlace,
     { view, record, bodyLength }: SeenMessage,
@@ -176,9 +179,9 @@ export class LookCalls implements Looking {
     const { directory } = this.#calls;
     const source = view.sourceQueue;
     return {
-      ...this.#named(group, view),
+      ...this.#summarize(group, view),
       sequence: view.sequence,
-      body: read?.body ?? NOTHING,
+      body: read?.body ?? NO_BYTES,
       bodyLength,
       attributes: read?.attributes ?? [],
       traceHeader: read?.traceHeader,
@@ -196,7 +199,7 @@ export class LookCalls implements Looking {
   }
 
   /** Returns a message's id, its state and the time left in that state. */
-  #named(
+  #summarize(
     group: GroupId,
     view: SeenMessage["view"],
   ): Pick<PeekedMessage, "messageId" | "state" | "remainingMs"> {
@@ -216,7 +219,7 @@ export class LookCalls implements Looking {
   }
 }
 
-function wrongAnswer(answer: Answer<LookAnswer["kind"]>, queue: string): KQueueyError {
-  if (answer.kind === "no-queue") return queueNotFound(queue);
-  return new KQueueyError("INTERNAL", `a look was answered with "${answer.kind}"`);
+function unexpectedResponse(response: ResponseOf<LookAnswer["kind"]>, queue: string): KQueueyError {
+  if (response.kind === "no-queue") return queueNotFound(queue);
+  return new KQueueyError("INTERNAL", `unexpected inspect response of kind "${response.kind}"`);
 }
