@@ -11,9 +11,9 @@ import { until } from "../harness/condition.ts";
 import { layCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
-import { prepared, run as runTool, works } from "../sdk/tool-chain.ts";
+import { requireTool } from "../tools/cache.ts";
+import { TOOLS } from "../tools/catalogue.ts";
 
-const GATEWAY = "github.com/versity/versitygw/cmd/versitygw@v1.8.0";
 const HOURS_MS = 43_200_000;
 const ATTRIBUTES = {
   visibilityTimeoutMs: HOURS_MS,
@@ -104,26 +104,15 @@ async function restore(place: readonly string[], nodes: number, env = {}) {
 let source: Cluster;
 let held: Held;
 let at: readonly string[] = [];
-let gateway: Awaited<ReturnType<typeof prepared>>;
-
-/** A server with the API of S3. */
-async function prepareGateway(): ReturnType<typeof prepared> {
-  if (!(await works("go", "version"))) return { why: "go is not on this machine" };
-  return prepared("versitygw", GATEWAY, (bin) =>
-    runTool("go", ["install", GATEWAY], { env: { GOBIN: bin, GOTOOLCHAIN: "local" } }),
-  );
-}
 
 beforeAll(async () => {
-  // First, since it may take minutes: after five, a deduplication id that was sent may be sent again.
-  gateway = await prepareGateway();
   source = await layOut({ nodes: 2 });
   source.startAll();
   await source.leader();
   await using client = createClient({ endpoints: source.endpoints });
   held = await fill(client);
   at = ["--endpoint", source.endpoints.join(",")];
-}, 400_000);
+});
 
 afterAll(() => source.stop());
 
@@ -134,8 +123,8 @@ test("a folder gives all of it to a cluster of another size", async () => {
 });
 
 test("so does a bucket", async ({ skip }) => {
-  if ("why" in gateway) return skip(gateway.why);
-  const { url, env } = await startStore(join(gateway.folder, "versitygw"), source.folder);
+  const minio = join(requireTool(TOOLS.minio, skip), "env", "bin", "minio");
+  const { url, env } = await startStore(minio, source.folder);
   const place = ["s3://backups/queues", "--s3-endpoint", url];
   await kqueuey(["backup", ...place, ...at], env);
   await kqueuey(["backup", ...place, ...at, "--retain", "1"], env);
@@ -159,22 +148,24 @@ async function startStore(
 ): Promise<{ readonly url: string; readonly env: Readonly<Record<string, string>> }> {
   const [port = 0] = await freePorts(1);
   const root = join(folder, "buckets");
-  for (const each of [join(root, "backups"), join(folder, "sidecar")]) {
-    mkdirSync(each, { recursive: true });
-  }
+  // MinIO treats an existing top-level folder as a bucket.
+  mkdirSync(join(root, "backups"), { recursive: true });
   const keys = { id: "test", secret: "test-secret" };
-  const server = spawn(
-    program,
-    [
-      ...["--port", `127.0.0.1:${port}`, "--access", keys.id, "--secret", keys.secret, "--quiet"],
-      ...["posix", "--sidecar", join(folder, "sidecar"), root],
-    ],
-    { stdio: "ignore" },
-  );
-  onTestFinished(() => void server.kill());
+  const server = spawn(program, ["server", root, "--address", `127.0.0.1:${port}`, "--quiet"], {
+    stdio: "ignore",
+    env: {
+      HOME: folder,
+      MINIO_ROOT_USER: keys.id,
+      MINIO_ROOT_PASSWORD: keys.secret,
+      MINIO_BROWSER: "off",
+      MINIO_UPDATE: "off",
+      // Allows the data to be on the root disk.
+      MINIO_CI_CD: "on",
+    },
+  });
+  onTestFinished(() => void server.kill("SIGKILL"));
   const url = `http://127.0.0.1:${port}`;
-  const answers = async (): Promise<boolean> => (await fetch(url)).status > 0;
-  await until(answers, { what: "the store" });
+  await until(async () => (await fetch(`${url}/minio/health/cluster`)).ok, { what: "MinIO" });
   const env = {
     AWS_ACCESS_KEY_ID: keys.id,
     AWS_SECRET_ACCESS_KEY: keys.secret,

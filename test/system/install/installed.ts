@@ -3,12 +3,12 @@ import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type RunResult, run } from "../sdk/tool-chain.ts";
+import { type RunResult, run } from "../tools/run.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../../..", import.meta.url));
 
 /** Where programs of this repository's own installation are: compilers and runners that need no registry here. */
-export const TOOLS: string = join(ROOT, "node_modules");
+export const NODE_MODULES: string = join(ROOT, "node_modules");
 
 /** A project of a user's with both packages in it. */
 export interface Project {

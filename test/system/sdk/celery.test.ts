@@ -1,27 +1,27 @@
 /** Celery of today, which polls with an HTTP client of its own that signs for itself, over its SQS transport. */
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../harness/condition.ts";
+import { requireTool } from "../tools/cache.ts";
+import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { clientEnv, startProgram, startSigningCluster } from "./errand.ts";
-import { pythonWith } from "./python.ts";
-import { folderOf } from "./tool-chain.ts";
 
 const TASKS = 500;
 
 test("Celery works off 500 tasks while the leader is killed", { timeout: 400_000 }, async ({
   skip,
 }) => {
-  const python = await pythonWith("celery", ["celery[sqs]==5.7.0"]);
-  if (!python.ok) return skip(python.why);
+  const python = join(requireTool(TOOLS.celery, skip), "bin", "python");
   const cluster = await startSigningCluster();
   const leader = await cluster.leader();
   const env = {
     ...clientEnv(cluster.url(cluster.otherThan(leader))),
     PYTHONDONTWRITEBYTECODE: "1",
   };
-  const cwd = folderOf("python");
+  const cwd = sourceFolder("sdk/python");
   const worker = startProgram(
     [
-      ...python.command,
+      python,
       ...["-m", "celery", "-A", "celery_app", "worker"],
       ...["--pool", "solo", "--without-gossip", "--without-mingle", "--without-heartbeat"],
       ...["--loglevel", "warning"],
@@ -29,7 +29,7 @@ test("Celery works off 500 tasks while the leader is killed", { timeout: 400_000
     { cwd, env },
   );
   const send = async (from: number, to: number): Promise<void> => {
-    const command = [...python.command, "celery_send.py", String(from), String(to)];
+    const command = [python, "celery_send.py", String(from), String(to)];
     const sender = startProgram(command, { cwd, env });
     expect({ code: await sender.ended(), output: sender.output }).toMatchObject({ code: 0 });
   };

@@ -8,12 +8,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFailed, onTestFinished } from "vitest";
+import { afterAll, expect, onTestFailed, onTestFinished } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { ClientProgram } from "./client-program.ts";
-import { prepared } from "./tool-chain.ts";
 
 /** What AWS's documentation signs its examples with. */
 export const CREDENTIALS: { readonly accessKeyId: string; readonly secretAccessKey: string } = {
@@ -41,16 +40,20 @@ function keyFlags(key: string): string[] {
   return ["--auth", "keys", "--access-keys-file", file];
 }
 
-/** A folder with certificates of nodes 1 to 3, made once a month, and with `ca.crt`, which signed them. */
+let certificateFolder: string | undefined;
+
+afterAll(() => {
+  if (certificateFolder !== undefined) rmSync(certificateFolder, { recursive: true, force: true });
+});
+
+/** Returns a folder with certificates for nodes 1 to 3 and their CA in `ca.crt`. It is created once per test file. */
 export async function certificates(): Promise<string> {
-  const month = new Date().toISOString().slice(0, 7);
-  const made = await prepared("certificates", month, async (folder) => {
-    const program = new Program(["certs", "--out", folder]);
-    const { code } = await program.ended();
-    return { ok: code === 0, output: program.output };
-  });
-  if ("why" in made) throw new Error(made.why);
-  return made.folder;
+  if (certificateFolder === undefined) {
+    certificateFolder = mkdtempSync(join(tmpdir(), "kqueuey-certificates-"));
+    const program = new Program(["certs", "--out", certificateFolder]);
+    expect((await program.ended()).code, program.output).toBe(0);
+  }
+  return certificateFolder;
 }
 
 /** The environment in which every SDK finds the credentials, and nothing of this machine's own. */

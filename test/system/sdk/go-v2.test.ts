@@ -1,22 +1,11 @@
-/** The AWS SDK for Go v2, which checks the digests of bodies and of attributes by itself. */
+/** The AWS SDK for Go v2, which verifies the digests of bodies and attributes itself. */
 import { join } from "node:path";
 import { test } from "vitest";
+import { requireTool } from "../tools/cache.ts";
+import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { runErrand } from "./errand.ts";
-import { folderOf, prepared, run, sourceOf, works } from "./tool-chain.ts";
 
-const cwd = folderOf("go");
-
-test("the Go SDK v2 runs its errand while the leader is killed", { timeout: 400_000 }, async ({
-  skip,
-}) => {
-  if (!(await works("go", "version"))) return skip("go is not on this machine");
-  const built = await prepared("go", sourceOf(cwd), (folder) =>
-    // The tool chain that is here must do: none is fetched.
-    run("go", ["build", "-mod=readonly", "-o", join(folder, "errand"), "."], {
-      cwd,
-      env: { GOTOOLCHAIN: "local", GOFLAGS: "-buildvcs=false" },
-    }),
-  );
-  if ("why" in built) return skip(built.why);
-  await runErrand([join(built.folder, "errand")], { cwd, killLeader: true });
+test("the Go SDK v2 completes the scenario while the leader is killed", async ({ skip }) => {
+  const program = join(requireTool(TOOLS.goClient, skip), "client");
+  await runErrand([program], { cwd: sourceFolder("sdk/go"), killLeader: true });
 });

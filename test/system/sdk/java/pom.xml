@@ -17,7 +17,7 @@
     </dependency>
   </dependencies>
   <build>
-    <directory>${errand.build}</directory>
+    <directory>${client.build}</directory>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>

@@ -12,8 +12,8 @@ import (
 
 type object = map[string]any
 
-// writeSchemas makes a JSON schema of each kind that the files describe, where kubeconform looks for it: the OpenAPI
-// documents (version 3) of Kubernetes itself, and the definitions of other kinds.
+// writeSchemas writes one JSON schema for each kind, under the name that kubeconform expects. The files are OpenAPI v3
+// documents of Kubernetes itself, or custom resource definitions.
 func writeSchemas(folder string, files []string) error {
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -59,7 +59,7 @@ func writeDefined(folder string, document object) error {
 	for _, each := range versions {
 		version := each.(object)
 		schema := at(at(version, "schema"), "openAPIV3Schema")
-		// What every object has, and definitions leave to the server.
+		// Every object has metadata, but custom resource definitions leave it out.
 		at(schema, "properties")["metadata"] = object{"type": "object"}
 		if err := write(folder, at(spec, "names")["kind"], spec["group"], version["name"], schema); err != nil {
 			return err
@@ -81,7 +81,7 @@ func write(folder string, kind, group, version any, schema object) error {
 	return os.WriteFile(filepath.Join(folder, strings.ToLower(strings.Join(parts, "-"))+".json"), text, 0o644)
 }
 
-// forbidOthers has each object with named fields take no others: a field with a slip in its name would pass.
+// forbidOthers makes every object schema reject unknown fields, so that a misspelled field is an error.
 func forbidOthers(node any) {
 	switch node := node.(type) {
 	case object:
@@ -100,7 +100,7 @@ func forbidOthers(node any) {
 	}
 }
 
-// at is the object under a key, empty when there is none.
+// at returns the object under a key, or an empty object.
 func at(of object, key string) object {
 	found, _ := of[key].(object)
 	if found == nil {

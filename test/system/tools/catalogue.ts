@@ -1,0 +1,136 @@
+/**
+ * The external tools of the full test suite. Programs come prebuilt from conda-forge, and libraries from their
+ * language's registry. Only the repository's own small Go and Java programs are compiled.
+ */
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Tool } from "./cache.ts";
+import { type RunResult, run } from "./run.ts";
+
+/** The installed Go toolchain must do: no other is downloaded. */
+const GO_ENV = { GOTOOLCHAIN: "local", GOFLAGS: "-buildvcs=false" };
+
+/** The Go modules that describe the Kubernetes kinds in `deploy/`, and the files that hold their schemas. */
+const KUBERNETES_SCHEMAS: Readonly<Record<string, readonly string[]>> = {
+  "k8s.io/kubernetes@v1.34.2": ["api__v1", "apis__apps__v1", "apis__policy__v1"].map(
+    (name) => `api/openapi-spec/v3/${name}_openapi.json`,
+  ),
+  "github.com/prometheus-operator/prometheus-operator@v0.85.0": [
+    "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
+  ],
+  "github.com/kedacore/keda/v2@v2.20.2": ["config/crd/bases/keda.sh_scaledobjects.yaml"],
+};
+
+/** The newest Node release line, as an npm package. */
+export const LATEST_NODE = { name: `node-${process.platform}-${process.arch}`, version: "26.15.1" };
+
+export const TOOLS = {
+  boto3: pythonTool("boto3", "boto3==1.43.11"),
+  /** The version in Debian 12, which still uses the Query protocol. */
+  boto3Query: pythonTool("boto3-query", "boto3==1.26.27"),
+  celery: pythonTool("celery", "celery[sqs]==5.7.0"),
+  goClient: {
+    name: "go-client",
+    fingerprint: contentsOf("sdk/go"),
+    requires: [["go", "version"]],
+    install: (folder) => buildGo("sdk/go", join(folder, "client")),
+  },
+  javaClient: {
+    name: "java-client",
+    fingerprint: contentsOf("sdk/java"),
+    requires: [["mvn", "--version"]],
+    install: (folder) =>
+      run("mvn", ["--batch-mode", "--quiet", `-Dclient.build=${folder}`, "package"], {
+        cwd: sourceFolder("sdk/java"),
+      }),
+  },
+  jest: npmTool("jest", "jest@30.5.2"),
+  /** The oldest compiler that can read the client's types. */
+  oldTypeScript: npmTool("typescript-5", "typescript@5.0.4"),
+  nest: npmTool(
+    "nestjs",
+    ...["@nestjs/core@12.7.0", "@nestjs/common@12.7.2", "reflect-metadata@0.2.2", "rxjs@7.8.2"],
+  ),
+  latestNode: npmTool("node-latest", `${LATEST_NODE.name}@${LATEST_NODE.version}`),
+  minio: condaTool("minio", "minio-server"),
+  helm: condaTool("helm", "kubernetes-helm>=4"),
+  manifestValidator: {
+    name: "manifest-validator",
+    fingerprint: `${contentsOf("deploy/validator")}${JSON.stringify(KUBERNETES_SCHEMAS)}`,
+    requires: [["go", "version"]],
+    install: installValidator,
+  },
+} satisfies Readonly<Record<string, Tool>>;
+
+/** The absolute path of a folder under `test/system`. */
+export function sourceFolder(path: string): string {
+  return fileURLToPath(new URL(`../${path}`, import.meta.url));
+}
+
+function pythonTool(name: string, requirement: string): Tool {
+  return {
+    name,
+    fingerprint: requirement,
+    requires: [["python3", "-c", "import venv, ensurepip"]],
+    install: async (folder) => {
+      const created = await run("python3", ["-m", "venv", folder]);
+      if (!created.ok) return created;
+      return run(join(folder, "bin", "python"), ["-m", "pip", "install", "--quiet", requirement]);
+    },
+  };
+}
+
+function npmTool(name: string, ...packages: readonly string[]): Tool {
+  return {
+    name,
+    fingerprint: packages.join(" "),
+    requires: [],
+    install: (folder) =>
+      run("npm", ["install", "--prefix", folder, "--no-audit", ...packages], { cwd: folder }),
+  };
+}
+
+/** The package's programs end up in `FOLDER/env/bin`. */
+function condaTool(name: string, specification: string): Tool {
+  return {
+    name,
+    fingerprint: specification,
+    requires: [["micromamba", "--version"]],
+    install: (folder) =>
+      run("micromamba", ["create", "-y", "-p", join(folder, "env"), "-c", "conda-forge", specification]),
+  };
+}
+
+function buildGo(source: string, output: string): Promise<RunResult> {
+  const args = ["build", "-mod=readonly", "-o", output, "."];
+  return run("go", args, { cwd: sourceFolder(source), env: GO_ENV });
+}
+
+/** Builds `FOLDER/validator` and converts the published schemas into `FOLDER/schemas`. */
+async function installValidator(folder: string): Promise<RunResult> {
+  const program = join(folder, "validator");
+  const built = await buildGo("deploy/validator", program);
+  if (!built.ok) return built;
+  const files: string[] = [];
+  for (const [module, paths] of Object.entries(KUBERNETES_SCHEMAS)) {
+    const { ok, output } = await run("go", ["mod", "download", "-json", module], {
+      cwd: folder,
+      env: GO_ENV,
+    });
+    const directory = /"Dir": "(.+)"/.exec(output)?.[1];
+    if (!ok || directory === undefined) return { ok: false, output };
+    files.push(...paths.map((path) => join(directory, path)));
+  }
+  mkdirSync(join(folder, "schemas"));
+  return run(program, ["schemas", join(folder, "schemas"), ...files]);
+}
+
+function contentsOf(source: string): string {
+  return readdirSync(sourceFolder(source), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name))
+    .sort()
+    .map((path) => readFileSync(path, "utf8"))
+    .join("\0");
+}
