@@ -6,7 +6,7 @@
 import { guardBroker } from "../../packages/server/src/auth/guarded-broker.ts";
 import { NodeAccess } from "../../packages/server/src/auth/node-access.ts";
 import type { Broker, CallContext } from "../../packages/server/src/broker/broker.ts";
-import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { loadConfig } from "../../packages/server/src/config/load.ts";
 import { Conditions } from "../../packages/server/src/observe/conditions.ts";
 import { createLogger } from "../../packages/server/src/observe/log.ts";
@@ -24,7 +24,7 @@ async function measure(count: number): Promise<number> {
   const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
   const parts = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
   const { access, keys } = new NodeAccess({ ...config, auth: "all" }, parts);
-  const signal = new HangUp();
+  const signal = new CallAborter();
   const callers = Array.from({ length: count }, (_, at) => {
     return { context: { principal: `key_${at}`, signal }, queue: `orders-${at}` };
   });
@@ -62,7 +62,7 @@ async function timeOf(
   return (user + system) / CALLS;
 }
 
-const NOBODY = { context: { principal: "nobody", signal: new HangUp() }, queue: "none" };
+const NOBODY = { context: { principal: "nobody", signal: new CallAborter() }, queue: "none" };
 
 for (const count of [10, 10_000]) {
   console.log(`${count} keys and queues: ${(await measure(count)).toFixed(2)} µs a call`);

@@ -6,7 +6,7 @@
  */
 import { parseArgs } from "node:util";
 import { monotonic } from "@kqueuey/base";
-import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { CallLog } from "../../packages/server/src/observe/call-log.ts";
 import { createLogger } from "../../packages/server/src/observe/log.ts";
 import { CallMetrics } from "../../packages/server/src/observe/metrics/call-metrics.ts";
@@ -26,7 +26,7 @@ const ROUNDS = Number(flags.rounds);
 const CALLS = 20_000;
 const SCRAPES = 15;
 
-const context = { principal: "bench", signal: new HangUp() };
+const context = { principal: "bench", signal: new CallAborter() };
 const NOTHING = { attributes: {}, extra: {}, tags: {} };
 const monotonicMs = (): number => performance.now();
 const logger = createLogger({ level: "info", format: "json", fields: {}, write: () => undefined });

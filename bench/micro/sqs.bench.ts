@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
-import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { paceRuntime } from "../../packages/server/src/host/runtime-pace.ts";
 import { OneNode } from "./one-node.ts";
@@ -22,7 +22,7 @@ const headers: Readonly<Record<string, string>> = {
   "content-type": "application/x-amz-json-1.0",
   "x-amz-target": "AmazonSQS.SendMessageBatch",
 };
-const context = { principal: "bench", signal: new HangUp() };
+const context = { principal: "bench", signal: new CallAborter() };
 await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
 
 const entries = Array.from({ length: 10 }, (_, at) => {
@@ -39,7 +39,7 @@ async function call(): Promise<void> {
     // As it comes from a socket: memory of its own.
     body: Buffer.from(body),
     origin: "http://h",
-    signal: new HangUp(),
+    signal: new CallAborter(),
   });
   if (answer.status !== 200) throw new Error(String(answer.body));
 }

@@ -9,7 +9,7 @@ import { request as askByTls, Agent as TlsAgent } from "node:https";
 import { fileURLToPath } from "node:url";
 import { certify, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
-import { HangUp } from "../../packages/server/src/broker/call-signal.ts";
+import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
 import { OneNode } from "./one-node.ts";
@@ -64,7 +64,7 @@ function serveOrders(): void {
 
 async function measure(slices: number): Promise<void> {
   const node = await OneNode.start();
-  const context = { principal: "bench", signal: new HangUp() };
+  const context = { principal: "bench", signal: new CallAborter() };
   await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
   const handler = createSqsApi({
     broker: node.broker,

@@ -1,12 +1,12 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import type { Broker } from "../broker/broker.ts";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import { createLogger } from "../observe/log.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { AuditQueue } from "./audit-queue.ts";
 
-const CALLER = { principal: "tester", signal: new HangUp() };
+const CALLER = { principal: "tester", signal: new CallAborter() };
 const RECORD = { at: "", node: 1, who: "shop", from: undefined, what: "purge", answer: "done" };
 
 /** An audit queue of messages up to 1 KiB; `after` is told of each send that was carried out. */

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import type { Logger } from "../observe/log.ts";
 import type { AuditRecord } from "./audit.ts";
 
@@ -63,7 +63,7 @@ export class AuditQueue {
   /** Tries for as long as that may help. Gives a reason for each record that was not stored. */
   async #store(messages: readonly NewMessage[]): Promise<readonly KQueueyError[]> {
     // One id for all tries: a call whose answer was lost may have stored them.
-    const context = { principal: "cluster", signal: new HangUp(), requestId: randomUUID() };
+    const context = { principal: "cluster", signal: new CallAborter(), requestId: randomUUID() };
     for (;;) {
       try {
         const results = await this.#send(context, messages);

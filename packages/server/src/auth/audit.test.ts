@@ -1,7 +1,7 @@
 /** What is noted of acts and refusals, by a node and in the queue that its operator names. */
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import { createLogger } from "../observe/log.ts";
 import { connect, sqsJson } from "../testing/door-calls.ts";
 import { startGuardedNode } from "../testing/guarded-node.ts";
@@ -41,7 +41,7 @@ test("acts and refusals are in the log and in the queue, without bodies and secr
   ];
   const logged = lines.map((line): unknown => JSON.parse(line));
   expect(logged).toMatchObject(expected);
-  const all = { principal: "test", signal: new HangUp() };
+  const all = { principal: "test", signal: new CallAborter() };
   const records: unknown[] = [];
   await vi.waitFor(async () => {
     const options = { maxMessages: 10, waitMs: 0 };

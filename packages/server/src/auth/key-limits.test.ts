@@ -3,7 +3,7 @@ import { EventEmitter } from "node:events";
 import { Agent, request } from "node:http";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import { connect, openStream, type Shown, sqsJson } from "../testing/door-calls.ts";
 import { type GuardedNode, startGuardedNode } from "../testing/guarded-node.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -129,7 +129,7 @@ test("a key that makes many queues at once gets no more than it may have", async
     sight: () => undefined,
     roomOf: () => ({ id: "shop", most: 2, manages: () => true }),
   });
-  const context = { principal: "shop", signal: new HangUp() };
+  const context = { principal: "shop", signal: new CallAborter() };
   const options = { attributes: {}, extra: {}, tags: {} };
   const made = await Promise.allSettled(
     ["a", "b", "c", "d", "a"].map((queue) => guarded.createQueue(context, queue, options)),

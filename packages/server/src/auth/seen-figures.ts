@@ -1,18 +1,23 @@
 /** Figures of the queues that a key may see: pages and sums are of these alone. */
 import type { CallContext } from "../broker/broker.ts";
-import type { FiguresPage, FiguresQuery, Looking, QueueFigures } from "../broker/inspect-api.ts";
+import type {
+  InspectApi,
+  QueueStats,
+  QueueStatsPage,
+  QueueStatsQuery,
+} from "../broker/inspect-api.ts";
 
 /** Queues asked for in one go. */
 const LOOK_AT = 1_000;
 
 export async function listSeenFigures(
-  broker: Pick<Looking, "listQueueFigures">,
+  broker: Pick<InspectApi, "listQueueFigures">,
   context: CallContext,
-  query: FiguresQuery & { readonly sees: (queue: string) => boolean },
-): Promise<FiguresPage> {
+  query: QueueStatsQuery & { readonly sees: (queue: string) => boolean },
+): Promise<QueueStatsPage> {
   const { sees, offset, limit, ...order } = query;
-  const seen = async (only: Pick<FiguresQuery, "search" | "queues">): Promise<QueueFigures[]> => {
-    const all: QueueFigures[] = [];
+  const seen = async (only: Pick<QueueStatsQuery, "search" | "queues">): Promise<QueueStats[]> => {
+    const all: QueueStats[] = [];
     for (let from = 0; ; from += LOOK_AT) {
       const asked = { ...order, ...only, offset: from, limit: LOOK_AT };
       const { queues } = await broker.listQueueFigures(context, asked);
@@ -31,8 +36,8 @@ export async function listSeenFigures(
   };
 }
 
-function totalOf(all: readonly QueueFigures[]): QueueFigures {
-  const sum = (of: (figures: QueueFigures) => number): number =>
+function totalOf(all: readonly QueueStats[]): QueueStats {
+  const sum = (of: (figures: QueueStats) => number): number =>
     all.reduce((total, figures) => total + of(figures), 0);
   return {
     queue: "",

@@ -6,11 +6,11 @@ import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { EngineBroker } from "./engine-broker.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
 const PEEK = { state: "all", after: 0, limit: 1, bodyBytes: 1 } as const;
 const STATS_QUERY = {

@@ -7,7 +7,7 @@ import type { KQueueyError } from "@kqueuey/contract";
 import type { LastBackup } from "../backup/last-backup.ts";
 import type { NodeAbout } from "../members/node-info.ts";
 import type { CallContext } from "./call-context.ts";
-import type { Looking } from "./inspect-api.ts";
+import type { InspectApi } from "./inspect-api.ts";
 
 export type { CallContext } from "./call-context.ts";
 
@@ -316,7 +316,7 @@ export interface ClusterStatus {
 }
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends Looking {
+export interface Broker extends InspectApi {
   createQueue(
     context: CallContext,
     name: string,

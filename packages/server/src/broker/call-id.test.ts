@@ -8,7 +8,7 @@ import { createLogger } from "../observe/log.ts";
 import { CallMetrics } from "../observe/metrics/call-metrics.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { callIdOf, withCallId } from "./call-id.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 
 /** Starts three nodes whose log output is captured. Calls are sent to a follower. */
 function setUp(level: "info" | "debug") {
@@ -42,7 +42,7 @@ function setUp(level: "info" | "debug") {
       header: (name) => headers[name],
       body: new TextEncoder().encode(JSON.stringify(input)),
       origin: "http://sqs.test",
-      signal: new HangUp(),
+      signal: new CallAborter(),
     });
   };
   return { call, clock, cluster, follower, lines };

@@ -19,13 +19,13 @@ export function callIdOf(given: string | undefined, make: () => string): string 
 }
 
 /** Returns whether the error is the server's fault rather than the caller's, and should therefore be logged. */
-export function isClustersFault(code: ErrorCode): boolean {
+export function isServerFault(code: ErrorCode): boolean {
   return ERRORS[code].http >= 500 && code !== "UNSUPPORTED";
 }
 
 /** Adds the correlation id to the details of a server-side error. Other errors are returned unchanged. */
 export function withCallId(error: KQueueyError, callId: string | undefined): KQueueyError {
-  if (callId === undefined || !isClustersFault(error.code)) return error;
+  if (callId === undefined || !isServerFault(error.code)) return error;
   const details = { ...error.details, requestId: callId };
   return new KQueueyError(error.code, error.message, { details, cause: error.cause });
 }

@@ -1,9 +1,9 @@
 /** Tests of the lightweight abort signal. */
 import { expect, test } from "vitest";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 
 test("abort calls each listener once and skips removed listeners", () => {
-  const aborter = new HangUp();
+  const aborter = new CallAborter();
   const calls: string[] = [];
   const stays = (): void => {
     calls.push("stays");
@@ -23,7 +23,7 @@ test("abort calls each listener once and skips removed listeners", () => {
 });
 
 test("a listener that removes itself during abort does not prevent the next one from running", () => {
-  const aborter = new HangUp();
+  const aborter = new CallAborter();
   let calls = 0;
   const once = (): void => {
     calls += 1;

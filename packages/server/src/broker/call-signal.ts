@@ -11,7 +11,7 @@ export interface CallSignal {
 }
 
 /** A lightweight signal that its owner can abort. Each listener is called once. */
-export class HangUp implements CallSignal {
+export class CallAborter implements CallSignal {
   #aborted = false;
   #listeners: (() => void)[] | undefined;
 
@@ -39,7 +39,7 @@ export class HangUp implements CallSignal {
 }
 
 /** Wraps a signal and adds a correlation id. The id string is built only when it is read, which is rare. */
-export class KnownCall implements CallSignal {
+export class IdentifiedSignal implements CallSignal {
   readonly #signal: CallSignal;
   readonly #name: string;
   readonly #number: number | undefined;

@@ -4,7 +4,7 @@ import { queueId, type RejectionReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, refusalError } from "./calls.ts";
+import { callEngine, rejectionError } from "./calls.ts";
 
 const DESCRIBED: EngineReply = { kind: "described", view: undefined };
 
@@ -24,7 +24,7 @@ class Caller implements CallSignal {
 /** A stub engine that replies immediately if it was given a reply, and otherwise when the test calls `respond`. */
 class Engine {
   readonly cancelled: number[] = [];
-  answer: ((reply: EngineReply) => void) | undefined;
+  respond: ((reply: EngineReply) => void) | undefined;
   readonly #immediateReply: EngineReply | undefined;
 
   constructor(immediateReply?: EngineReply) {
@@ -32,7 +32,7 @@ class Engine {
   }
 
   call(_group: number, _request: unknown, done: (reply: EngineReply) => void): number {
-    this.answer = done;
+    this.respond = done;
     if (this.#immediateReply !== undefined) done(this.#immediateReply);
     return 7;
   }
@@ -55,7 +55,7 @@ describe("callEngine", () => {
     const engine = new Engine();
     const pending = describeQueue(engine, caller);
     const [onAbort] = caller.listeners;
-    engine.answer?.(DESCRIBED);
+    engine.respond?.(DESCRIBED);
     expect([await pending, caller.listeners.size]).toEqual([DESCRIBED, 0]);
     // The caller aborts just as the reply arrives.
     onAbort?.();
@@ -82,7 +82,7 @@ describe("callEngine", () => {
     caller.aborted = true;
     const other = new Engine(DESCRIBED);
     await expect(describeQueue(other, caller)).rejects.toMatchObject({ code: "CANCELLED" });
-    expect(other.answer).toBeUndefined();
+    expect(other.respond).toBeUndefined();
   });
 });
 
@@ -104,6 +104,6 @@ test("every rejection reason maps to the expected error code", () => {
     malformed: "INTERNAL",
   };
   const reasons = Object.keys(codes) as RejectionReason[];
-  const found = reasons.map((reason) => [reason, refusalError(reason, "q").code]);
+  const found = reasons.map((reason) => [reason, rejectionError(reason, "q").code]);
   expect(Object.fromEntries(found)).toEqual(codes);
 });

@@ -48,7 +48,7 @@ function cancelled(): KQueueyError {
  * has since been deleted. This is the only possible cause, because the id covers everything else that distinguishes
  * calls.
  */
-export class TriedOnFormerQueue extends KQueueyError {
+export class AppliedToDeletedQueueError extends KQueueyError {
   constructor(queue: string) {
     super(
       "INVALID_ARGUMENT",
@@ -61,15 +61,15 @@ export class TriedOnFormerQueue extends KQueueyError {
  * Returns a `catch` handler that turns `AppliedToDeletedQueueError` into `result`. A retry thus reports the original
  * success and is not applied to the new queue.
  */
-export function answerOfFormer<T>(result: T): (error: unknown) => T {
+export function ifAppliedToDeletedQueue<T>(result: T): (error: unknown) => T {
   return (error) => {
-    if (error instanceof TriedOnFormerQueue) return result;
+    if (error instanceof AppliedToDeletedQueueError) return result;
     throw error;
   };
 }
 
 /** Converts the reason for which the state machine rejected a command into the error that the caller sees. */
-export function refusalError(reason: RejectionReason, queue: string): KQueueyError {
+export function rejectionError(reason: RejectionReason, queue: string): KQueueyError {
   switch (reason) {
     case "queue-not-found":
     case "queue-deleted":
@@ -77,7 +77,7 @@ export function refusalError(reason: RejectionReason, queue: string): KQueueyErr
     case "session-expired":
       return new KQueueyError("SESSION_EXPIRED", "the session has expired: open a new one");
     case "request-id-reused":
-      return new TriedOnFormerQueue(queue);
+      return new AppliedToDeletedQueueError(queue);
     case "in-flight-limit":
       return new KQueueyError(
         "LIMIT_REACHED",
@@ -123,6 +123,6 @@ export function queueNotFound(queue: string): KQueueyError {
 }
 
 /** Creates the error for a reply of the wrong kind, which means that the nodes disagree about the protocol. */
-export function unexpected(reply: SuccessReply): KQueueyError {
+export function unexpectedReply(reply: SuccessReply): KQueueyError {
   return new KQueueyError("INTERNAL", `unexpected engine reply of kind "${reply.kind}"`);
 }

@@ -1,13 +1,13 @@
 /** Tests buffer reuse and the size limits of the command writer pool. */
 import { expect, test } from "vitest";
-import { CommandWriters } from "./command-writers.ts";
+import { CommandWriterPool } from "./command-writers.ts";
 
 test("a recycled large writer is reused and is empty", () => {
-  const writers = new CommandWriters();
+  const writers = new CommandWriterPool();
   const [first, second] = [writers.take(100_000), writers.take(100_000)];
   expect(second).not.toBe(first);
   first.u32(7);
-  writers.giveBack(first);
+  writers.recycle(first);
   expect(writers.take(200_000)).not.toBe(first);
   const again = writers.take(50_000);
   expect(again).toBe(first);
@@ -16,12 +16,12 @@ test("a recycled large writer is reused and is empty", () => {
 });
 
 test("the pool discards small writers and those beyond its byte limit", () => {
-  const writers = new CommandWriters();
+  const writers = new CommandWriterPool();
   const small = writers.take(300);
-  writers.giveBack(small);
+  writers.recycle(small);
   expect(writers.take(300)).not.toBe(small);
   const large = Array.from({ length: 5 }, () => writers.take(3_000_000));
-  for (const each of large) writers.giveBack(each);
+  for (const each of large) writers.recycle(each);
   const again = Array.from({ length: 5 }, () => writers.take(3_000_000));
   expect(again.filter((each) => large.includes(each))).toHaveLength(2);
 });
@@ -29,9 +29,9 @@ test("the pool discards small writers and those beyond its byte limit", () => {
 test("the pool keeps writers of at least 16 KiB, up to 64 writers or 8 MiB", () => {
   const half = 4 * 1_048_576;
   const keptOf = (sizes: readonly number[]): number => {
-    const writers = new CommandWriters();
+    const writers = new CommandWriterPool();
     const given = sizes.map((size) => writers.take(size));
-    for (const each of given) writers.giveBack(each);
+    for (const each of given) writers.recycle(each);
     return sizes.filter((size) => given.includes(writers.take(size))).length;
   };
   const least = 16 * 1_024;
@@ -42,10 +42,10 @@ test("the pool keeps writers of at least 16 KiB, up to 64 writers or 8 MiB", () 
 });
 
 test("the same writer can be recycled repeatedly", () => {
-  const writers = new CommandWriters();
+  const writers = new CommandWriterPool();
   const only = writers.take(3_000_000);
   for (let times = 0; times < 5; times++) {
-    writers.giveBack(only);
+    writers.recycle(only);
     expect(writers.take(3_000_000)).toBe(only);
   }
 });

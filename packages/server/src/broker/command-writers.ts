@@ -10,7 +10,7 @@ const SPARES_MAX = 64;
 const SPARE_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /** A bounded pool of `ByteWriter`s. */
-export class CommandWriters {
+export class CommandWriterPool {
   readonly #spare: ByteWriter[] = [];
   #spareBytes = 0;
 
@@ -25,7 +25,7 @@ export class CommandWriters {
   }
 
   /** Returns a writer to the pool. The call must have finished, so that nothing still reads its command. */
-  giveBack(writer: ByteWriter): void {
+  recycle(writer: ByteWriter): void {
     const { capacity } = writer;
     if (capacity < SPARE_MIN || capacity + this.#spareBytes > SPARE_BYTES_MAX) return;
     if (this.#spare.length === SPARES_MAX) return;

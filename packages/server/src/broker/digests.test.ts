@@ -1,7 +1,7 @@
 /** Compares the fast digests with those of `node:crypto`. */
 import { createHash, createHmac } from "node:crypto";
 import { expect, test } from "vitest";
-import { digestOf, macUnder } from "./digests.ts";
+import { createMac, digestOf } from "./digests.ts";
 
 test("digestOf and createMac match Node's SHA-256 and HMAC", () => {
   for (let i = 0; i < 100; i++) {
@@ -13,6 +13,6 @@ test("digestOf and createMac match Node's SHA-256 and HMAC", () => {
       .digest()
       .subarray(0, i % 65);
     const mac = createHmac("sha256", secret).update(text).digest();
-    expect(macUnder(secret, 32)(Buffer.from(text))).toEqual(new Uint8Array(mac));
+    expect(createMac(secret, 32)(Buffer.from(text))).toEqual(new Uint8Array(mac));
   }
 });

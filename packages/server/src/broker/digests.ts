@@ -18,7 +18,7 @@ export function digestOf(text: string, count: number): Uint8Array {
  * Returns a function that computes the first `count` bytes of HMAC-SHA-256 (RFC 2104) keyed with `secret`. It uses two
  * one-shot hashes, which cost a third as much as Node's `Hmac` object.
  */
-export function macUnder(secret: Uint8Array, count: number): (bytes: Uint8Array) => Uint8Array {
+export function createMac(secret: Uint8Array, count: number): (bytes: Uint8Array) => Uint8Array {
   assert(secret.length <= BLOCK_BYTES, "a longer secret would have to be hashed first");
   const inner = paddedBlock(secret, 0x36);
   const outer = Buffer.concat([paddedBlock(secret, 0x5c), Buffer.alloc(HASH_BYTES)]);

@@ -4,10 +4,10 @@ import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, queueNotFound, unexpected } from "./calls.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "./calls.ts";
 
 /** A queue's id and the Raft group that holds it. */
-export interface QueuePlace {
+export interface QueueLocation {
   readonly queueId: QueueId;
   readonly group: GroupId;
 }
@@ -16,7 +16,7 @@ export interface QueuePlace {
 export const CATALOGUE: GroupId = groupId(0);
 
 /** Looks up queues in the catalogue. */
-export class Directory {
+export class QueueDirectory {
   readonly #engine: NodeEngine;
 
   constructor(engine: NodeEngine) {
@@ -24,29 +24,29 @@ export class Directory {
   }
 
   /** Looks up a queue in the local replica. */
-  findHere(name: string): QueuePlace | undefined {
+  findLocal(name: string): QueueLocation | undefined {
     const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(name);
     return entry?.state === "active" ? entry : undefined;
   }
 
   /** Looks up a queue at the leader. Rejects with QUEUE_NOT_FOUND. */
-  async findAtLeader(name: string, signal: CallSignal | undefined): Promise<QueuePlace> {
+  async findAtLeader(name: string, signal: CallSignal | undefined): Promise<QueueLocation> {
     const request = { kind: "find", name, caller: signal } as const;
     const reply = await callEngine(this.#engine, CATALOGUE, request);
-    if (reply.kind !== "found") throw unexpected(reply);
+    if (reply.kind !== "found") throw unexpectedReply(reply);
     if (reply.entry === undefined || reply.entry.state !== "active") throw queueNotFound(name);
     return reply.entry;
   }
 
   /** Returns the queue's attributes from the local replica. */
-  attributesHere({ group, queueId }: QueuePlace): QueueAttributes | undefined {
+  localAttributes({ group, queueId }: QueueLocation): QueueAttributes | undefined {
     return this.#engine.replica(group)?.machine.attributes(queueId);
   }
 
   /** Returns the queue's attributes from the leader. */
   async attributesAtLeader(
     name: string,
-    location: QueuePlace,
+    location: QueueLocation,
     signal: CallSignal | undefined,
   ): Promise<QueueAttributes> {
     const view = await this.viewAtLeader(location, signal);
@@ -56,18 +56,18 @@ export class Directory {
 
   /** Returns the leader's view of the queue, or undefined if it was deleted. */
   async viewAtLeader(
-    { group, queueId }: QueuePlace,
+    { group, queueId }: QueueLocation,
     signal: CallSignal | undefined,
   ): Promise<QueueView | undefined> {
     const request = { kind: "describe", queueId, caller: signal } as const;
     const reply = await callEngine(this.#engine, group, request);
-    if (reply.kind !== "described") throw unexpected(reply);
+    if (reply.kind !== "described") throw unexpectedReply(reply);
     return reply.view;
   }
 
   /** Returns the name of a queue from the leader, or undefined if it was deleted. */
   async nameAtLeader(
-    location: QueuePlace,
+    location: QueueLocation,
     signal: CallSignal | undefined,
   ): Promise<string | undefined> {
     // On the leader, the local replica is at least as recent as the response that contained the id.

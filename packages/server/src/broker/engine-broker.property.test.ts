@@ -8,9 +8,9 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, CallContext } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 
-const CALL: CallContext = { principal: "tester", signal: new HangUp() };
+const CALL: CallContext = { principal: "tester", signal: new CallAborter() };
 const LEASE_MS = 600_000;
 const DELAY_MS = 1_000;
 const SMALL = 1_024;

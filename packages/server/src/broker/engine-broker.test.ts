@@ -3,10 +3,10 @@ import { encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, ReceivedMessage } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 
 async function setUp(): Promise<MemoryCluster> {

@@ -23,10 +23,10 @@ import type {
   ReceiveOptions,
   SendResult,
 } from "./broker.ts";
-import { callEngine, unexpected } from "./calls.ts";
+import { callEngine, unexpectedReply } from "./calls.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { CATALOGUE } from "./directory.ts";
-import { LookCalls } from "./look-calls.ts";
+import { Inspector } from "./look-calls.ts";
 import { MoveCalls } from "./move-calls.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
@@ -36,7 +36,7 @@ import { Sending, type SendingPorts } from "./sending.ts";
 import { Settling } from "./settling.ts";
 
 /** Dependencies of `EngineBroker`. */
-export interface EngineBrokerOptions extends SendingPorts, ReceivingPorts {
+export interface EngineBrokerDeps extends SendingPorts, ReceivingPorts {
   readonly clusterId: string;
   /** The replicated settings, which record the paused queues. */
   readonly settings: ClusterSettings;
@@ -45,21 +45,21 @@ export interface EngineBrokerOptions extends SendingPorts, ReceivingPorts {
 /** A facade that delegates each call to the class for its subject. */
 export class EngineBroker implements Broker {
   readonly #engine: NodeEngine;
-  readonly #deps: EngineBrokerOptions;
+  readonly #deps: EngineBrokerDeps;
   readonly #admin: QueueAdmin;
   readonly #moves: MoveCalls;
   readonly #sender: Sending;
   readonly #receiver: Receiving;
   readonly #receiptActions: Settling;
   readonly #pauses: Pausing;
-  readonly #inspector: LookCalls;
+  readonly #inspector: Inspector;
 
-  constructor(engine: NodeEngine, options: EngineBrokerOptions) {
+  constructor(engine: NodeEngine, options: EngineBrokerDeps) {
     this.#engine = engine;
     this.#deps = options;
     const calls = new QueueCalls(engine);
     this.#pauses = new Pausing({ engine, calls }, options);
-    this.#inspector = new LookCalls(calls, this.#pauses, options);
+    this.#inspector = new Inspector(calls, this.#pauses, options);
     this.#admin = new QueueAdmin(calls, this.#pauses);
     this.#moves = new MoveCalls(calls);
     this.#sender = new Sending(calls, options);
@@ -87,7 +87,7 @@ export class EngineBroker implements Broker {
     if (options.prefix.startsWith(SETTING_MARK)) return [];
     const request = { kind: "list", ...options, caller: context.signal } as const;
     const reply = await callEngine(this.#engine, CATALOGUE, request);
-    if (reply.kind !== "listed") throw unexpected(reply);
+    if (reply.kind !== "listed") throw unexpectedReply(reply);
     return reply.names;
   }
 

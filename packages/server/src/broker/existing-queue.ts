@@ -2,7 +2,7 @@
 import type { QueueAttributeChanges, QueueView } from "@kqueuey/queue";
 
 /** The attributes whose value is a single number. */
-export const PLAIN_ATTRIBUTES = [
+export const NUMERIC_ATTRIBUTES = [
   "visibilityTimeoutMs",
   "delayMs",
   "retentionMs",
@@ -29,7 +29,7 @@ export function differingAttribute(
     (fairness.inFlightMin === attributes.fairness?.inFlightMin &&
       fairness.inFlightPercent === attributes.fairness.inFlightPercent);
   if (!isSameFairness) return "fairness";
-  for (const key of PLAIN_ATTRIBUTES) {
+  for (const key of NUMERIC_ATTRIBUTES) {
     const value = requested.changes[key];
     if (value !== undefined && value !== attributes[key]) return key;
   }

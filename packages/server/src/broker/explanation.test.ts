@@ -1,8 +1,8 @@
 /** Tests the wording and the fields of message explanations. */
 import { describe, expect, test } from "vitest";
-import { explainBy, formatSpan, type Reasons } from "./explanation.ts";
+import { buildExplanation, type ExplanationFacts, formatDuration } from "./explanation.ts";
 
-type MessageFacts = NonNullable<Reasons["message"]>;
+type MessageFacts = NonNullable<ExplanationFacts["message"]>;
 
 const READY: MessageFacts = {
   state: "ready",
@@ -12,7 +12,7 @@ const READY: MessageFacts = {
   groupId: undefined,
   lastFailure: undefined,
 };
-const FACTS: Reasons = {
+const FACTS: ExplanationFacts = {
   message: READY,
   deadLetterQueue: undefined,
   blocker: undefined,
@@ -25,8 +25,12 @@ const FACTS: Reasons = {
   askedAgoMs: undefined,
 };
 
-function textOf(reasons: Partial<Reasons>, message: Partial<MessageFacts> = {}): string {
-  const { reason, text } = explainBy({ ...FACTS, message: { ...READY, ...message }, ...reasons });
+function textOf(reasons: Partial<ExplanationFacts>, message: Partial<MessageFacts> = {}): string {
+  const { reason, text } = buildExplanation({
+    ...FACTS,
+    message: { ...READY, ...message },
+    ...reasons,
+  });
   return `${reason}: ${text}`;
 }
 
@@ -94,14 +98,14 @@ describe("buildExplanation", () => {
 
   test("the explanation includes machine-readable fields", () => {
     const blocker = { messageId: "x", state: "in_flight", remainingMs: 2_000 } as const;
-    expect(explainBy({ ...FACTS, blocker })).toMatchObject({
+    expect(buildExplanation({ ...FACTS, blocker })).toMatchObject({
       remainingMs: 2_000,
       sequence: 7,
       receiveCount: 2,
       blockedBy: "x",
     });
-    expect(explainBy({ ...FACTS, blocker, pausedForMs: 1 }).blockedBy).toBeUndefined();
-    expect(explainBy({ ...FACTS, message: undefined })).toMatchObject({ receiveCount: 0 });
+    expect(buildExplanation({ ...FACTS, blocker, pausedForMs: 1 }).blockedBy).toBeUndefined();
+    expect(buildExplanation({ ...FACTS, message: undefined })).toMatchObject({ receiveCount: 0 });
   });
 });
 
@@ -109,7 +113,7 @@ test("a duration is formatted with at most two units", () => {
   const spans = [
     -5, 0, 499, 500, 59_499, 60_000, 61_000, 250_000, 3_600_000, 11_100_000, 86_399_499,
   ];
-  expect([...spans, 90_000_000, 86_460_000].map((ms) => formatSpan(ms))).toEqual([
+  expect([...spans, 90_000_000, 86_460_000].map((ms) => formatDuration(ms))).toEqual([
     "0 s",
     "0 s",
     "0 s",

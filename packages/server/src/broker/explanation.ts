@@ -5,7 +5,7 @@
 import type { Explanation } from "./inspect-api.ts";
 
 /** The facts about a message and its queue from which an explanation is derived. */
-export interface Reasons {
+export interface ExplanationFacts {
   /** Undefined if the message is in neither the queue nor its dead-letter queue. */
   readonly message:
     | {
@@ -39,7 +39,7 @@ type Diagnosis = Pick<Explanation, "reason" | "text"> & {
 };
 
 /** Picks the most relevant reason and describes it. */
-export function explainBy(facts: Reasons): Explanation {
+export function buildExplanation(facts: ExplanationFacts): Explanation {
   const { message, blocker, deadLetterQueue } = facts;
   const { reason, text, remainingMs } = diagnose(facts);
   return {
@@ -53,7 +53,7 @@ export function explainBy(facts: Reasons): Explanation {
   };
 }
 
-function diagnose(facts: Reasons): Diagnosis {
+function diagnose(facts: ExplanationFacts): Diagnosis {
   const { message, deadLetterQueue } = facts;
   if (message === undefined) {
     const text =
@@ -77,10 +77,10 @@ function diagnose(facts: Reasons): Diagnosis {
   return diagnoseReady(facts, message.groupId);
 }
 
-function diagnoseReady(facts: Reasons, groupId: string | undefined): Diagnosis {
+function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Diagnosis {
   const { blocker, pausedForMs, ahead, isFull, waiting } = facts;
   if (pausedForMs !== undefined) {
-    const text = `the queue has been paused for ${formatSpan(pausedForMs)}: resume it`;
+    const text = `the queue has been paused for ${formatDuration(pausedForMs)}: resume it`;
     return { reason: "paused", text };
   }
   const group = groupId === undefined ? "its group" : `group ${groupId}`;
@@ -104,7 +104,7 @@ function diagnoseReady(facts: Reasons, groupId: string | undefined): Diagnosis {
   return { reason: "behind", text: `ready: ${formatAhead(facts)} first${lastReceive}` };
 }
 
-function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
+function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {
   const count = ahead.toLocaleString("en-US");
   if (isAheadInGroups) return ahead === 1 ? "another group comes" : `${count} other groups come`;
   return ahead === 1 ? "another message comes" : `${count} other messages come`;
@@ -114,11 +114,11 @@ function formatAhead({ ahead, isAheadInGroups }: Reasons): string {
 function describeLastReceive(agoMs: number | undefined): string {
   if (agoMs === undefined) return "no worker has called receive since this leader was elected";
   if (agoMs < 1_000) return "a worker called receive just now";
-  return `no worker has called receive for ${formatSpan(agoMs)}`;
+  return `no worker has called receive for ${formatDuration(agoMs)}`;
 }
 
 function formatRemaining(ms: number | undefined): string {
-  return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatSpan(ms)} more`;
+  return ms === undefined || ms < 1_000 ? "less than a second more" : `${formatDuration(ms)} more`;
 }
 
 function times(count: number): string {
@@ -133,7 +133,7 @@ const UNITS = [
 ] as const;
 
 /** Formats a duration with at most two units: 14 s, 4 min 10 s, 3 h 5 min. */
-export function formatSpan(ms: number): string {
+export function formatDuration(ms: number): string {
   let seconds = Math.max(0, Math.round(ms / 1_000));
   const parts: string[] = [];
   for (const [unit, name] of UNITS) {

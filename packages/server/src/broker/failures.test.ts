@@ -3,9 +3,9 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, LeaseRelease } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 async function failOn(
   broker: Broker,

@@ -9,7 +9,7 @@ import { type NewMessage, NO_DEDUPLICATION_ID, type QueueAttributes } from "./br
 import { digestOf } from "./digests.ts";
 
 /** Returns the error that rejects the whole batch if any message is invalid for a FIFO queue. */
-export function fifoRefusal(
+export function validateFifoMessages(
   messages: readonly NewMessage[],
   fifo: NonNullable<QueueAttributes["fifo"]>,
 ): KQueueyError | undefined {

@@ -53,7 +53,7 @@ export interface PeekedPage {
 }
 
 /** The machine-readable reason of an `Explanation`. */
-export type WhyNot =
+export type ExplanationReason =
   | "ready"
   | "behind"
   | "delayed"
@@ -69,7 +69,7 @@ export type WhyNot =
 export interface Explanation {
   /** One sentence. */
   readonly text: string;
-  readonly reason: WhyNot;
+  readonly reason: ExplanationReason;
   readonly sequence: number | undefined;
   readonly receiveCount: number;
   /** Time left on the delay or lease that holds the message back. */
@@ -80,7 +80,7 @@ export interface Explanation {
 }
 
 /** Filters, sorts and pages a listing of queue statistics. */
-export interface FiguresQuery {
+export interface QueueStatsQuery {
   readonly search: string;
   /** Restricts the result to these queues. Empty means all queues. */
   readonly queues: readonly string[];
@@ -91,7 +91,7 @@ export interface FiguresQuery {
 }
 
 /** The message counts and rates of one queue. */
-export interface QueueFigures {
+export interface QueueStats {
   readonly queue: string;
   readonly available: number;
   readonly inFlight: number;
@@ -106,16 +106,16 @@ export interface QueueFigures {
 }
 
 /** One page of queue statistics, with totals. */
-export interface FiguresPage {
-  readonly queues: readonly QueueFigures[];
+export interface QueueStatsPage {
+  readonly queues: readonly QueueStats[];
   readonly found: number;
-  readonly total: QueueFigures;
+  readonly total: QueueStats;
   readonly queueCount: number;
 }
 
 /** The broker's read-only calls. */
-export interface Looking {
+export interface InspectApi {
   peekMessages(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage>;
   explainMessage(context: CallContext, queue: string, messageId: string): Promise<Explanation>;
-  listQueueFigures(context: CallContext, query: FiguresQuery): Promise<FiguresPage>;
+  listQueueFigures(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage>;
 }

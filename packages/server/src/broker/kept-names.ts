@@ -5,20 +5,20 @@
 import type { QueueId } from "@kqueuey/queue";
 
 /** The attribute's name, which no API uses. */
-export const KEPT_NAMES = "kqueuey.destinations";
+export const DESTINATION_NAMES_ATTRIBUTE = "kqueuey.destinations";
 /** Equal to the number of move tasks that a queue retains. */
 const NAMES_MAX = 10;
 
 type DestinationNames = readonly (readonly [number, string])[];
 
 /** Returns the attribute value with the given destination appended as the newest entry. */
-export function keepName(text: string, queueId: QueueId, name: string): string {
+export function addDestinationName(text: string, queueId: QueueId, name: string): string {
   const others = read(text).filter(([id]) => id !== queueId);
   return JSON.stringify([...others, [queueId, name]].slice(-NAMES_MAX));
 }
 
 /** Returns the stored name of the destination `queueId`, if any. */
-export function keptName(text: string, queueId: QueueId): string | undefined {
+export function findDestinationName(text: string, queueId: QueueId): string | undefined {
   return read(text).find(([id]) => id === queueId)?.[1];
 }
 

@@ -3,9 +3,9 @@ import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { NewMessage } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 function message(text: string, key?: string): NewMessage {
   const body = encodeUtf8(text);

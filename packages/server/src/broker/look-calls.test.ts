@@ -6,13 +6,13 @@ import { expect, test, vi } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { CATALOGUE } from "./directory.ts";
-import { LookCalls } from "./look-calls.ts";
+import { Inspector } from "./look-calls.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const ALL = { state: "all", after: 0, limit: 100, bodyBytes: 1_000 } as const;
 
 async function setUp(name: string, deadLetterQueue?: string): Promise<MemoryCluster> {
@@ -237,7 +237,7 @@ test("a message whose body is lost says so, and one whose lease just ended has n
   const calls = new QueueCalls(engine);
   const ports = { monotonicMs: () => monotonic(cluster.time.nowMs), wallMs: () => wallTime(0) };
   const pausing = new Pausing({ engine, calls }, { settings, ...ports });
-  const { messages } = await new LookCalls(calls, pausing, ports).peekMessages(call, "q", ALL);
+  const { messages } = await new Inspector(calls, pausing, ports).peekMessages(call, "q", ALL);
   const lost = { isLost: true, body: new Uint8Array(0), bodyLength: 7, sentAtMs: 0, sender: "" };
   expect(messages).toMatchObject([{ ...lost, remainingMs: 0, receiveCount: 1 }]);
 });

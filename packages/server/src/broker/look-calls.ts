@@ -14,19 +14,19 @@ import {
   type SeenQueue,
 } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { callEngine, queueNotFound, unexpected } from "./calls.ts";
-import { CATALOGUE, type QueuePlace } from "./directory.ts";
-import { explainBy } from "./explanation.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "./calls.ts";
+import { CATALOGUE, type QueueLocation } from "./directory.ts";
+import { buildExplanation } from "./explanation.ts";
 import type {
   Explanation,
-  FiguresPage,
-  FiguresQuery,
-  Looking,
+  InspectApi,
   PeekedMessage,
   PeekedPage,
   PeekedState,
   PeekQuery,
-  QueueFigures,
+  QueueStats,
+  QueueStatsPage,
+  QueueStatsQuery,
 } from "./inspect-api.ts";
 import type { Pausing } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
@@ -44,18 +44,18 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 type ResponseOf<Kind extends LookAnswer["kind"]> = Extract<LookAnswer, { kind: Kind }>;
 
 /** The clocks that `Inspector` reads. */
-export interface LookPorts {
+export interface InspectorPorts {
   monotonicMs(): MonotonicMs;
   wallMs(): number;
 }
 
 /** Serves peek, explain and queue statistics. */
-export class LookCalls implements Looking {
+export class Inspector implements InspectApi {
   readonly #calls: QueueCalls;
   readonly #pauses: Pausing;
-  readonly #ports: LookPorts;
+  readonly #ports: InspectorPorts;
 
-  constructor(calls: QueueCalls, pauses: Pausing, ports: LookPorts) {
+  constructor(calls: QueueCalls, pauses: Pausing, ports: InspectorPorts) {
     this.#calls = calls;
     this.#pauses = pauses;
     this.#ports = ports;
@@ -90,7 +90,7 @@ export class LookCalls implements Looking {
       const { message: seen, blocker, waiting, askedAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
-      return explainBy({
+      return buildExplanation({
         ...why,
         message: seen && (await this.#toPeekedMessage(context, location, seen)),
         blocker: blocker && this.#summarize(group, blocker),
@@ -107,7 +107,7 @@ export class LookCalls implements Looking {
     });
   }
 
-  async listQueueFigures(context: CallContext, query: FiguresQuery): Promise<FiguresPage> {
+  async listQueueFigures(context: CallContext, query: QueueStatsQuery): Promise<QueueStatsPage> {
     const sort = FIGURE_SORTS.find((each) => each === query.sort);
     if (sort === undefined) {
       const text = `sort is "${query.sort}"; it must be one of ${FIGURE_SORTS.join(", ")}`;
@@ -119,7 +119,7 @@ export class LookCalls implements Looking {
     const nowMs = this.#clusterNow(CATALOGUE) ?? 0;
     const statsOf = (
       seen: Omit<SeenQueue, "id" | "name" | "deadLetterQueue">,
-    ): Omit<QueueFigures, "queue"> => ({
+    ): Omit<QueueStats, "queue"> => ({
       available: seen.available,
       inFlight: seen.inFlight,
       delayed: seen.delayed,
@@ -149,12 +149,12 @@ export class LookCalls implements Looking {
 
   async #query(
     context: CallContext,
-    { group }: Pick<QueuePlace, "group">,
+    { group }: Pick<QueueLocation, "group">,
     question: LookQuestion,
   ): Promise<LookAnswer> {
     const request = { kind: "look", question, caller: context.signal } as const;
     const reply = await callEngine(this.#calls.engine, group, request);
-    if (reply.kind !== "looked") throw unexpected(reply);
+    if (reply.kind !== "looked") throw unexpectedReply(reply);
     return reply.answer;
   }
 
@@ -172,7 +172,7 @@ export class LookCalls implements Looking {
 
   async #toPeekedMessage(
     context: CallContext,
-    { group }: QueuePlace,
+    { group }: QueueLocation,
     { view, record, bodyLength }: SeenMessage,
   ): Promise<PeekedMessage> {
     const read = record === undefined ? undefined : readBodyRecord(record);

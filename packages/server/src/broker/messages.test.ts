@@ -5,12 +5,16 @@ import { expect, test } from "vitest";
 import type { NewMessage } from "./broker.ts";
 import {
   fifoMessage,
-  fifoRefusal,
   groupedMessage,
   keyOf,
   sequenceNumberOf,
+  validateFifoMessages,
 } from "./fifo-messages.ts";
-import { KEPT_NAMES, keepName, keptName } from "./kept-names.ts";
+import {
+  addDestinationName,
+  DESTINATION_NAMES_ATTRIBUTE,
+  findDestinationName,
+} from "./kept-names.ts";
 import { tooLarge, tooLate } from "./message-limits.ts";
 
 const MESSAGE: NewMessage = { body: encodeUtf8("hello"), attributes: [] };
@@ -46,7 +50,8 @@ test("a FIFO queue takes messages that have all it needs, or none", () => {
   const whole = { ...MESSAGE, groupId: "a", deduplicationId: "1" };
   const { deduplicationId, ...unnamed } = whole;
   const refusal = (messages: readonly NewMessage[], isNamedByContent = false): unknown =>
-    fifoRefusal(messages, { ...fifo, contentBasedDeduplication: isNamedByContent })?.message;
+    validateFifoMessages(messages, { ...fifo, contentBasedDeduplication: isNamedByContent })
+      ?.message;
   expect([
     refusal([whole, { ...whole, delayMs: 0 }]),
     refusal([whole, MESSAGE]),
@@ -86,14 +91,17 @@ test("groups and deduplication ids have keys, and a body stands for an id that i
 
 test("the names of the newest ten destinations are kept", () => {
   let text = "";
-  for (let id = 1; id <= 11; id++) text = keepName(text, queueId(id), `q${id}`);
-  text = keepName(text, queueId(2), "other");
-  const names = [1, 2, 3, 11].map((id) => keptName(text, queueId(id)));
+  for (let id = 1; id <= 11; id++) text = addDestinationName(text, queueId(id), `q${id}`);
+  text = addDestinationName(text, queueId(2), "other");
+  const names = [1, 2, 3, 11].map((id) => findDestinationName(text, queueId(id)));
   expect(names).toEqual([undefined, "other", "q3", "q11"]);
-  text = keepName(text, queueId(12), "q12");
-  expect([3, 2].map((id) => keptName(text, queueId(id)))).toEqual([undefined, "other"]);
+  text = addDestinationName(text, queueId(12), "q12");
+  expect([3, 2].map((id) => findDestinationName(text, queueId(id)))).toEqual([undefined, "other"]);
   // What somebody else wrote there names nothing.
   for (const odd of ["{}", '[1,["2","b"],[3,4],[5]]'])
-    expect(keptName(odd, queueId(3))).toBeUndefined();
-  expect([keptName("", queueId(1)), KEPT_NAMES]).toEqual([undefined, "kqueuey.destinations"]);
+    expect(findDestinationName(odd, queueId(3))).toBeUndefined();
+  expect([findDestinationName("", queueId(1)), DESTINATION_NAMES_ATTRIBUTE]).toEqual([
+    undefined,
+    "kqueuey.destinations",
+  ]);
 });

@@ -3,11 +3,11 @@ import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { MoveCalls } from "./move-calls.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 /** Queue `dead` has two letters of `q`. */
 async function setUp(): Promise<MemoryCluster> {

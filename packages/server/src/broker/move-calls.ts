@@ -5,15 +5,19 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
 import { encodeCancelMove, encodeSetQueue, encodeStartMove } from "@kqueuey/queue";
 import type { Broker, CallContext, MoveTask } from "./broker.ts";
-import { answerOfFormer, callEngine, queueNotFound, unexpected } from "./calls.ts";
-import type { QueuePlace } from "./directory.ts";
-import { KEPT_NAMES, keepName, keptName } from "./kept-names.ts";
+import { callEngine, ifAppliedToDeletedQueue, queueNotFound, unexpectedReply } from "./calls.ts";
+import type { QueueLocation } from "./directory.ts";
+import {
+  addDestinationName,
+  DESTINATION_NAMES_ATTRIBUTE,
+  findDestinationName,
+} from "./kept-names.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
-interface NamedPlace extends QueuePlace {
+interface NamedPlace extends QueueLocation {
   readonly name: string;
 }
 
@@ -53,7 +57,7 @@ export class MoveCalls {
       const outcome = await this.#command(context, { group, queue }, writer.view());
       return { taskId: textOf(outcome.taskId) };
     });
-    return started.catch(answerOfFormer({ taskId: textOf(taskId) }));
+    return started.catch(ifAppliedToDeletedQueue({ taskId: textOf(taskId) }));
   }
 
   async cancel(
@@ -78,10 +82,10 @@ export class MoveCalls {
     return this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
       const request = { kind: "moveTasks", queueId, caller: context.signal } as const;
       const reply = await callEngine(this.#calls.engine, group, request);
-      if (reply.kind !== "tasks") throw unexpected(reply);
+      if (reply.kind !== "tasks") throw unexpectedReply(reply);
       if (reply.tasks === undefined) throw queueNotFound(queue);
       const view = await this.#calls.directory.viewAtLeader({ group, queueId }, context.signal);
-      const kept = view?.extra.get(KEPT_NAMES) ?? "";
+      const kept = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
       const from = { context, group, kept };
       return Promise.all(reply.tasks.map((task) => this.#shown(from, task)));
     });
@@ -90,14 +94,16 @@ export class MoveCalls {
   /** Before the task begins, so that no task is without it. */
   async #keepName(
     context: CallContext,
-    { place, queue }: { readonly place: QueuePlace; readonly queue: string },
+    { place, queue }: { readonly place: QueueLocation; readonly queue: string },
     target: NamedPlace,
   ): Promise<void> {
     const view = await this.#calls.directory.viewAtLeader(place, context.signal);
     if (view === undefined) throw queueNotFound(queue);
-    const before = view.extra.get(KEPT_NAMES) ?? "";
-    if (keptName(before, target.queueId) === target.name) return;
-    const extra = new Map([[KEPT_NAMES, keepName(before, target.queueId, target.name)]]);
+    const before = view.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
+    if (findDestinationName(before, target.queueId) === target.name) return;
+    const extra = new Map([
+      [DESTINATION_NAMES_ATTRIBUTE, addDestinationName(before, target.queueId, target.name)],
+    ]);
     // An id of its own: the call's may be known from a task that went elsewhere, or from a former queue.
     const { principal, signal } = context;
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
@@ -139,7 +145,7 @@ export class MoveCalls {
       destination:
         queueId === undefined
           ? undefined
-          : (keptName(kept, queueId) ??
+          : (findDestinationName(kept, queueId) ??
             (await this.#calls.directory.nameAtLeader({ group, queueId }, context.signal))),
       messagesPerSecond: task.perSecond,
       moved,

@@ -3,12 +3,12 @@ import { wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 test("queues that were paused before a node began are paused, and odd settings mean none", async () => {
   const { broker, node } = new MemoryCluster();

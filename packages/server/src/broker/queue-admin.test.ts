@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 function adminOf(cluster: MemoryCluster): QueueAdmin {
   return new QueueAdmin(new QueueCalls(cluster.node.engine));

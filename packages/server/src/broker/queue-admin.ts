@@ -22,10 +22,10 @@ import {
 } from "@kqueuey/queue";
 import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "./broker.ts";
 import type { CallSignal } from "./call-signal.ts";
-import { answerOfFormer, queueNotFound, TriedOnFormerQueue } from "./calls.ts";
-import type { QueuePlace } from "./directory.ts";
+import { AppliedToDeletedQueueError, ifAppliedToDeletedQueue, queueNotFound } from "./calls.ts";
+import type { QueueLocation } from "./directory.ts";
 import { CATALOGUE } from "./directory.ts";
-import { differingAttribute, PLAIN_ATTRIBUTES } from "./existing-queue.ts";
+import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
 import type { Pausing } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { contentOfValues } from "./request-ids.ts";
@@ -136,7 +136,7 @@ export class QueueAdmin {
       encodeSetQueue(writer, { ...about, attributes, extra, tags });
       await this.#calls.command(context, { group, queue: name }, writer.take());
     });
-    await set.catch(answerOfFormer(undefined));
+    await set.catch(ifAppliedToDeletedQueue(undefined));
   }
 
   replaceText(
@@ -156,7 +156,7 @@ export class QueueAdmin {
       const asked = { group, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("not-as-expected", context, asked)) !== undefined;
     });
-    return replaced.catch(answerOfFormer(true));
+    return replaced.catch(ifAppliedToDeletedQueue(true));
   }
 
   purge(context: CallContext, name: string, intervalMs: number | undefined): Promise<boolean> {
@@ -167,12 +167,12 @@ export class QueueAdmin {
       const asked = { group, queue: name, command: writer.take() };
       return (await this.#calls.commandUnless("purged-recently", context, asked)) !== undefined;
     });
-    return purged.catch(answerOfFormer(true));
+    return purged.catch(ifAppliedToDeletedQueue(true));
   }
 
   async delete(context: CallContext, name: string): Promise<void> {
     const step = async (
-      { group, queueId }: QueuePlace,
+      { group, queueId }: QueueLocation,
       action: string,
       encode: typeof encodeDeleteQueue,
     ): Promise<void> => {
@@ -186,7 +186,7 @@ export class QueueAdmin {
       return found;
     });
     const place = await marked.catch((error: unknown) => {
-      if (error instanceof TriedOnFormerQueue) return undefined;
+      if (error instanceof AppliedToDeletedQueueError) return undefined;
       const isGone = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
       if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
       throw error;
@@ -205,7 +205,7 @@ export class QueueAdmin {
     created?: string,
   ): Promise<EngineChanges> {
     const result: { -readonly [K in keyof EngineChanges]: EngineChanges[K] } = {};
-    for (const key of PLAIN_ATTRIBUTES) {
+    for (const key of NUMERIC_ATTRIBUTES) {
       const value = changes[key];
       if (value !== undefined) result[key] = value;
     }
@@ -261,7 +261,7 @@ export class QueueAdmin {
 }
 
 /** The attributes with the queue's own place where they mean the queue itself. */
-function knowingItself<T extends EngineChanges>(attributes: T, place: QueuePlace): T {
+function knowingItself<T extends EngineChanges>(attributes: T, place: QueueLocation): T {
   const { deadLetter } = attributes;
   if (deadLetter?.queueId !== ITSELF) return attributes;
   return { ...attributes, deadLetter: { ...deadLetter, ...place } };

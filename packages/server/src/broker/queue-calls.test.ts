@@ -7,7 +7,7 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { CATALOGUE } from "./directory.ts";
 import { Pausing } from "./pausing.ts";
@@ -16,7 +16,7 @@ import { QueueCalls } from "./queue-calls.ts";
 import { Sending } from "./sending.ts";
 import { Settling } from "./settling.ts";
 
-const call: CallContext = { principal: "tester", signal: new HangUp() };
+const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
 const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 const BODIES = { bytes: MESSAGE.body, lengths: Uint32Array.of(1) };
@@ -71,7 +71,7 @@ test("what is done with a new queue of an old name is done, also where only the 
   const { cluster, calls } = await setUp();
   const { broker, node } = cluster;
   const { engine } = node;
-  calls.directory.findHere = () => OLD;
+  calls.directory.findLocal = () => OLD;
   const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
   const sending = new Sending(calls, ports);
   const settling = new Settling(calls);
@@ -110,7 +110,7 @@ test("a call is made again only for a queue that is another one by now", async (
   };
   expect(await tried("UNAVAILABLE")).toEqual([[2], ""]);
   expect(await tried("QUEUE_NOT_FOUND")).toEqual([[2], "find"]);
-  calls.directory.findHere = () => OLD;
+  calls.directory.findLocal = () => OLD;
   expect(await tried("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find"]);
   await expect(calls.checkPlace(call, "q", OLD)).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
   await calls.checkPlace(call, "q", { ...OLD, queueId: queueId(2) });

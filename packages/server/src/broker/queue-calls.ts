@@ -4,14 +4,14 @@ import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import {
+  AppliedToDeletedQueueError,
   callEngine,
   queueNotFound,
-  refusalError,
-  TriedOnFormerQueue,
-  unexpected,
+  rejectionError,
+  unexpectedReply,
 } from "./calls.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
-import { CATALOGUE, Directory, type QueuePlace } from "./directory.ts";
+import { CATALOGUE, QueueDirectory, type QueueLocation } from "./directory.ts";
 import { RequestIds } from "./request-ids.ts";
 
 /** What became of a command. */
@@ -26,19 +26,19 @@ export interface Misjudged {
 
 /** A queue's group, and its name for errors. */
 interface Target {
-  readonly group: QueuePlace["group"];
+  readonly group: QueueLocation["group"];
   readonly queue: string;
 }
 
 export class QueueCalls {
   readonly engine: NodeEngine;
-  readonly directory: Directory;
+  readonly directory: QueueDirectory;
   readonly secret: ClusterSecret;
   readonly ids: RequestIds;
 
   constructor(engine: NodeEngine) {
     this.engine = engine;
-    this.directory = new Directory(engine);
+    this.directory = new QueueDirectory(engine);
     this.secret = new ClusterSecret(engine);
     this.ids = new RequestIds((id) => engine.replica(CATALOGUE)?.machine.remembersId(id) === true);
   }
@@ -47,7 +47,7 @@ export class QueueCalls {
   onQueue<T>(
     context: CallContext,
     queue: string,
-    call: (place: QueuePlace, context: CallContext) => Promise<T>,
+    call: (place: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
     return this.#where(context, queue, { call, isForPresent: false });
   }
@@ -59,7 +59,7 @@ export class QueueCalls {
   onPresentQueue<T>(
     context: CallContext,
     queue: string,
-    call: (place: QueuePlace, context: CallContext) => Promise<T>,
+    call: (place: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
     return this.#where(context, queue, { call, isForPresent: true });
   }
@@ -72,19 +72,19 @@ export class QueueCalls {
       call,
       isForPresent,
     }: {
-      readonly call: (place: QueuePlace, context: CallContext) => Promise<T>;
+      readonly call: (place: QueueLocation, context: CallContext) => Promise<T>;
       readonly isForPresent: boolean;
     },
   ): Promise<T> {
     let context = caller;
     let place =
       // Nearly always known here: this comes with every call, and waiting for nothing has its price too.
-      this.directory.findHere(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
+      this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
     for (let isFresh = false; ; ) {
       try {
         return await call(place, context);
       } catch (error) {
-        if (isForPresent && context === caller && error instanceof TriedOnFormerQueue) {
+        if (isForPresent && context === caller && error instanceof AppliedToDeletedQueueError) {
           context = { ...caller, requestId: `${caller.requestId}\0${place.queueId}` };
           continue;
         }
@@ -102,7 +102,7 @@ export class QueueCalls {
    * For what is wrong only if `place` is right: rejects with QUEUE_NOT_FOUND, which has `onQueue` ask again, when the
    * queue of that name is another one.
    */
-  async checkPlace(context: CallContext, queue: string, place: QueuePlace): Promise<void> {
+  async checkPlace(context: CallContext, queue: string, place: QueueLocation): Promise<void> {
     const { queueId } = await this.directory.findAtLeader(queue, context.signal);
     if (queueId !== place.queueId) throw queueNotFound(queue);
   }
@@ -110,7 +110,7 @@ export class QueueCalls {
   /** Proposes a command. Rejects when it is refused. */
   async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
     const outcome = await this.#propose(context, to, command);
-    if (outcome.kind === "refused") throw refusalError(outcome.reason, to.queue);
+    if (outcome.kind === "refused") throw rejectionError(outcome.reason, to.queue);
     return outcome;
   }
 
@@ -123,7 +123,7 @@ export class QueueCalls {
     const outcome = await this.#propose(context, to, command);
     if (outcome.kind !== "refused") return outcome;
     if (outcome.reason === reason) return undefined;
-    throw refusalError(outcome.reason, to.queue);
+    throw rejectionError(outcome.reason, to.queue);
   }
 
   /** Proposes a command that is right only where the queue has `terms`. */
@@ -139,8 +139,8 @@ export class QueueCalls {
       if (reply.view === undefined) throw queueNotFound(queue);
       return { kind: "misjudged", attributes: reply.view.attributes };
     }
-    if (reply.kind !== "outcome") throw unexpected(reply);
-    if (reply.outcome.kind === "refused") throw refusalError(reply.outcome.reason, queue);
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
+    if (reply.outcome.kind === "refused") throw rejectionError(reply.outcome.reason, queue);
     return reply.outcome;
   }
 
@@ -151,7 +151,7 @@ export class QueueCalls {
   ): Promise<CommandOutcome> {
     const request = { kind: "command", command, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);
-    if (reply.kind !== "outcome") throw unexpected(reply);
+    if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;
   }
 }

@@ -18,7 +18,7 @@ import {
   packReceipts,
 } from "@kqueuey/queue";
 import type { ReceiptRun } from "./broker.ts";
-import { macUnder } from "./digests.ts";
+import { createMac } from "./digests.ts";
 
 /** The part of a MAC that receipts carry. */
 const MAC_BYTES = 16;
@@ -51,7 +51,7 @@ export class Receipts {
 
   /** `secret`: the cluster's 32 bytes. */
   constructor(secret: Uint8Array) {
-    const make = macUnder(secret, MAC_BYTES);
+    const make = createMac(secret, MAC_BYTES);
     this.#mac = (bytes) => {
       for (const { grant, mac } of this.#seen) if (equalBytes(bytes, grant)) return mac;
       const mac = make(bytes);

@@ -6,11 +6,11 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { ReceiveOptions } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { Receiving } from "./receiving.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 interface Parts {
   readonly cluster: MemoryCluster;
@@ -66,7 +66,7 @@ test("a receive takes 4 MiB of bodies at most when it does not say how much", as
 
 test("a receive waits for as long as the queue says now, where this node knows an older wait", async () => {
   const { cluster, calls, receive } = await setUp(1_000);
-  calls.directory.attributesHere = () => DEFAULT_ATTRIBUTES;
+  calls.directory.localAttributes = () => DEFAULT_ATTRIBUTES;
   await receive({ maxMessages: 2 });
   const asked = receive();
   await turn();

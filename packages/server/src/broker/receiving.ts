@@ -8,9 +8,9 @@ import { encodeReceive } from "@kqueuey/queue";
 import { type Granted, giveBackCommand, receiveTerms } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "./broker.ts";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, queueNotFound, refusalError, unexpected } from "./calls.ts";
+import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "./calls.ts";
 import { makeDelivery } from "./delivery.ts";
-import type { QueuePlace } from "./directory.ts";
+import type { QueueLocation } from "./directory.ts";
 import { keyOf } from "./fifo-messages.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { ReceiveContents } from "./request-ids.ts";
@@ -32,7 +32,7 @@ const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 /** What is asked again and again until there is an answer, or its time is over. */
 interface Poll {
   readonly queue: string;
-  readonly place: QueuePlace;
+  readonly place: QueueLocation;
   readonly command: Uint8Array;
   /** When the call came; its queue may have been deleted and made again since. */
   readonly startedMs: MonotonicMs;
@@ -91,7 +91,7 @@ export class Receiving {
   async #patience({ queue, place, signal }: Poll, waitMs: number | undefined): Promise<Patience> {
     if (waitMs !== undefined) return { waitMs, terms: undefined };
     const attributes =
-      this.#calls.directory.attributesHere(place) ??
+      this.#calls.directory.localAttributes(place) ??
       (await this.#calls.directory.attributesAtLeader(queue, place, signal));
     return { waitMs: attributes.receiveWaitMs, terms: receiveTerms(attributes) };
   }
@@ -117,9 +117,10 @@ export class Receiving {
         terms = receiveTerms(reply.view.attributes);
         continue;
       }
-      if (reply.kind !== "outcome" || reply.outcome.kind !== "refused") throw unexpected(reply);
+      if (reply.kind !== "outcome" || reply.outcome.kind !== "refused")
+        throw unexpectedReply(reply);
       const { reason } = reply.outcome;
-      const error = refusalError(reason, queue);
+      const error = rejectionError(reason, queue);
       if (reason !== "in-flight-limit" || waitMs === 0) throw error;
       if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
       await this.#pause(Math.min(leftMs, FULL_PAUSE_MS));

@@ -2,7 +2,7 @@ import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { ReplicatedSettings } from "./replicated-settings.ts";
 
@@ -25,7 +25,7 @@ test("a setting is known on all nodes, also after a restart, and is no queue to 
   expect(follower.settings.get("keys/two")).toBe("2");
   await expect.poll(() => told).toBeGreaterThan(0);
 
-  const call = { principal: "tester", signal: new HangUp() };
+  const call = { principal: "tester", signal: new CallAborter() };
   await leader.broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   await leader.broker.createQueue(call, "-q", { attributes: {}, extra: {}, tags: {} });
   for (const prefix of ["", "/", "/keys"]) {
@@ -151,7 +151,7 @@ test("a leader answers at once, also when nothing was changed", async () => {
 
 test("listeners are told once of changes that come together, and of nothing else", async () => {
   const { broker, settings } = new MemoryCluster().node;
-  const call = { principal: "tester", signal: new HangUp() };
+  const call = { principal: "tester", signal: new CallAborter() };
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   let told = 0;
   settings.onChange(() => {

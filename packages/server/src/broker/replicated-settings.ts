@@ -4,7 +4,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { type QueueMachine, SETTING_MARK, SETTING_TEXT } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import {
   type ClusterSettings,
   SETTING_NAME_BYTES_MAX,
@@ -136,7 +136,7 @@ export class ReplicatedSettings implements ClusterSettings {
 }
 
 function context(): CallContext {
-  return { principal: "cluster", signal: new HangUp() };
+  return { principal: "cluster", signal: new CallAborter() };
 }
 
 function check(name: string, value: string): void {

@@ -10,11 +10,11 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { Sending } from "./sending.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 
 interface Parts {
   readonly broker: Broker;
@@ -189,7 +189,7 @@ test("what an old copy of the queue allows is refused, and what it refuses is se
   const { calls, sending } = await setUp();
   const knows = (maximumMessageBytes: number): void => {
     const attributes: QueueAttributes = { ...DEFAULT_ATTRIBUTES, maximumMessageBytes };
-    calls.directory.attributesHere = () => attributes;
+    calls.directory.localAttributes = () => attributes;
   };
   knows(1);
   expect(show(await sending.send(call, "q", [message("12345")]))).toEqual([1]);
@@ -200,7 +200,7 @@ test("what an old copy of the queue allows is refused, and what it refuses is se
 
 test("a send to a queue that changes all the time ends", async () => {
   const { broker, calls, sending } = await setUp();
-  const place = must(calls.directory.findHere("q"), "a queue");
+  const place = must(calls.directory.findLocal("q"), "a queue");
   const view = await calls.directory.viewAtLeader(place, undefined);
   const heard = new HeardEngine(calls.engine);
   heard.answer = () => ({ kind: "described", view });

@@ -18,9 +18,14 @@ import {
 import { sendTerms } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "./broker.ts";
 import { unpackBodies } from "./broker.ts";
-import { CommandWriters } from "./command-writers.ts";
-import type { QueuePlace } from "./directory.ts";
-import { fifoMessage, fifoRefusal, groupedMessage, sequenceNumberOf } from "./fifo-messages.ts";
+import { CommandWriterPool } from "./command-writers.ts";
+import type { QueueLocation } from "./directory.ts";
+import {
+  fifoMessage,
+  groupedMessage,
+  sequenceNumberOf,
+  validateFifoMessages,
+} from "./fifo-messages.ts";
 import { isDelayedForLong, tooLarge, tooLate } from "./message-limits.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { contentOfBodies, contentOfMessages, keyedId } from "./request-ids.ts";
@@ -47,14 +52,14 @@ interface Judgement {
 interface Sent {
   readonly context: CallContext;
   readonly queue: string;
-  readonly place: QueuePlace;
+  readonly place: QueueLocation;
   readonly requestId: RequestId;
 }
 
 export class Sending {
   readonly #calls: QueueCalls;
   readonly #ports: SendingPorts;
-  readonly #writers = new CommandWriters();
+  readonly #writers = new CommandWriterPool();
 
   constructor(calls: QueueCalls, ports: SendingPorts) {
     this.#calls = calls;
@@ -87,7 +92,7 @@ export class Sending {
       );
       const sent = { context, queue, place, requestId };
       const { lengths } = bodies;
-      const attributes = this.#calls.directory.attributesHere(place);
+      const attributes = this.#calls.directory.localAttributes(place);
       if (attributes === undefined || !isPlain(lengths, attributes)) {
         return this.#send(sent, unpackBodies(bodies));
       }
@@ -104,7 +109,7 @@ export class Sending {
       const judged = { command: writer.view(), terms: sendTerms(attributes) };
       const outcome = await this.#calls
         .judgedCommand(context, { group: place.group, queue }, judged)
-        .finally(() => this.#writers.giveBack(writer));
+        .finally(() => this.#writers.recycle(writer));
       if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
       if (outcome.kind !== "sent") throw new KQueueyError("INTERNAL", "send went wrong");
       const { firstSequence, count, queueId } = outcome;
@@ -192,7 +197,7 @@ export class Sending {
     { context, queue, place }: Sent,
     messages: readonly NewMessage[],
   ): Promise<Judgement> {
-    const here = this.#calls.directory.attributesHere(place);
+    const here = this.#calls.directory.localAttributes(place);
     if (here !== undefined && !messages.some(isDelayedForLong)) {
       const judgement = judge(messages, here);
       if ((judgement.refusal ?? judgement.refusals) === undefined) return judgement;
@@ -251,7 +256,7 @@ export class Sending {
 
 function judge(messages: readonly NewMessage[], attributes: QueueAttributes): Judgement {
   const { fifo } = attributes;
-  const refusal = fifo === undefined ? undefined : fifoRefusal(messages, fifo);
+  const refusal = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
   let refusals: Map<number, KQueueyError> | undefined;
   messages.forEach((message, at) => {
     const error = tooLarge(message, attributes) ?? tooLate(message, attributes);

@@ -6,12 +6,12 @@ import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, ReceiptResult } from "./broker.ts";
-import { HangUp } from "./call-signal.ts";
+import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { RequestIds } from "./request-ids.ts";
 import { Settling } from "./settling.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const BAD = "not a receipt";
 
 interface Parts {

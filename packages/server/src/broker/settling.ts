@@ -30,7 +30,7 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "./broker.ts";
-import type { QueuePlace } from "./directory.ts";
+import type { QueueLocation } from "./directory.ts";
 import type { CommandOutcome, QueueCalls } from "./queue-calls.ts";
 import { contentOfValues } from "./request-ids.ts";
 
@@ -182,7 +182,7 @@ export class Settling {
   async #tombstoneGood(
     context: CallContext,
     queue: string,
-    { place, good }: { readonly place: QueuePlace; readonly good: readonly LeaseRun[] },
+    { place, good }: { readonly place: QueueLocation; readonly good: readonly LeaseRun[] },
   ): Promise<SettledOutcome> {
     const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
       good.reduce((content, { parts }) => crc(parts, content), 0),
@@ -238,7 +238,7 @@ export class Settling {
 
   async #propose(
     context: CallContext,
-    to: { readonly group: QueuePlace["group"]; readonly queue: string },
+    to: { readonly group: QueueLocation["group"]; readonly queue: string },
     command: Uint8Array,
   ): Promise<SettledOutcome> {
     return settled(await this.#calls.command(context, to, command));
@@ -246,7 +246,7 @@ export class Settling {
 
   async #proposeEither(
     context: CallContext,
-    to: { readonly group: QueuePlace["group"]; readonly queue: string },
+    to: { readonly group: QueueLocation["group"]; readonly queue: string },
     [first, second]: readonly [Uint8Array, () => Uint8Array],
   ): Promise<SettledOutcome> {
     const asked = { ...to, command: first };

@@ -12,7 +12,7 @@ import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import { KQueueyError } from "@kqueuey/contract";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
 import { answerBadRequests } from "./bad-requests.ts";
 import { Beginnings } from "./beginnings.ts";
@@ -314,7 +314,7 @@ class HttpListener implements Listener {
       endTurn?.();
       return;
     }
-    const signal = new HangUp();
+    const signal = new CallAborter();
     let answered = false;
     response.once("close", () => {
       this.#room.budget.give(bytes.length);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import { CallLog } from "./call-log.ts";
 import { createLogger } from "./log.ts";
 
@@ -16,7 +16,7 @@ function setUp() {
   const logger = createLogger({ level: "info", format: "text", fields: {}, write });
   const log = new CallLog({ logger, all: false, monotonicMs: () => performance.now() });
   const answer = (operation: string, tookMs: number, code?: string): void => {
-    const context = { principal: "shop", from: "10.0.0.1", signal: new HangUp() };
+    const context = { principal: "shop", from: "10.0.0.1", signal: new CallAborter() };
     log.answered({ operation, asked: [context, "orders"], tookMs, ...(code && { code }) });
   };
   return { answer, lines };

@@ -7,7 +7,7 @@
 import { isErrorCode } from "@kqueuey/contract";
 import type { ServedCall } from "@kqueuey/replica";
 import type { CallContext } from "../broker/call-context.ts";
-import { isClustersFault } from "../broker/call-id.ts";
+import { isServerFault } from "../broker/call-id.ts";
 import type { LogFields, Logger } from "./log.ts";
 
 /** A call that takes so long is told. Receives wait for messages, which is no trouble. */
@@ -105,5 +105,5 @@ export class CallLog {
 }
 
 function hasFailed(code: string | undefined): boolean {
-  return code !== undefined && isErrorCode(code) && isClustersFault(code);
+  return code !== undefined && isErrorCode(code) && isServerFault(code);
 }

@@ -1,11 +1,11 @@
 /** Time in a memory cluster is the test's, and the engine's promises hold under it. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { HangUp } from "../broker/call-signal.ts";
+import { CallAborter } from "../broker/call-signal.ts";
 import { CATALOGUE } from "../broker/directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const NOTHING = { attributes: {}, extra: {}, tags: {} };
 
 test("a lease ends when the test says so, to the millisecond", async () => {

@@ -7,7 +7,7 @@ import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/directory.ts";
-import { EngineBroker, type EngineBrokerOptions } from "../broker/engine-broker.ts";
+import { EngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
 import { ReplicatedSettings } from "../broker/replicated-settings.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 
@@ -52,7 +52,7 @@ export interface MemoryHost {
   readonly config: NodeConfig;
   readonly random: Prng;
   readonly events: NodeEvents;
-  readonly broker: Omit<EngineBrokerOptions, "settings">;
+  readonly broker: Omit<EngineBrokerDeps, "settings">;
   wake(): void;
   /** Sends a frame for the process that calls. */
   send: EnginePorts["net"]["send"];

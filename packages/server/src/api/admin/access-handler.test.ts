@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ClusterKeys } from "../../auth/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/key-admin.ts";
-import { HangUp } from "../../broker/call-signal.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
 import { memorySettings } from "../../broker/cluster-settings.ts";
 import { createAccessHandler } from "./access-handler.ts";
 
@@ -19,7 +19,7 @@ function setUp() {
       header: (name) => (name === "content-type" ? "application/json" : undefined),
       body: new TextEncoder().encode(JSON.stringify(body)),
       origin: "http://node:9324",
-      signal: new HangUp(),
+      signal: new CallAborter(),
     });
   return { admin, ask: call };
 }

@@ -1,7 +1,7 @@
 /** Tests how the web console's static files are served: routing, caching, compression and security headers. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
-import { HangUp } from "../../broker/call-signal.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
 import type { BuiltFiles } from "../../host/built-files.ts";
 import type { PlainRequest } from "../../http/exchange.ts";
 import { createConsoleHandler, isConsoleRequest } from "./console-handler.ts";
@@ -26,7 +26,7 @@ function get(path: string, headers: Record<string, string> = {}, method = "GET")
     header: (name) => headers[name],
     body: new Uint8Array(),
     origin: "http://localhost:9324",
-    signal: new HangUp(),
+    signal: new CallAborter(),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Tests the Prometheus metrics of single-node and three-node clusters. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { HangUp } from "../../broker/call-signal.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
 import { CATALOGUE } from "../../broker/directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
@@ -11,7 +11,7 @@ import { exposeNode } from "../../observe/metrics/node-metrics.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { createMetricsHandler } from "./metrics.ts";
 
-const call = { principal: "tester", signal: new HangUp() };
+const call = { principal: "tester", signal: new CallAborter() };
 const NO_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 
 async function expose(
@@ -157,7 +157,7 @@ test("/metrics parses the queues parameter and rejects invalid values and method
       header: () => undefined,
       body: new Uint8Array(0),
       origin: "http://localhost",
-      signal: new HangUp(),
+      signal: new CallAborter(),
     });
     return [status, Buffer.from(body).toString()];
   };

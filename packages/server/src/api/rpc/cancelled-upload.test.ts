@@ -4,11 +4,11 @@ import { connect } from "node:http2";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { SendRequestSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
-import { HangUp } from "../../broker/call-signal.ts";
+import { CallAborter } from "../../broker/call-signal.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { startRpcServer } from "../../testing/rpc-server.ts";
 
-const CALLER = { principal: "tester", signal: new HangUp() };
+const CALLER = { principal: "tester", signal: new CallAborter() };
 
 function sendOf(value: string): Uint8Array {
   const messages = [{ body: { case: "text", value } } as const];

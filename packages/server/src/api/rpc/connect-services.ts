@@ -10,7 +10,7 @@ import {
   StatusResponseSchema,
 } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
-import { KnownCall } from "../../broker/call-signal.ts";
+import { IdentifiedSignal } from "../../broker/call-signal.ts";
 import { type Administration, createAdministration } from "./administration.ts";
 import type { Caller } from "./calls.ts";
 import { extend, receive, release, send, tombstone } from "./calls.ts";
@@ -66,7 +66,7 @@ export function registerServices(
   const run: Run = async (context, call) => {
     const callId = context.values.get(CALL_ID);
     try {
-      const signal = new KnownCall(context.signal, callId);
+      const signal = new IdentifiedSignal(context.signal, callId);
       return await call({ ...context.values.get(CALLER), signal });
     } catch (error) {
       const converted = toConnectError(error, context.signal, callId);

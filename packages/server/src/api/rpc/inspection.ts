@@ -16,7 +16,7 @@ import type {
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
-import type { PeekedMessage, PeekedState, QueueFigures } from "../../broker/inspect-api.ts";
+import type { PeekedMessage, PeekedState, QueueStats } from "../../broker/inspect-api.ts";
 import { type Caller, checkRange, contextFor } from "./calls.ts";
 import { toAttribute } from "./proto-conversion.ts";
 
@@ -150,7 +150,7 @@ function textOf(body: Uint8Array, length: number): string | undefined {
   return undefined;
 }
 
-function toQueueStats(stats: QueueFigures): MessageInitShape<typeof QueueFiguresSchema> {
+function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueFiguresSchema> {
   const { deadLetterQueue, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return { ...rest, oldestMs, ...(deadLetterQueue === undefined ? {} : { deadLetterQueue }) };

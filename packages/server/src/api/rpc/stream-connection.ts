@@ -31,7 +31,7 @@ import {
 } from "@kqueuey/contract";
 import type { Delivery } from "../../broker/broker.ts";
 import { withCallId } from "../../broker/call-id.ts";
-import { HangUp, KnownCall } from "../../broker/call-signal.ts";
+import { CallAborter, IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Caller } from "./calls.ts";
 import type { OnFault } from "./connect-services.ts";
 import type { StreamCall, StreamResponse } from "./stream-calls.ts";
@@ -110,7 +110,7 @@ export type FrameSocket = Pick<StreamSocket, keyof StreamSocket>;
 interface Call {
   readonly bytes: number;
   /** Cancels only this call. Undefined for calls that never wait long. */
-  readonly hangUp: HangUp | undefined;
+  readonly hangUp: CallAborter | undefined;
 }
 
 /** Runs the stream protocol on one socket. */
@@ -122,7 +122,7 @@ export class StreamConnection {
   /** The prefix of the request ids of this connection's calls. */
   readonly #idPrefix = crypto.randomUUID().slice(0, 8);
   /** Aborted when the client disconnects. */
-  readonly #hangUp = new HangUp();
+  readonly #hangUp = new CallAborter();
   #state: "handshake" | "open" | "closed" = "handshake";
   #hello: StreamHello | undefined;
   /** The feature level most recently sent to the client. */
@@ -325,8 +325,8 @@ export class StreamConnection {
       return;
     }
     // Only a receive can wait for long, so only a receive gets an abort signal of its own.
-    const hangUp = method === METHOD.receive ? new HangUp() : undefined;
-    const signal = new KnownCall(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
+    const hangUp = method === METHOD.receive ? new CallAborter() : undefined;
+    const signal = new IdentifiedSignal(hangUp ?? this.#hangUp, this.#idPrefix, requestId);
     const call: Call = { bytes: frame.bytes.length, hangUp };
     this.#calls.set(requestId, call);
     this.#requestBytes += call.bytes;

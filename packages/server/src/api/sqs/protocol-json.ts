@@ -6,7 +6,7 @@ import { decodeUtf8 } from "@kqueuey/base";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { SqsError } from "./errors.ts";
 import { hasTooManyValues } from "./protocol/json-size.ts";
-import type { AnswerTo, Protocol } from "./protocol.ts";
+import type { Protocol, ResponseTarget } from "./protocol.ts";
 import { isMembers, type Members } from "./validation/input.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";
@@ -30,7 +30,7 @@ export const jsonProtocol: Protocol = {
     action: readAction(request),
     members: () => readMembers(request.body),
   }),
-  writeAnswer: writeResponse,
+  writeResponse,
   writeError,
 };
 
@@ -62,12 +62,12 @@ function readMembers(body: Uint8Array): Members {
   throw new SqsError("MalformedInput", "The body must be a JSON object.");
 }
 
-function writeResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
-  return jsonAnswer(target, output === undefined ? "" : JSON.stringify(output));
+function writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
+  return serializedJsonResponse(target, output === undefined ? "" : JSON.stringify(output));
 }
 
 /** Wraps already serialized JSON in a success response. */
-export function jsonAnswer(target: AnswerTo, json: string): PlainResponse {
+export function serializedJsonResponse(target: ResponseTarget, json: string): PlainResponse {
   const headers = { "Content-Type": CONTENT_TYPE, "x-amzn-RequestId": target.requestId };
   return { status: 200, headers, body: json };
 }

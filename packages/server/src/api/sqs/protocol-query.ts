@@ -3,7 +3,7 @@
  */
 import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
 import { echo, SqsError } from "./errors.ts";
-import type { AnswerTo, Protocol, ProtocolRequest } from "./protocol.ts";
+import type { Protocol, ProtocolRequest, ResponseTarget } from "./protocol.ts";
 import { asJsonResult } from "./query-json.ts";
 import { readMembers, writeMembers } from "./query-members.ts";
 import { parameter, readParameters } from "./query-parameters.ts";
@@ -28,7 +28,7 @@ export function isQueryProtocol(head: RequestHead): boolean {
 export const queryProtocol: Protocol = {
   name: "query",
   read,
-  writeAnswer: writeResponse,
+  writeResponse,
   writeError,
 };
 
@@ -78,7 +78,7 @@ function wantsJson(head: RequestHead): boolean {
   return head.method === "GET" && head.header("accept")?.includes(JSON_TYPE) === true;
 }
 
-function writeJsonResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
+function writeJsonResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
   const { action, requestId } = target;
   const response = {
     ...(output === undefined ? {} : { [`${action}Result`]: asJsonResult(action, output) }),
@@ -91,7 +91,7 @@ function writeJsonResponse(target: AnswerTo, output: Members | undefined): Plain
   };
 }
 
-function writeResponse(target: AnswerTo, output: Members | undefined): PlainResponse {
+function writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse {
   if (wantsJson(target.head)) return writeJsonResponse(target, output);
   const { action, requestId } = target;
   const result =

@@ -14,7 +14,7 @@ export interface ProtocolRequest {
 }
 
 /** The request that a response belongs to. */
-export interface AnswerTo {
+export interface ResponseTarget {
   readonly action: string;
   readonly requestId: string;
   readonly head: RequestHead;
@@ -26,6 +26,6 @@ export interface Protocol {
   /** Parses a request. Throws `SqsError` if it has no action. */
   read(request: PlainRequest): ProtocolRequest;
   /** Writes a success response. `output` is undefined for an action without output. */
-  writeAnswer(target: AnswerTo, output: Members | undefined): PlainResponse;
+  writeResponse(target: ResponseTarget, output: Members | undefined): PlainResponse;
   writeError(error: SqsError, requestId: string, head: RequestHead): PlainResponse;
 }

@@ -6,7 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Authenticate } from "../../auth/authenticator.ts";
 import type { Broker, CallContext } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
-import { KnownCall } from "../../broker/call-signal.ts";
+import { IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Digests } from "../../host/digest-port.ts";
 import type {
   PlainHandler,
@@ -21,8 +21,8 @@ import { sqsErrorOf } from "./broker-errors.ts";
 import type { SqsCall, SqsResult, SqsSettings } from "./call.ts";
 import { SqsError } from "./errors.ts";
 import { SQS_LIMITS } from "./limits.ts";
-import type { AnswerTo, Protocol } from "./protocol.ts";
-import { isJsonProtocol, jsonAnswer, jsonProtocol } from "./protocol-json.ts";
+import type { Protocol, ResponseTarget } from "./protocol.ts";
+import { isJsonProtocol, jsonProtocol, serializedJsonResponse } from "./protocol-json.ts";
 import { isQueryProtocol, queryProtocol } from "./protocol-query.ts";
 import { findQueue } from "./queue-attributes.ts";
 import { isFifoQueueName, isQueueName, queueNameOf } from "./queue-url.ts";
@@ -123,14 +123,15 @@ async function answer(
 }
 
 /** The answer, with its handover when it carries leases. */
-function writeAnswer(protocol: Protocol, to: AnswerTo, answer: SqsResult): PlainResponse {
+function writeAnswer(protocol: Protocol, to: ResponseTarget, answer: SqsResult): PlainResponse {
   const { output, json, delivery } = answer;
-  const response = json === undefined ? protocol.writeAnswer(to, output) : jsonAnswer(to, json);
+  const response =
+    json === undefined ? protocol.writeResponse(to, output) : serializedJsonResponse(to, json);
   if (delivery === undefined) return response;
   return {
     handover: {
       stillFresh: () => delivery.stillFresh(),
-      stale: protocol.writeAnswer(to, {}),
+      stale: protocol.writeResponse(to, {}),
       written: () => delivery.written(),
       undelivered: () => delivery.undelivered(),
     },
@@ -180,7 +181,7 @@ function contextOf(request: PlainRequest, principal: string, callId: string): Ca
     // One UUID for a call and its retries: what makes them one call here too.
     ...(isUsable ? { requestId: invocation } : {}),
     isFirstTry: /\battempt=1\b/.test(request.header("amz-sdk-request") ?? ""),
-    signal: new KnownCall(request.signal, callId),
+    signal: new IdentifiedSignal(request.signal, callId),
   };
 }
 
