@@ -12,7 +12,7 @@ import type { NodeEvents } from "@kqueuey/replica";
 import { NodeEngine } from "@kqueuey/replica";
 import type { DiskResult, OpenRefusal, SyncMode } from "@kqueuey/storage";
 import { NodeAccess } from "./auth/node-access.ts";
-import { CATALOGUE } from "./broker/directory.ts";
+import { CATALOGUE } from "./broker/queue-directory.ts";
 import { ReplicatedSettings } from "./broker/replicated-settings.ts";
 import { engineConfig } from "./config/engine-config.ts";
 import { clientSchemeOf } from "./config/load.ts";

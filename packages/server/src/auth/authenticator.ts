@@ -11,7 +11,7 @@ import {
   SignatureV4Base,
 } from "@smithy/signature-v4";
 import { echo, SqsError } from "../api/sqs/errors.ts";
-import { decodeQuery } from "../api/sqs/query-parameters.ts";
+import { decodeQuery } from "../api/sqs/protocol/query-parameters.ts";
 import type { PlainRequest } from "../http/exchange.ts";
 import { dateOf, millisOf, readSignature, type Signature } from "./signature.ts";
 

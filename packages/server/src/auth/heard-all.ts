@@ -1,7 +1,7 @@
 /** Whether a node that started knows all that its cluster knew then. */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 
 /**
  * Entries of the log are applied once they are known to be committed, which a node that starts learns from the leader,

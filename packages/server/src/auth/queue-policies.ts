@@ -1,7 +1,7 @@
 /** The access policies of queues, as this node knows them: read once for each change. */
 import type { GroupId } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { PolicyJudge, type PolicyPlace } from "./policy-judge.ts";
 
 /** Queues remembered. */

@@ -1,6 +1,6 @@
 /** Whether a look into the cluster's settings, which each call would need, can be spared. */
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 
 /** Gives another number once a setting may have changed on this node. */
 export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {

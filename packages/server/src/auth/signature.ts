@@ -4,7 +4,7 @@
  */
 
 import { echo, SqsError } from "../api/sqs/errors.ts";
-import { decodeQuery } from "../api/sqs/query-parameters.ts";
+import { decodeQuery } from "../api/sqs/protocol/query-parameters.ts";
 import type { RequestHead } from "../http/exchange.ts";
 
 const ALGORITHM = "AWS4-HMAC-SHA256";

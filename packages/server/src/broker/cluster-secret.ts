@@ -4,7 +4,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "./directory.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 import { Receipts } from "./receipts.ts";
 
 /** The secret's bytes and the receipt codec keyed with them. */

@@ -23,14 +23,14 @@ import type {
   ReceiveOptions,
   SendResult,
 } from "./broker.ts";
-import { callEngine, unexpectedReply } from "./calls.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import { CATALOGUE } from "./directory.ts";
-import { Inspector } from "./look-calls.ts";
+import { callEngine, unexpectedReply } from "./engine-call.ts";
+import { Inspector } from "./inspector.ts";
 import { MoveCalls } from "./move-calls.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 import { Receiving, type ReceivingPorts } from "./receiving.ts";
 import { Sending, type SendingPorts } from "./sending.ts";
 import { Settling } from "./settling.ts";

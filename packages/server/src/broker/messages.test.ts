@@ -10,12 +10,12 @@ import {
   sequenceNumberOf,
   validateFifoMessages,
 } from "./fifo-messages.ts";
+import { tooLarge, tooLate } from "./message-limits.ts";
 import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
-} from "./kept-names.ts";
-import { tooLarge, tooLate } from "./message-limits.ts";
+} from "./move-destinations.ts";
 
 const MESSAGE: NewMessage = { body: encodeUtf8("hello"), attributes: [] };
 const DAY_MS = 86_400_000;

@@ -5,14 +5,19 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { MoveOutcome, MoveTaskView } from "@kqueuey/queue";
 import { encodeCancelMove, encodeSetQueue, encodeStartMove } from "@kqueuey/queue";
 import type { Broker, CallContext, MoveTask } from "./broker.ts";
-import { callEngine, ifAppliedToDeletedQueue, queueNotFound, unexpectedReply } from "./calls.ts";
-import type { QueueLocation } from "./directory.ts";
+import {
+  callEngine,
+  ifAppliedToDeletedQueue,
+  queueNotFound,
+  unexpectedReply,
+} from "./engine-call.ts";
 import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
-} from "./kept-names.ts";
+} from "./move-destinations.ts";
 import type { QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];

@@ -22,12 +22,16 @@ import {
 } from "@kqueuey/queue";
 import type { Broker, CallContext, QueueAttributeChanges, QueueDescription } from "./broker.ts";
 import type { CallSignal } from "./call-signal.ts";
-import { AppliedToDeletedQueueError, ifAppliedToDeletedQueue, queueNotFound } from "./calls.ts";
-import type { QueueLocation } from "./directory.ts";
-import { CATALOGUE } from "./directory.ts";
+import {
+  AppliedToDeletedQueueError,
+  ifAppliedToDeletedQueue,
+  queueNotFound,
+} from "./engine-call.ts";
 import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
 import type { Pausing } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];

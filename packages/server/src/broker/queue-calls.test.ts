@@ -9,10 +9,10 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
-import { CATALOGUE } from "./directory.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 import { Sending } from "./sending.ts";
 import { Settling } from "./settling.ts";
 

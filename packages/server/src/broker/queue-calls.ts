@@ -3,15 +3,15 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
+import { ClusterSecret } from "./cluster-secret.ts";
 import {
   AppliedToDeletedQueueError,
   callEngine,
   queueNotFound,
   rejectionError,
   unexpectedReply,
-} from "./calls.ts";
-import { ClusterSecret } from "./cluster-secret.ts";
-import { CATALOGUE, QueueDirectory, type QueueLocation } from "./directory.ts";
+} from "./engine-call.ts";
+import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
 import { RequestIds } from "./request-ids.ts";
 
 /** What became of a command. */

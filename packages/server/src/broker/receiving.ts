@@ -8,11 +8,11 @@ import { encodeReceive } from "@kqueuey/queue";
 import { type Granted, giveBackCommand, receiveTerms } from "@kqueuey/replica";
 import type { CallContext, Delivery, ReceiveOptions } from "./broker.ts";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "./calls.ts";
 import { makeDelivery } from "./delivery.ts";
-import type { QueueLocation } from "./directory.ts";
+import { callEngine, queueNotFound, rejectionError, unexpectedReply } from "./engine-call.ts";
 import { keyOf } from "./fifo-messages.ts";
 import type { QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
 import { ReceiveContents } from "./request-ids.ts";
 
 export interface ReceivingPorts {

@@ -11,9 +11,9 @@ import {
   SETTING_VALUE_BYTES_MAX,
   type Setting,
 } from "./cluster-settings.ts";
-import { CATALOGUE } from "./directory.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 
 const NAME = /^[A-Za-z0-9/._-]+$/;
 /** A node that is cut off learns of nothing; what it was told to set is set all the same. */

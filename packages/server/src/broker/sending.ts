@@ -18,8 +18,7 @@ import {
 import { sendTerms } from "@kqueuey/replica";
 import type { CallContext, NewMessage, PackedBodies, PackedSent, SendResult } from "./broker.ts";
 import { unpackBodies } from "./broker.ts";
-import { CommandWriterPool } from "./command-writers.ts";
-import type { QueueLocation } from "./directory.ts";
+import { CommandWriterPool } from "./command-writer-pool.ts";
 import {
   fifoMessage,
   groupedMessage,
@@ -28,6 +27,7 @@ import {
 } from "./fifo-messages.ts";
 import { isDelayedForLong, tooLarge, tooLate } from "./message-limits.ts";
 import type { QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfBodies, contentOfMessages, keyedId } from "./request-ids.ts";
 
 export interface SendingPorts {

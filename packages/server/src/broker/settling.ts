@@ -30,8 +30,8 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "./broker.ts";
-import type { QueueLocation } from "./directory.ts";
 import type { CommandOutcome, QueueCalls } from "./queue-calls.ts";
+import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 /** What is done with some receipts. */

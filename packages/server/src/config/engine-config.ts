@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import type { NodeConfig } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { formatAddress } from "./parse.ts";
 import type { ServerConfig } from "./spec.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { NodeAccess } from "../auth/node-access.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
 import type { Draining } from "../members/draining.ts";

@@ -2,7 +2,7 @@
 import { incarnation, must, nodeId } from "@kqueuey/base";
 import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { admitPeer } from "./peer-port.ts";
 

@@ -1,7 +1,7 @@
 /** A node that an operator drains leads nobody, and tells load balancers to send clients elsewhere. */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 
 /** Settings of this name and a node's id: it is drained. */
 export const DRAINED = "drained/";

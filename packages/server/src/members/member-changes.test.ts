@@ -1,6 +1,6 @@
 import { must, nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { MemberChanges } from "./member-changes.ts";
 

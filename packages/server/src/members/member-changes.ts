@@ -3,7 +3,7 @@ import type { NodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { MembershipChange, MembershipChangeResult, RaftStatus } from "@kqueuey/raft";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 
 const LOOK_EVERY_MS = 10;
 /** Another change or an election may be under way. */

@@ -4,7 +4,7 @@
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { Logger } from "../observe/log.ts";
 
 /** Settings of this name and a node's id: its zone. */

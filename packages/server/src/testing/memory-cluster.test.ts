@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };

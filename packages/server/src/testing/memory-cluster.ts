@@ -17,7 +17,7 @@ import {
 } from "@kqueuey/base";
 import type { NodeEngine, ServedCall } from "@kqueuey/replica";
 import type { Broker } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";
 import { MemoryTime } from "./memory-time.ts";

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
-import { CATALOGUE } from "../broker/directory.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { MemoryCluster } from "./memory-cluster.ts";

@@ -6,8 +6,8 @@ import { type EnginePorts, type NodeConfig, NodeEngine, type NodeEvents } from "
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import type { Broker } from "../broker/broker.ts";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
-import { CATALOGUE } from "../broker/directory.ts";
 import { EngineBroker, type EngineBrokerDeps } from "../broker/engine-broker.ts";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 import { ReplicatedSettings } from "../broker/replicated-settings.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 

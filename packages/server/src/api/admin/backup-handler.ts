@@ -16,7 +16,7 @@ import { encodeBackupHead, encodePieceLength } from "../../backup/backup-file.ts
 import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/kept-keys.ts";
 import { rememberBackup } from "../../backup/last-backup.ts";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
-import { CATALOGUE } from "../../broker/directory.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import type { NodeHandler, NodeResponse } from "../../http/node-types.ts";
 

@@ -2,7 +2,7 @@
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CallAborter } from "../../broker/call-signal.ts";
-import { CATALOGUE } from "../../broker/directory.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";

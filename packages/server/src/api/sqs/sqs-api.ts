@@ -21,13 +21,13 @@ import { sqsErrorOf } from "./broker-errors.ts";
 import type { SqsCall, SqsResult, SqsSettings } from "./call.ts";
 import { SqsError } from "./errors.ts";
 import { SQS_LIMITS } from "./limits.ts";
-import type { Protocol, ResponseTarget } from "./protocol.ts";
-import { isJsonProtocol, jsonProtocol, serializedJsonResponse } from "./protocol-json.ts";
-import { isQueryProtocol, queryProtocol } from "./protocol-query.ts";
-import { findQueue } from "./queue-attributes.ts";
+import { isJsonProtocol, jsonProtocol, serializedJsonResponse } from "./protocol/json-protocol.ts";
+import type { Protocol, ResponseTarget } from "./protocol/protocol.ts";
+import { isQueryProtocol, queryProtocol } from "./protocol/query-protocol.ts";
 import { isFifoQueueName, isQueueName, queueNameOf } from "./queue-url.ts";
 import { type Members, optionalString } from "./validation/input.ts";
 import { usableTraceHeader } from "./validation/outgoing-message.ts";
+import { findQueue } from "./validation/queue-attributes.ts";
 
 /** Everything outside that this API uses. */
 export interface SqsPorts {

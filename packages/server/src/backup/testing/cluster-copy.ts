@@ -1,7 +1,7 @@
 /** Copies of a cluster in memory, as its nodes give them over HTTP. */
 import { must, wallTime } from "@kqueuey/base";
 import type { SnapshotSender, StoreDone } from "@kqueuey/storage";
-import { CATALOGUE } from "../../broker/directory.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { encodeBackupHead, encodePieceLength } from "../backup-file.ts";
 

@@ -2,7 +2,7 @@
 import type { MonotonicMs } from "@kqueuey/base";
 import type { QueueLoad, QueueMachine } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
-import { CATALOGUE } from "../../broker/directory.ts";
+import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED, UNREADY } from "../conditions.ts";
 import type { CallMetrics } from "./call-metrics.ts";

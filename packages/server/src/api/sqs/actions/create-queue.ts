@@ -2,6 +2,10 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { SqsAction, SqsCall, SqsResult } from "../call.ts";
 import { SqsError } from "../errors.ts";
+import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
+import { checkAllTags, checkTags } from "../tags.ts";
+import { isFifo } from "../validation/fifo-attributes.ts";
+import { type Members, requiredString, stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
   asNewFifo,
@@ -9,11 +13,7 @@ import {
   differingAttribute,
   findQueue,
   readAttributeChanges,
-} from "../queue-attributes.ts";
-import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
-import { checkAllTags, checkTags } from "../tags.ts";
-import { isFifo } from "../validation/fifo-attributes.ts";
-import { type Members, requiredString, stringMap } from "../validation/input.ts";
+} from "../validation/queue-attributes.ts";
 
 /** Creates a queue and returns its URL. It also succeeds if the queue already exists with the requested attributes. */
 export const createQueue: SqsAction = async (call, input) => {

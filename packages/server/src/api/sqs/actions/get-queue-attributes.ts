@@ -1,8 +1,8 @@
 /** The SQS GetQueueAttributes action. */
 import type { SqsAction } from "../call.ts";
-import { writeAttributes } from "../queue-attributes.ts";
 import { queueNameOf } from "../queue-url.ts";
 import { stringList } from "../validation/input.ts";
+import { writeAttributes } from "../validation/queue-attributes.ts";
 
 /** Returns those of the requested attributes that are set. */
 export const getQueueAttributes: SqsAction = async (call, input) => {

@@ -1,8 +1,8 @@
 /** The SQS ListDeadLetterSourceQueues action. */
 import type { SqsAction, SqsCall } from "../call.ts";
-import { findQueue } from "../queue-attributes.ts";
 import { queueNameOf, queueUrl } from "../queue-url.ts";
 import { readPage, toPage } from "../validation/paging.ts";
+import { findQueue } from "../validation/queue-attributes.ts";
 
 /** How many queues are listed, and described concurrently, per step. */
 const SCAN_PAGE_SIZE = 100;

@@ -7,9 +7,9 @@ import type { MoveTask, QueueDescription } from "../../../broker/broker.ts";
 import type { SqsCall, SqsIdentity } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import { decodeBase64 } from "../protocol/base64.ts";
-import { findQueue } from "../queue-attributes.ts";
 import { isFifoQueueName, queueArn, queueNameOfArn } from "../queue-url.ts";
 import { isMembers, type Members, optionalInteger, requiredString } from "../validation/input.ts";
+import { findQueue } from "../validation/queue-attributes.ts";
 import { sourcesOf } from "./list-dead-letter-source-queues.ts";
 
 const MESSAGES_PER_SECOND_MAX = 500;

@@ -2,12 +2,6 @@
 
 import type { SqsAction } from "../call.ts";
 import { echo, SqsError } from "../errors.ts";
-import { purgeQueue } from "../purge-queue.ts";
-import { receiveMessage } from "../receive-message.ts";
-import { removePermission } from "../remove-permission.ts";
-import { sendMessage } from "../send-message.ts";
-import { sendMessageBatch } from "../send-message-batch.ts";
-import { setQueueAttributes } from "../set-queue-attributes.ts";
 import { startMessageMoveTask } from "../start-message-move-task.ts";
 import { tagQueue } from "../tag-queue.ts";
 import { untagQueue } from "../untag-queue.ts";
@@ -25,6 +19,12 @@ import { listDeadLetterSourceQueues } from "./list-dead-letter-source-queues.ts"
 import { listMessageMoveTasks } from "./list-message-move-tasks.ts";
 import { listQueueTags } from "./list-queue-tags.ts";
 import { listQueues } from "./list-queues.ts";
+import { purgeQueue } from "./purge-queue.ts";
+import { receiveMessage } from "./receive-message.ts";
+import { removePermission } from "./remove-permission.ts";
+import { sendMessage } from "./send-message.ts";
+import { sendMessageBatch } from "./send-message-batch.ts";
+import { setQueueAttributes } from "./set-queue-attributes.ts";
 
 const ACTIONS: ReadonlyMap<string, SqsAction> = new Map([
   ["AddPermission", addPermission],

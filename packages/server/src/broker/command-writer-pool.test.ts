@@ -1,6 +1,6 @@
 /** Tests buffer reuse and the size limits of the command writer pool. */
 import { expect, test } from "vitest";
-import { CommandWriterPool } from "./command-writers.ts";
+import { CommandWriterPool } from "./command-writer-pool.ts";
 
 test("a recycled large writer is reused and is empty", () => {
   const writers = new CommandWriterPool();

@@ -1,7 +1,7 @@
 /** The SQS PurgeQueue action. */
-import { NO_OUTPUT, type SqsAction } from "./call.ts";
-import { SqsError } from "./errors.ts";
-import { queueNameOf } from "./queue-url.ts";
+import { NO_OUTPUT, type SqsAction } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import { queueNameOf } from "../queue-url.ts";
 
 /**
  * The minimum interval between purges. KQueuey does not need it, but enforces it because clients are written for Amazon

@@ -14,8 +14,7 @@ import {
   type SeenQueue,
 } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
-import { callEngine, queueNotFound, unexpectedReply } from "./calls.ts";
-import { CATALOGUE, type QueueLocation } from "./directory.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { buildExplanation } from "./explanation.ts";
 import type {
   Explanation,
@@ -30,6 +29,7 @@ import type {
 } from "./inspect-api.ts";
 import type { Pausing } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
+import { CATALOGUE, type QueueLocation } from "./queue-directory.ts";
 
 const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   next: "next",

@@ -7,10 +7,10 @@ import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
-import { CATALOGUE } from "./directory.ts";
-import { Inspector } from "./look-calls.ts";
+import { Inspector } from "./inspector.ts";
 import { Pausing } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { CATALOGUE } from "./queue-directory.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const ALL = { state: "all", after: 0, limit: 100, bodyBytes: 1_000 } as const;

@@ -4,8 +4,8 @@
  * that tree.
  */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { PlainRequest } from "../../http/exchange.ts";
-import { SqsError } from "./errors.ts";
+import type { PlainRequest } from "../../../http/exchange.ts";
+import { SqsError } from "../errors.ts";
 
 /** The largest legitimate request, a batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;

@@ -4,7 +4,7 @@ import { queueId, type RejectionReason } from "@kqueuey/queue";
 import type { EngineReply } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, rejectionError } from "./calls.ts";
+import { callEngine, rejectionError } from "./engine-call.ts";
 
 const DESCRIBED: EngineReply = { kind: "described", view: undefined };
 

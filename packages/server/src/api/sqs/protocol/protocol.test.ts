@@ -1,9 +1,9 @@
 /** Tests SQS on the wire: request detection, headers, statuses, error shapes, caller identity and SDK retries. */
 import { ERRORS, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { RequestHead } from "../../http/exchange.ts";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../testing/sqs-caller.ts";
-import { isSqsRequest } from "./sqs-api.ts";
+import type { RequestHead } from "../../../http/exchange.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { isSqsRequest } from "../sqs-api.ts";
 
 let sqs: SqsCaller;
 

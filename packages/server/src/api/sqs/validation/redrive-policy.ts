@@ -2,11 +2,11 @@
  * Parses and validates the two dead-letter policies: RedrivePolicy (set on a source queue) and RedriveAllowPolicy (set
  * on a dead-letter queue).
  */
-import type { QueueAttributes } from "../../broker/broker.ts";
-import type { SqsIdentity } from "./call.ts";
-import { invalidParameter, SqsError } from "./errors.ts";
-import { queueArn, queueNameOfArn } from "./queue-url.ts";
-import { isMembers, type Members } from "./validation/input.ts";
+import type { QueueAttributes } from "../../../broker/broker.ts";
+import type { SqsIdentity } from "../call.ts";
+import { invalidParameter, SqsError } from "../errors.ts";
+import { queueArn, queueNameOfArn } from "../queue-url.ts";
+import { isMembers, type Members } from "./input.ts";
 
 type DeadLetter = NonNullable<QueueAttributes["deadLetter"]>;
 

@@ -1,14 +1,14 @@
 /** The SQS SetQueueAttributes action. */
-import { NO_OUTPUT, type SqsAction, type SqsCall } from "./call.ts";
-import { missingParameter } from "./errors.ts";
+import { NO_OUTPUT, type SqsAction, type SqsCall } from "../call.ts";
+import { missingParameter } from "../errors.ts";
+import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
+import { stringMap } from "../validation/input.ts";
 import {
   type AttributeChanges,
   asFifoChange,
   checkDeadLetterTarget,
   readAttributeChanges,
-} from "./queue-attributes.ts";
-import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
-import { stringMap } from "./validation/input.ts";
+} from "../validation/queue-attributes.ts";
 
 /** Sets queue attributes. The change takes effect immediately. */
 export const setQueueAttributes: SqsAction = async (call, input) => {

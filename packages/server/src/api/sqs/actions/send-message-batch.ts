@@ -1,6 +1,17 @@
 /** The SQS SendMessageBatch action. */
 import { encodeUtf8, must } from "@kqueuey/base";
-import { NO_DEDUPLICATION_ID, type SendResult } from "../../broker/broker.ts";
+import { NO_DEDUPLICATION_ID, type SendResult } from "../../../broker/broker.ts";
+import type { SqsAction, SqsCall } from "../call.ts";
+import { SqsError } from "../errors.ts";
+import type { SqsLimits } from "../limits.ts";
+import { isFifoQueueName, queueNameOf } from "../queue-url.ts";
+import { optionalString } from "../validation/input.ts";
+import {
+  type OutgoingMessage,
+  readOutgoingMessage,
+  rejectedMessageError,
+  sentMessage,
+} from "../validation/outgoing-message.ts";
 import {
   type BatchEntry,
   batchResult,
@@ -8,18 +19,7 @@ import {
   performEach,
   readEach,
   readEntries,
-} from "./actions/batch.ts";
-import type { SqsAction, SqsCall } from "./call.ts";
-import { SqsError } from "./errors.ts";
-import type { SqsLimits } from "./limits.ts";
-import { isFifoQueueName, queueNameOf } from "./queue-url.ts";
-import { optionalString } from "./validation/input.ts";
-import {
-  type OutgoingMessage,
-  readOutgoingMessage,
-  rejectedMessageError,
-  sentMessage,
-} from "./validation/outgoing-message.ts";
+} from "./batch.ts";
 
 /** Stores the valid entries with a single command, in request order. */
 export const sendMessageBatch: SqsAction = async (call, input) => {

@@ -1,30 +1,30 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import { KQueueyError } from "@kqueuey/contract";
-import { checkPolicyCounts, parsePolicy } from "../../auth/policy.ts";
-import { isAccessPolicy, policyMeaning } from "../../auth/policy-statements.ts";
+import { checkPolicyCounts, parsePolicy } from "../../../auth/policy.ts";
+import { isAccessPolicy, policyMeaning } from "../../../auth/policy-statements.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
   QueueDescription,
-} from "../../broker/broker.ts";
-import type { SqsCall, SqsIdentity } from "./call.ts";
-import { invalidAttributeValue, invalidParameter, unknownAttribute } from "./errors.ts";
-import { isWithinRange, type SqsLimits, type SqsRange } from "./limits.ts";
-import { isFifoQueueName, queueArn } from "./queue-url.ts";
-import {
-  allowsSource,
-  checkRedriveAllowPolicy,
-  parseRedrivePolicy,
-  redrivePolicyText,
-} from "./redrive-policy.ts";
-import { reusePeriodText, withOneEncryption } from "./validation/encryption-attributes.ts";
+} from "../../../broker/broker.ts";
+import type { SqsCall, SqsIdentity } from "../call.ts";
+import { invalidAttributeValue, invalidParameter, unknownAttribute } from "../errors.ts";
+import { isWithinRange, type SqsLimits, type SqsRange } from "../limits.ts";
+import { isFifoQueueName, queueArn } from "../queue-url.ts";
+import { reusePeriodText, withOneEncryption } from "./encryption-attributes.ts";
 import {
   checkThroughputLimit,
   FIFO_ATTRIBUTES,
   fifoOnly,
   fifoTexts,
   readFifoAttribute,
-} from "./validation/fifo-attributes.ts";
+} from "./fifo-attributes.ts";
+import {
+  allowsSource,
+  checkRedriveAllowPolicy,
+  parseRedrivePolicy,
+  redrivePolicyText,
+} from "./redrive-policy.ts";
 
 interface NumberAttribute {
   readonly key: Exclude<keyof QueueAttributes, "deadLetter" | "fifo" | "fairness">;

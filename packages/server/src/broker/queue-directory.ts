@@ -4,7 +4,7 @@ import { groupId } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueView } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallSignal } from "./call-signal.ts";
-import { callEngine, queueNotFound, unexpectedReply } from "./calls.ts";
+import { callEngine, queueNotFound, unexpectedReply } from "./engine-call.ts";
 
 /** A queue's id and the Raft group that holds it. */
 export interface QueueLocation {

@@ -2,9 +2,9 @@
  * The interface that both SQS wire protocols implement: parse a request into an action name and members, and serialize
  * output members into a response.
  */
-import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
-import type { SqsError } from "./errors.ts";
-import type { Members } from "./validation/input.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
+import type { SqsError } from "../errors.ts";
+import type { Members } from "../validation/input.ts";
 
 /** A request whose action name has been parsed. */
 export interface ProtocolRequest {

@@ -4,8 +4,8 @@
  * null.
  */
 
+import { isMembers, type Members } from "../validation/input.ts";
 import { flattenedMap } from "./query-members.ts";
-import { isMembers, type Members } from "./validation/input.ts";
 
 /** The members of each action's result that are always present. */
 const ALWAYS_PRESENT: Readonly<Record<string, readonly string[]>> = {

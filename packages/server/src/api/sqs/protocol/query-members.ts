@@ -3,10 +3,10 @@
  * the same members, but the Query protocol flattens lists and maps under other names, which the tables here define:
  * "AttributeName.1=All", `<Attribute><Name>…</Name><Value>…</Value></Attribute>`.
  */
-import { SqsError } from "./errors.ts";
+import { SqsError } from "../errors.ts";
+import { isMembers, type Members } from "../validation/input.ts";
+import { element, escapeText } from "../xml.ts";
 import type { ParameterNode } from "./query-parameters.ts";
-import { isMembers, type Members } from "./validation/input.ts";
-import { element, escapeText } from "./xml.ts";
 
 /** The flattened form of a list or a map. */
 type Flattened =

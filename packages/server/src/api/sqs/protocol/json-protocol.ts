@@ -3,11 +3,11 @@
  * identified by shape name.
  */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { PlainRequest, PlainResponse, RequestHead } from "../../http/exchange.ts";
-import { SqsError } from "./errors.ts";
-import { hasTooManyValues } from "./protocol/json-size.ts";
+import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
+import { SqsError } from "../errors.ts";
+import { isMembers, type Members } from "../validation/input.ts";
+import { hasTooManyValues } from "./json-size.ts";
 import type { Protocol, ResponseTarget } from "./protocol.ts";
-import { isMembers, type Members } from "./validation/input.ts";
 
 const CONTENT_TYPE = "application/x-amz-json-1.0";
 const TARGET_PREFIX = "AmazonSQS.";

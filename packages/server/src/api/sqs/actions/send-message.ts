@@ -1,12 +1,12 @@
 /** The SQS SendMessage action. */
 import { must } from "@kqueuey/base";
-import type { SqsAction } from "./call.ts";
-import { queueNameOf } from "./queue-url.ts";
+import type { SqsAction } from "../call.ts";
+import { queueNameOf } from "../queue-url.ts";
 import {
   readOutgoingMessage,
   rejectedMessageError,
   sentMessage,
-} from "./validation/outgoing-message.ts";
+} from "../validation/outgoing-message.ts";
 
 /** Sends one message and returns its id and digests. */
 export const sendMessage: SqsAction = async (call, input) => {
