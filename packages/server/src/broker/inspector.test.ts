@@ -1,4 +1,6 @@
-/** Looks and pauses through a node that does not lead: what people are told, and that nothing is taken. */
+/**
+ * Tests peek, explain, queue statistics and pausing, mostly through a follower. Inspection must never lease a message.
+ */
 import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/base";
 import { queueId, sequence } from "@kqueuey/queue";
 import type { LookAnswer } from "@kqueuey/replica";
@@ -165,7 +167,7 @@ test("figures of many queues come sorted, searched and in pages, with what a sec
   );
 });
 
-/** One node, whose leader answers every look like this. */
+/** Starts one node whose engine replies to every inspect request with the given response. */
 async function answering(answer: (nowMs: number) => LookAnswer): Promise<MemoryCluster> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;

@@ -1,12 +1,12 @@
-/** What a queue's attributes do not let a message be. */
+/** Validates a message's size and delay against the attributes of its queue. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "./broker.ts";
 
-/** The longest delay of the hosted service. */
+/** The maximum delay in Amazon SQS. */
 const SHORT_DELAY_MS = 900_000;
 
-/** Why the message is too large for the queue; undefined when it is not. */
+/** Returns an error if the message with its attributes exceeds the queue's maximum message size. */
 export function tooLarge(
   message: NewMessage,
   attributes: QueueAttributes,
@@ -23,12 +23,17 @@ export function tooLarge(
   );
 }
 
-/** Whether it depends on the queue's retention that the message is not lost before anybody can receive it. */
+/**
+ * Returns whether the delay exceeds the SQS maximum, in which case it must be validated against the retention period.
+ */
 export function isDelayedForLong({ delayMs = 0 }: NewMessage): boolean {
   return delayMs > SHORT_DELAY_MS;
 }
 
-/** A delay of minutes may outlast a retention of minutes, as in the service; one of days would be an unnoticed loss. */
+/**
+ * Returns an error if a long delay would outlast the retention period, which would lose the message silently. Delays of
+ * up to 15 minutes are exempt, as in Amazon SQS.
+ */
 export function tooLate(
   message: NewMessage,
   attributes: QueueAttributes,

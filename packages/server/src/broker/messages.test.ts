@@ -1,4 +1,4 @@
-/** What is said of messages before they are sent: their size, their delay, their groups and their ids. */
+/** Tests the validation and keying of messages before a send, and the stored names of move destinations. */
 import { encodeUtf8, wallTime } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
@@ -97,7 +97,7 @@ test("the names of the newest ten destinations are kept", () => {
   expect(names).toEqual([undefined, "other", "q3", "q11"]);
   text = addDestinationName(text, queueId(12), "q12");
   expect([3, 2].map((id) => findDestinationName(text, queueId(id)))).toEqual([undefined, "other"]);
-  // What somebody else wrote there names nothing.
+  // A malformed attribute value yields no name.
   for (const odd of ["{}", '[1,["2","b"],[3,4],[5]]'])
     expect(findDestinationName(odd, queueId(3))).toBeUndefined();
   expect([findDestinationName("", queueId(1)), DESTINATION_NAMES_ATTRIBUTE]).toEqual([

@@ -1,3 +1,4 @@
+/** Tests starting, listing and cancelling move tasks. */
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
@@ -9,7 +10,7 @@ import { QueueCalls } from "./queue-calls.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
-/** Queue `dead` has two letters of `q`. */
+/** Creates a cluster in which the queue `dead` holds two dead-lettered messages from `q`. */
 async function setUp(): Promise<MemoryCluster> {
   const cluster = new MemoryCluster();
   const { broker } = cluster;

@@ -1,4 +1,4 @@
-/** Starting, listing and cancelling move tasks: commands and reads of the group of the queue that is emptied. */
+/** Starts, lists and cancels move tasks. The commands and reads go to the Raft group of the source queue. */
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -26,6 +26,7 @@ interface NamedPlace extends QueueLocation {
   readonly name: string;
 }
 
+/** Implements the broker's move task calls. */
 export class MoveCalls {
   readonly #calls: QueueCalls;
 
@@ -41,7 +42,7 @@ export class MoveCalls {
     const requestId = this.#calls.ids.make(context, "startMove", queue, (crc) =>
       contentOfValues(options, crc),
     );
-    // The task is named by the call that begins it, so that a retry names the same.
+    // The task id is the request id of the starting call, so a retry yields the same task id.
     if (requestId.kind !== "hash") throw new KQueueyError("INTERNAL", "a call without an id");
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
@@ -96,7 +97,7 @@ export class MoveCalls {
     });
   }
 
-  /** Before the task begins, so that no task is without it. */
+  /** Stores the destination's name. This runs before the task starts, so no task exists without it. */
   async #keepName(
     context: CallContext,
     { place, queue }: { readonly place: QueueLocation; readonly queue: string },
@@ -109,7 +110,8 @@ export class MoveCalls {
     const extra = new Map([
       [DESTINATION_NAMES_ATTRIBUTE, addDestinationName(before, target.queueId, target.name)],
     ]);
-    // An id of its own: the call's may be known from a task that went elsewhere, or from a former queue.
+    // Uses a fresh request id, because the caller's may already belong to a task with another destination or a deleted
+    // queue.
     const { principal, signal } = context;
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
     const writer = new ByteWriter();
@@ -160,14 +162,14 @@ export class MoveCalls {
   }
 }
 
-/** 16 bytes as a UUID. */
+/** Formats 16 bytes as a UUID. */
 function textOf(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes).toString("hex");
   const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
   return [...parts, hex.slice(20)].join("-");
 }
 
-/** The bytes of a UUID; undefined for what is none. */
+/** Parses a UUID. Returns undefined if `text` is not one. */
 function bytesOf(text: string): Uint8Array | undefined {
   if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
   return new Uint8Array(Buffer.from(text.replaceAll("-", ""), "hex"));

@@ -1,4 +1,4 @@
-/** Which queues a node takes for paused, by the settings that it finds. */
+/** Tests how a node derives the paused queues from the replicated settings. */
 import { wallTime } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /**
- * Pauses queues: a small setting that the whole cluster knows, by the queue's id, so that a new queue of an old name is
- * not paused. Each node tells its engine, and the one that leads holds receives back.
+ * Pauses and resumes queues. A pause is a replicated setting keyed by queue id, so a recreated queue with the same name
+ * is not paused. Every node passes the paused set to its engine, and the leader withholds messages from receives.
  */
 import type { QueueId } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
@@ -11,6 +11,7 @@ import type { QueueCalls } from "./queue-calls.ts";
 
 const PREFIX = "paused/";
 
+/** Tracks the paused queues and keeps the engine in sync with the settings. */
 export class Pausing {
   readonly #engine: NodeEngine;
   readonly #settings: ClusterSettings;
@@ -30,33 +31,33 @@ export class Pausing {
     this.#read();
   }
 
-  /** Since when the queue is paused, wall clock; undefined when it is not. */
+  /** Returns the wall-clock time at which the queue was paused, or undefined if it is not paused. */
   pausedAtMs(queue: QueueId): number | undefined {
     return this.#paused.get(queue);
   }
 
-  /** Of the paused queues, in their order. */
+  /** The names of the paused queues, sorted. */
   get names(): readonly string[] {
     const { directory } = this.#calls;
     return [...this.#paused.keys()].flatMap((id) => directory.nameOf(id) ?? []).sort();
   }
 
-  /** False: it was so already. */
+  /** Pauses or resumes the queue. Returns false if it was already in that state. */
   set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
     return this.#calls.onQueue(context, queue, async (place) => {
-      // This node may have heard of a queue that is gone by now.
+      // The local replica may be stale and still list a queue that was deleted.
       await this.#calls.checkPlace(context, queue, place);
       const name = `${PREFIX}${place.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })
         : await this.#settings.delete(name);
-      // Whoever asks this node next is told of it, also before it is told itself.
+      // Refresh now, so that the next call on this node sees the change even before the change listener runs.
       this.#read();
       return isChanged;
     });
   }
 
-  /** The queue is gone. Its setting does no harm if it can't be removed: ids are not given twice. */
+  /** Removes the setting of a deleted queue. A failure is harmless, because queue ids are never reused. */
   async forget(queue: QueueId): Promise<void> {
     if (!this.#paused.has(queue)) return;
     await this.#settings.delete(`${PREFIX}${queue}`).catch(() => false);

@@ -1,3 +1,4 @@
+/** Tests creating, updating, purging and deleting queues, including races, retries and interrupted operations. */
 import { validateCommand } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";

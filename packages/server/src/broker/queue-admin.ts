@@ -1,4 +1,7 @@
-/** Creating, describing, changing and deleting queues: the steps in the catalogue and in the queue's group. */
+/**
+ * Creates, describes, updates, purges and deletes queues. Creation and deletion take several commands, in the catalogue
+ * and in the queue's own Raft group.
+ */
 
 import { ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -38,16 +41,18 @@ type CreateOptions = Parameters<Broker["createQueue"]>[2];
 type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
 
 /**
- * Stands for the queue itself among the attributes that its name is reserved with: it has no id yet, and none gets this
- * one, the last there is. A queue is created with it only where the leader finishes what its creator began.
+ * A placeholder id for a queue that is its own dead-letter queue, used while its name is reserved and it has no id yet.
+ * It is the largest possible id and is never assigned. A queue is created with the placeholder only when the leader
+ * completes an interrupted creation.
  */
 const ITSELF = queueIdOf(2 ** 48 - 1);
 
+/** Implements the broker's queue administration calls. */
 export class QueueAdmin {
   readonly #calls: QueueCalls;
   readonly #pausing: Pausing | undefined;
 
-  /** Without `pausing` for queues that are never paused. */
+  /** Omit `pauses` for queues that are never paused. */
   constructor(calls: QueueCalls, pausing?: Pausing) {
     this.#calls = calls;
     this.#pausing = pausing;
@@ -108,7 +113,8 @@ export class QueueAdmin {
     const confirming = new ByteWriter();
     encodeConfirmQueue(confirming, { requestId: ids.make(context, "confirm", name), queueId });
     await this.#calls.command(context, catalogue, confirming.take());
-    // Of two who ask at once, whoever took the name first may be the one who finds the other's queue.
+    // With two concurrent creates, the caller that reserved the name first may still find that the other one created
+    // the queue.
     const isOurs = made.kind === "done" && made.changed;
     if (!isOurs) await check();
     return { created: isOurs || reserved.created };
@@ -184,7 +190,8 @@ export class QueueAdmin {
       encode(writer, { requestId: this.#calls.ids.make(context, action, name), queueId });
       await this.#calls.command(context, { group, queue: name }, writer.take());
     };
-    // Only the first step may turn to another queue of that name: from then on it is this one that goes.
+    // Only the first step may retry on another queue with this name. The later steps must act on the queue that it
+    // marked.
     const marked = this.#calls.onQueue(context, name, async (found) => {
       await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
       return found;
@@ -195,14 +202,14 @@ export class QueueAdmin {
       if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
       throw error;
     });
-    // An earlier try of this call deleted it; had it ended half-way, the leader would do the rest.
+    // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
     if (place === undefined) return;
     await step(place, "delete", encodeDeleteQueue);
     await step({ ...place, group: CATALOGUE }, "forget", encodeForgetQueue);
     await this.#pausing?.forget(place.queueId);
   }
 
-  /** `created`: the name of a queue that may not be there yet. */
+  /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
   async #engineChanges(
     changes: QueueAttributeChanges,
     signal: CallSignal,
@@ -222,7 +229,7 @@ export class QueueAdmin {
     if (target.queue === created) {
       return { ...result, deadLetter: { queueId: ITSELF, group: CATALOGUE, maximumReceives } };
     }
-    // Kept for as long as the queue is there, so it must not come from a copy that is old.
+    // The id is stored permanently, so it must come from the leader and not from a stale replica.
     const { queueId, group } = await this.#calls.directory
       .findAtLeader(target.queue, signal)
       .catch((error: unknown) => {
@@ -264,14 +271,14 @@ export class QueueAdmin {
   }
 }
 
-/** The attributes with the queue's own place where they mean the queue itself. */
+/** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
 function knowingItself<T extends EngineChanges>(attributes: T, place: QueueLocation): T {
   const { deadLetter } = attributes;
   if (deadLetter?.queueId !== ITSELF) return attributes;
   return { ...attributes, deadLetter: { ...deadLetter, ...place } };
 }
 
-/** The queue exists: whatever the caller asked for must be as it is. */
+/** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
 function checkEqual(view: QueueView, asked: Parameters<typeof differingAttribute>[1]): void {
   const attribute = differingAttribute(view, asked);
   if (attribute === undefined) return;

@@ -1,4 +1,4 @@
-/** What a node knows of queues, what it asks the leader for, and what it does when it knew something old. */
+/** Tests when the broker uses the local replica, when it asks the leader, and how it recovers from stale data. */
 import { encodeUtf8, groupId, must, wallTime } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { queueId } from "@kqueuey/queue";
@@ -22,7 +22,7 @@ const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 const BODIES = { bytes: MESSAGE.body, lengths: Uint32Array.of(1) };
 const OLD = { queueId: queueId(1), group: CATALOGUE };
 
-/** Queue `q` is the second of its name. */
+/** Creates a cluster in which the queue `q` was deleted and recreated. */
 async function setUp(): Promise<{ cluster: MemoryCluster; calls: QueueCalls }> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;

@@ -1,4 +1,7 @@
-/** What all calls on a queue have in common: they go where the queue lives, and a refusal is an error of the table. */
+/**
+ * The plumbing shared by all calls on a queue: it resolves the queue's location, proposes commands and converts
+ * rejections to errors.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import type { GrantedOutcome, Outcome, QueueAttributes, RejectionReason } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
@@ -14,22 +17,23 @@ import {
 import { CATALOGUE, QueueDirectory, type QueueLocation } from "./queue-directory.ts";
 import { RequestIds } from "./request-ids.ts";
 
-/** What became of a command. */
+/** The outcome of a command other than a receive. */
 export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
 type Done = Exclude<CommandOutcome, { kind: "refused" }>;
 
-/** Nothing was done: the queue has other attributes than those that the call was judged by. */
+/** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
 export interface Misjudged {
   readonly kind: "misjudged";
   readonly attributes: QueueAttributes;
 }
 
-/** A queue's group, and its name for errors. */
+/** A queue's Raft group, and its name for error messages. */
 interface Target {
   readonly group: QueueLocation["group"];
   readonly queue: string;
 }
 
+/** Routes calls to a queue's Raft group, and holds the collaborators that those calls share. */
 export class QueueCalls {
   readonly engine: NodeEngine;
   readonly directory: QueueDirectory;
@@ -43,7 +47,7 @@ export class QueueCalls {
     this.ids = new RequestIds((id) => engine.replica(CATALOGUE)?.machine.remembersId(id) === true);
   }
 
-  /** Runs `call` where the queue lives; once more after asking the leader when this node's copy was behind. */
+  /** Runs `call` with the queue's location. If the local replica was stale, it asks the leader and retries once. */
   onQueue<T>(
     context: CallContext,
     queue: string,
@@ -53,8 +57,9 @@ export class QueueCalls {
   }
 
   /**
-   * As `onQueue`, for what the present queue of that name is to do though an earlier try of the call found a former one:
-   * `call` is then run once more with a context whose request id is this queue's own, equal for all further tries.
+   * Like `onQueue`, for calls that must apply to the current queue even if an earlier attempt was applied to a deleted
+   * queue of the same name. In that case `call` runs again with a request id derived from the current queue's id, which
+   * is the same for all further retries.
    */
   onPresentQueue<T>(
     context: CallContext,
@@ -64,7 +69,7 @@ export class QueueCalls {
     return this.#where(context, queue, { call, isForPresent: true });
   }
 
-  /** One function and one promise for both: this is the way of every message. */
+  /** Implements both variants with a single async function, because every message takes this path. */
   async #where<T>(
     caller: CallContext,
     queue: string,
@@ -78,7 +83,7 @@ export class QueueCalls {
   ): Promise<T> {
     let context = caller;
     let place =
-      // Nearly always known here: this comes with every call, and waiting for nothing has its price too.
+      // The local lookup nearly always succeeds, which avoids an `await` on every call.
       this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
     for (let isFresh = false; ; ) {
       try {
@@ -99,22 +104,22 @@ export class QueueCalls {
   }
 
   /**
-   * For what is wrong only if `place` is right: rejects with QUEUE_NOT_FOUND, which has `onQueue` ask again, when the
-   * queue of that name is another one.
+   * Confirms a location with the leader before reporting an error that depends on it. If the name now refers to another
+   * queue, this rejects with QUEUE_NOT_FOUND, which makes `onQueue` retry.
    */
   async checkPlace(context: CallContext, queue: string, place: QueueLocation): Promise<void> {
     const { queueId } = await this.directory.findAtLeader(queue, context.signal);
     if (queueId !== place.queueId) throw queueNotFound(queue);
   }
 
-  /** Proposes a command. Rejects when it is refused. */
+  /** Proposes a command, and throws if the state machine rejects it. */
   async command(context: CallContext, to: Target, command: Uint8Array): Promise<Done> {
     const outcome = await this.#propose(context, to, command);
     if (outcome.kind === "refused") throw rejectionError(outcome.reason, to.queue);
     return outcome;
   }
 
-  /** Proposes a command; undefined when it is refused for `reason`, which is its caller's business. */
+  /** Like `command`, but returns undefined if the command is rejected for `reason`, which the caller handles. */
   async commandUnless(
     reason: RejectionReason,
     context: CallContext,
@@ -126,7 +131,10 @@ export class QueueCalls {
     throw rejectionError(outcome.reason, to.queue);
   }
 
-  /** Proposes a command that is right only where the queue has `terms`. */
+  /**
+   * Proposes a command only if the queue's attributes still match the precondition that the command was validated
+   * against.
+   */
   async judgedCommand(
     context: CallContext,
     { group, queue }: Target,

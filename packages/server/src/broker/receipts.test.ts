@@ -1,3 +1,4 @@
+/** Tests the creation and verification of receipt handles. */
 import { clusterTime, duration, groupId } from "@kqueuey/base";
 import { type GrantedOutcome, queueId } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
@@ -7,7 +8,7 @@ const SECRET = new Uint8Array(32).fill(7);
 const GROUP = groupId(1);
 const QUEUE = queueId(9);
 
-/** The n-th of many grants, of two messages. */
+/** Returns the n-th test grant, which has two messages. */
 function grantOf(n: number): GrantedOutcome {
   return {
     kind: "granted",

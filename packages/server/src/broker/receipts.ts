@@ -1,4 +1,4 @@
-/** Receipt handles: made with a MAC under the cluster's secret, one a grant, and checked against it. */
+/** Creates and verifies receipt handles. Each grant has one MAC, keyed with the cluster secret. */
 import { equalBytes, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type {
@@ -20,17 +20,17 @@ import {
 import type { ReceiptRun } from "./broker.ts";
 import { createMac } from "./digests.ts";
 
-/** The part of a MAC that receipts carry. */
+/** The length of the truncated MAC in a receipt. */
 const MAC_BYTES = 16;
-/** To look through them takes less time than to make one MAC. */
+/** The size of the MAC cache. Scanning this many entries is faster than computing one MAC. */
 const SEEN_MAX = 8;
 
 let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
 
-/** The host's own, which is many times faster; it reads more than it should, so texts are checked first. */
+/** Node's base64 is much faster than a portable one. Its decoder is lenient, so input is validated first. */
 const BASE64: Base64Url = {
   encode: (bytes) => {
-    // The queue encodes from one buffer again and again: one view of it will do.
+    // The queue package encodes from the same buffer repeatedly, so one cached view is enough.
     if (viewed?.bytes !== bytes) {
       const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
       viewed = { bytes, view };
@@ -43,13 +43,14 @@ const BASE64: Base64Url = {
   },
 };
 
+/** Encodes and decodes the receipts of one cluster. */
 export class Receipts {
   readonly #mac: Mac;
-  /** Grants that were seen last, and their MACs: receipts usually come back together, and soon. */
+  /** The most recent grants and their MACs. Receipts of a grant usually come back soon and together. */
   readonly #seen: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
   #nextSeen = 0;
 
-  /** `secret`: the cluster's 32 bytes. */
+  /** `secret` is the 32-byte cluster secret. */
   constructor(secret: Uint8Array) {
     const make = createMac(secret, MAC_BYTES);
     this.#mac = (bytes) => {
@@ -61,7 +62,7 @@ export class Receipts {
     };
   }
 
-  /** One handle a message of the grant, in its order. */
+  /** Returns one receipt handle for each message of the grant, in order. */
   make(group: GroupId, grant: GrantedOutcome): string[] {
     const grantFirst = fencingToken(grant.grantFirst);
     const whole = { group, queueId: grant.queueId, grantFirst, grantCount: grant.grantCount };
@@ -69,14 +70,17 @@ export class Receipts {
     return encodeGrantReceipts(whole, grant, { mac16: mac, base64: BASE64 });
   }
 
-  /** The receipts of a whole grant, in columns. */
+  /** Returns the receipts of a whole grant in packed form. */
   pack(group: GroupId, grant: GrantedOutcome): ReceiptRun {
     const grantFirst = fencingToken(grant.grantFirst);
     const whole = { group, queueId: grant.queueId, grantFirst, grantCount: grant.grantCount };
     return { tail: grantMac(whole, this.#mac), ...packReceipts(whole, grant) };
   }
 
-  /** The first token of a run's grant, or RECEIPT_INVALID when this cluster did not make it for this queue. */
+  /**
+   * Returns the first fencing token of the run's grant, or RECEIPT_INVALID if this cluster did not issue it for this
+   * queue.
+   */
   readRun(run: ReceiptRun, queueId: QueueId): FencingToken | KQueueyError {
     const result = decodeReceiptRun(run, this.#mac);
     if (result.ok && result.grant.queueId === queueId) return result.grant.grantFirst;
@@ -86,7 +90,7 @@ export class Receipts {
     );
   }
 
-  /** What the handle names, or RECEIPT_INVALID when this cluster did not make it for this queue. */
+  /** Decodes a handle. Returns RECEIPT_INVALID if this cluster did not issue it for this queue. */
   read(handle: string, queueId: QueueId): Receipt | KQueueyError {
     const result = decodeReceipt(handle, this.#mac, BASE64);
     if (result.ok && result.receipt.queueId === queueId) return result.receipt;

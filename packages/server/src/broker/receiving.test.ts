@@ -1,4 +1,4 @@
-/** How long receives wait, how much they take, and what becomes of an answer that nobody sees. */
+/** Tests the wait time and size limit of receives, and the undoing of undelivered grants. */
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
@@ -16,11 +16,11 @@ interface Parts {
   readonly cluster: MemoryCluster;
   readonly calls: QueueCalls;
   readonly heard: HeardEngine;
-  /** The number of messages, or why there are none. */
+  /** Resolves with the number of messages received, or with the error. */
   receive(options?: Partial<ReceiveOptions>): Promise<unknown>;
 }
 
-/** Queue `q` has two messages. */
+/** Creates the queue `q` with two messages. */
 async function setUp(receiveWaitMs = 0): Promise<Parts> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;

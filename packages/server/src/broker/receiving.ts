@@ -1,4 +1,4 @@
-/** Receives: what is asked, how long it waits, and what is given back when nobody sees the answer. */
+/** Implements receive: builds the command, long-polls, and undoes the grant if the response is never delivered. */
 
 import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
@@ -15,36 +15,38 @@ import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import { ReceiveContents } from "./request-ids.ts";
 
+/** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceivingPorts {
   readonly crc32: Crc32;
   monotonicMs(): MonotonicMs;
-  /** Calls `run` once, so many ms from now. The host's timers by default. */
+  /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
   after?(delayMs: number, run: () => void): void;
-  /** The node is about to go: nobody is to wait here for long. Never by default. */
+  /** Returns true while the node is shutting down, so that polls stop waiting. Defaults to false. */
   isStopping?(): boolean;
 }
 
-/** How often a poll looks again whether so many messages are still in flight. */
+/** Retry interval of a long poll while the queue is at its in-flight limit. */
 const FULL_PAUSE_MS = 1_000;
-/** Most bytes of bodies in one answer when the caller sets no limit. */
+/** The limit on body bytes per response if the caller sets none. */
 const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 
-/** What is asked again and again until there is an answer, or its time is over. */
+/** A receive request that is retried until it is granted or its wait time elapses. */
 interface Poll {
   readonly queue: string;
   readonly place: QueueLocation;
   readonly command: Uint8Array;
-  /** When the call came; its queue may have been deleted and made again since. */
+  /** When the call arrived. The queue may have been deleted and recreated since then. */
   readonly startedMs: MonotonicMs;
   readonly signal: CallSignal;
 }
 
-/** How long a poll waits, and the terms by which that is so when the caller did not say. */
+/** How long a poll waits. If that is the queue's default, the precondition detects a stale attribute value. */
 interface Patience {
   readonly waitMs: number;
   readonly terms: number | undefined;
 }
 
+/** Serves the broker's receive call. */
 export class Receiving {
   readonly #calls: QueueCalls;
   readonly #ports: ReceivingPorts;
@@ -97,8 +99,8 @@ export class Receiving {
   }
 
   /**
-   * Asks until there is an answer that is no refusal, or the wait is over. A poll whose queue has messages, and as
-   * many in flight as may be, waits here: the leader wakes polls for messages, and those are there.
+   * Retries until the receive is granted or the wait time elapses. A poll at the in-flight limit waits here and not at
+   * the leader, because the leader wakes polls only when messages arrive, and this queue already has messages.
    */
   async #poll(poll: Poll, patience: Patience): Promise<Granted> {
     const { place, queue, command, startedMs, signal } = poll;
@@ -111,7 +113,7 @@ export class Receiving {
       const reply = await callEngine(this.#calls.engine, place.group, request);
       if (reply.kind === "granted") return reply;
       if (reply.kind === "described") {
-        // The queue's own wait is another one by now.
+        // The queue's receive wait time has changed.
         if (reply.view === undefined) throw queueNotFound(queue);
         waitMs = reply.view.attributes.receiveWaitMs;
         terms = receiveTerms(reply.view.attributes);
@@ -124,7 +126,7 @@ export class Receiving {
       if (reason !== "in-flight-limit" || waitMs === 0) throw error;
       if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
       await this.#pause(Math.min(leftMs, FULL_PAUSE_MS));
-      // The engine ends the polls that wait there, and knows nothing of this one.
+      // At shutdown the engine ends the polls that wait in it, but it does not know about this one.
       isLast = this.#ports.isStopping?.() === true;
     }
   }
@@ -134,14 +136,14 @@ export class Receiving {
     return new Promise((resolve) => after(ms, resolve));
   }
 
-  /** Best effort: if this node cannot reach the leader the lease runs out by itself. */
+  /** Best effort: if this node cannot reach the leader, the leases simply expire. */
   #undo(group: GroupId, grant: GrantedOutcome): void {
     const command = giveBackCommand(grant);
     this.#calls.engine.call(group, { kind: "command", command }, () => undefined);
   }
 }
 
-/** A server that is done need not wait for it. */
+/** The timer is unreferenced, so that it does not keep a stopped server alive. */
 function hostTimer(delayMs: number, run: () => void): void {
   setTimeout(run, delayMs).unref();
 }

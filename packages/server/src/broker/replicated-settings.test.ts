@@ -1,3 +1,4 @@
+/** Tests the replicated settings and their in-memory test double. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
@@ -82,17 +83,17 @@ test("a setting has a name and a value of some length", async () => {
 });
 
 afterEach(() => {
-  // Else vitest does so after the file, and puts the false timers back for the files behind it.
+  // Otherwise vitest restores the mocks after this file, which reinstalls the fake timers for later files.
   vi.restoreAllMocks();
   vi.useRealTimers();
 });
 
-/** Listeners are told before it ends. */
+/** Resolves in the next event-loop iteration, after the change listeners have run. */
 function turn(): Promise<"later"> {
   return new Promise((resolve) => setImmediate(() => resolve("later")));
 }
 
-/** What is answered before anybody is told anything. */
+/** Resolves with the promise's value if it settles within this event-loop iteration, otherwise with "later". */
 function atOnce<T>(answer: Promise<T>): Promise<T | "later"> {
   return Promise.race([answer, turn()]);
 }

@@ -1,4 +1,7 @@
-/** The cluster's settings, kept by the state machine of the catalogue's group. */
+/**
+ * The replicated implementation of `ClusterSettings`. Each setting is stored as a hidden queue in the catalogue's state
+ * machine.
+ */
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { type QueueMachine, SETTING_MARK, SETTING_TEXT } from "@kqueuey/queue";
@@ -16,9 +19,13 @@ import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 
 const NAME = /^[A-Za-z0-9/._-]+$/;
-/** A node that is cut off learns of nothing; what it was told to set is set all the same. */
+/**
+ * How long a write waits to be applied locally. A partitioned node may never apply it, but the write is committed
+ * anyway.
+ */
 const LEARN_MS_MAX = 5_000;
 
+/** Reads settings from the local replica and writes them through the leader. */
 export class ReplicatedSettings implements ClusterSettings {
   readonly #engine: NodeEngine;
   readonly #admin: QueueAdmin;
@@ -68,7 +75,7 @@ export class ReplicatedSettings implements ClusterSettings {
     return () => this.#listeners.delete(listener);
   }
 
-  /** To be told of every entry that was applied: nobody is called back inside of it. */
+  /** Must be called after each applied entry. Listeners are notified later, never during the apply. */
   applied(machine: QueueMachine): void {
     const { queueChanges: changes } = machine;
     if (this.#seen?.machine === machine && this.#seen.changes === changes) return;
@@ -107,7 +114,7 @@ export class ReplicatedSettings implements ClusterSettings {
     }
   }
 
-  /** False when there is a value already. */
+  /** Returns false if the setting already exists. */
   async #create(name: string, value: string): Promise<boolean> {
     const options = { attributes: {}, extra: { [SETTING_TEXT]: value }, tags: {} };
     try {
@@ -118,7 +125,7 @@ export class ReplicatedSettings implements ClusterSettings {
     }
   }
 
-  /** The leader has it; this node has it a moment later. */
+  /** Waits until the local replica has applied a change that the leader committed. */
   #learn(isKnown: () => boolean): Promise<void> {
     if (isKnown()) return Promise.resolve();
     return new Promise((resolve) => {

@@ -1,3 +1,4 @@
+/** Tests the derivation of request ids and content checksums, including compatibility with older versions. */
 import { crc32 } from "node:zlib";
 import type { Crc32 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -14,7 +15,7 @@ import {
 const signal = new AbortController().signal;
 const CALL: CallContext = { principal: "a", requestId: "one", signal };
 
-/** Ids of a node that has seen those `known`. */
+/** Returns an id generator for a node that has already applied the ids in `known`. */
 function idsAt(known: readonly string[] = []): (context: CallContext, content: number) => string {
   const isKnown = (id: Uint8Array): boolean => known.includes(Buffer.from(id).toString("hex"));
   const ids = new RequestIds(isKnown);

@@ -1,6 +1,7 @@
 /**
- * The 16 bytes by which the cluster recognises a retried call: equal for equal callers, actions, queues, ids **and**
- * contents. Ids alone are not enough: some SDKs draw theirs from 48 bits, and copies of a process repeat them.
+ * Derives the 16-byte id by which the cluster recognises a retried call. It covers the principal, action, queue, the
+ * caller's request id **and** the content. The caller's id alone is not enough: some SDKs use only 48 random bits, and
+ * cloned processes repeat their ids.
  */
 import { randomFillSync } from "node:crypto";
 import { crc32 } from "node:zlib";
@@ -12,41 +13,45 @@ import { digestOf } from "./digests.ts";
 const ID_BYTES = 16;
 const POOL_BYTES = 4_096;
 
-/** What a call asks for: a number for each content. Equal for all tries, so without what depends on the time. */
+/** Computes a checksum of a call's content. It must be equal for all attempts, so it excludes time-dependent values. */
 type Content = (crc: Crc32) => number;
 
+/** Creates the request ids of commands. */
 export class RequestIds {
   readonly #isKnown: (id: Uint8Array) => boolean;
   #pool = new Uint8Array(0);
   #at = 0;
 
-  /** `isKnown`: whether this node has seen a call with this id take effect. */
+  /** `isKnown` returns whether the local replica has applied a call with the given id. */
   constructor(isKnown: (id: Uint8Array) => boolean) {
     this.#isKnown = isKnown;
   }
 
-  /** Equal for all tries of a call; without an id of the caller, fresh bytes for our own retries. */
+  /**
+   * Returns an id that is equal for all attempts of a call. If the caller gave none, a random id protects the broker's
+   * own retries.
+   */
   make(context: CallContext, action: string, queue: string, content: Content = () => 0): RequestId {
     const { principal, requestId, isFirstTry } = context;
     if (requestId === undefined) return { kind: "hash", hash: this.#draw() };
     const text = `${principal}\0${action}\0${queue}\0${requestId}`;
     const plain = digestOf(text, ID_BYTES);
     const hash = withContent(plain, content(crc32));
-    // Whoever tries for the first time repeats nobody: another caller had the same id.
+    // A first attempt cannot be a duplicate, so a known id is a collision with another caller.
     if (isFirstTry === true) {
       return { kind: "hash", hash: this.#isKnown(hash) ? this.#draw() : hash };
     }
-    // An older node, which knows a call by its id alone, took the first try.
+    // The first attempt may have gone through an older version, whose ids do not cover the content.
     return { kind: "hash", hash: this.#isKnown(plain) ? plain : hash };
   }
 
-  /** Whether this node has seen an earlier try of the call take effect. */
+  /** Returns whether the local replica has applied an earlier attempt of the call. */
   tookEffect(context: CallContext, action: string, queue: string): boolean {
     if (context.requestId === undefined || context.isFirstTry === true) return false;
     return this.isOfRetry(this.make(context, action, queue));
   }
 
-  /** Whether this node has seen a call with this id take effect: a further one is answered as that was. */
+  /** Returns whether the local replica has applied a call with this id. A retry then gets the original result. */
   isOfRetry(id: RequestId): boolean {
     return id.kind === "hash" && this.#isKnown(id.hash);
   }
@@ -61,13 +66,13 @@ export class RequestIds {
   }
 }
 
-/** Equal for all sends of a message with this key to a queue, whoever sends it and whatever it says. */
+/** Returns the id for a deduplication key. It depends only on the queue and the key, not on the sender or the body. */
 export function keyedId(queueId: QueueId, key: string): RequestId {
   const hash = digestOf(`${queueId}\0${key}`, ID_BYTES);
   return { kind: "hash", hash: asKeyHash(hash) };
 }
 
-/** Messages of a send. The same as `contentOfBodies` for those that are nothing but bodies. */
+/** Returns the content checksum of a send. For messages with only a body, it equals `contentOfBodies`. */
 export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): number {
   const lengths = new Uint32Array(messages.length);
   let content = 0;
@@ -84,18 +89,20 @@ export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): 
   return isPlain ? content : contentOfValues(others, crc, content);
 }
 
-/** Packed messages of a send. */
+/** Returns the content checksum of a packed send. */
 export function contentOfBodies({ bytes, lengths }: PackedBodies, crc: Crc32): number {
   const { buffer, byteOffset, byteLength } = lengths;
   return crc(new Uint8Array(buffer, byteOffset, byteLength), crc(bytes));
 }
 
-/** Anything that JSON can say. */
+/** Returns the content checksum of any JSON-serialisable value. */
 export function contentOfValues(values: unknown, crc: Crc32, seed = 0): number {
   return crc(new TextEncoder().encode(JSON.stringify(values)), seed);
 }
 
-/** Contents of receives. Most ask for the same as the one before, and are spared the text. */
+/**
+ * Computes the content checksum of receives. It caches the last result, because most receives repeat the same options.
+ */
 export class ReceiveContents {
   #last: ReceiveOptions = { maxMessages: 0 };
   #content = 0;
@@ -110,7 +117,8 @@ export class ReceiveContents {
       inFlightMax !== last.inFlightMax ||
       attemptId !== last.attemptId
     ) {
-      // The wait is shorter with each try. The order is that of earlier versions: a try may come from one of them.
+      // The wait time shrinks with each retry, so it is zeroed. The key order must match earlier versions, which may
+      // handle another attempt.
       const asked = {
         maxMessages,
         maxBytes,

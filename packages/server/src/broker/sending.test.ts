@@ -1,3 +1,4 @@
+/** Tests sends: validation, packed bodies, retries after attribute changes, FIFO batches and stale replicas. */
 import { encodeUtf8, must, wallTime } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -165,7 +166,7 @@ test("a node whose copy of the queue is old judges by the leader's", async () =>
   await leader.broker.createQueue(call, "q", options);
   const { sending } = partsOf(cluster, follower);
   const delayed = [message("a", { delayMs: 1_000_000 })];
-  // It has not even heard of the queue.
+  // The follower has not applied the queue's creation yet.
   expect(show(await sending.send(call, "q", delayed))).toEqual([1]);
   cluster.advance(1_000);
   const attributes = { retentionMs: 1_000_000, maximumMessageBytes: 5 };

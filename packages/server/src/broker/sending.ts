@@ -1,6 +1,7 @@
 /**
- * Sends. A node judges messages by its own copy of the queue's attributes, which may be a moment old. So what the copy
- * refuses is judged again by the leader's, and what it lets pass is sent along with the terms that it was judged by.
+ * Implements send. A node validates messages against its local replica of the queue's attributes, which may be stale.
+ * If validation fails, it is repeated with the leader's attributes. If it passes, the command carries a precondition,
+ * so that the leader can detect that the attributes have changed.
  */
 import type { Crc32, WallTimeMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
@@ -30,22 +31,23 @@ import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfBodies, contentOfMessages, keyedId } from "./request-ids.ts";
 
+/** The checksum and clock that `Sender` uses. */
 export interface SendingPorts {
   readonly crc32: Crc32;
   wallMs(): WallTimeMs;
 }
 
-/** For messages of an API that shows nobody a digest: computed when one is asked for. */
+/** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
 const NO_MD5 = new Uint8Array(16);
-/** A call is judged anew at most so often: each time somebody changed the queue in between. */
+/** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
 const JUDGEMENTS_MAX = 100;
 
-/** What the queue's attributes say of some messages. */
+/** The result of validating a batch against a queue's attributes. */
 interface Judgement {
   readonly attributes: QueueAttributes;
-  /** Why none of them is stored: FIFO queues take all or nothing. */
+  /** The error that rejects the whole batch. FIFO batches are all or nothing. */
   readonly refusal: KQueueyError | undefined;
-  /** Why one is not stored, by its place; undefined: all can be. */
+  /** The errors of individual messages by index, or undefined if all are valid. */
   readonly refusals: ReadonlyMap<number, KQueueyError> | undefined;
 }
 
@@ -56,6 +58,7 @@ interface Sent {
   readonly requestId: RequestId;
 }
 
+/** Serves the broker's send calls. */
 export class Sending {
   readonly #calls: QueueCalls;
   readonly #ports: SendingPorts;
@@ -130,8 +133,9 @@ export class Sending {
   }
 
   /**
-   * On a standard queue a deduplication id makes a message one for a day. Each is a call of its own then, which is
-   * known again by the id alone; the others go together.
+   * Stores a batch that has deduplication keys in a standard queue, where a key deduplicates for 24 hours. Each keyed
+   * message becomes its own command, whose request id is derived from the key alone. The other messages share one
+   * command.
    */
   async #storeKeyed(
     sent: Sent,
@@ -169,7 +173,7 @@ export class Sending {
       const accepted =
         refusals === undefined ? messages : messages.filter((_, at) => !refusals.has(at));
       const isRefused = refusal !== undefined || accepted.length === 0;
-      // What an earlier try stored is told by the engine, whatever the queue takes by now.
+      // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
       if (isRefused && !this.#calls.ids.isOfRetry(sent.requestId)) {
         if (refusal !== undefined) throw refusal;
         return this.#results(messages, judgement, undefined);
@@ -179,7 +183,7 @@ export class Sending {
       const terms = sendTerms(attributes);
       const outcome = await this.#calls.judgedCommand(sent.context, to, { command, terms });
       if (outcome.kind === "sent") {
-        // By other attributes an earlier try of the call may have stored more than this one would, or less.
+        // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (outcome.count === messages.length) {
           return this.#results(messages, { ...judgement, refusals: undefined }, outcome);
         }
@@ -192,7 +196,10 @@ export class Sending {
     throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
   }
 
-  /** By the copy here, unless that refuses something, or is not there, or the leader could not tell that it is old. */
+  /**
+   * Validates against the local replica. Asks the leader if that fails, if the replica lacks the queue, or if a long
+   * delay depends on the retention, which the precondition does not cover.
+   */
   async #judge(
     { context, queue, place }: Sent,
     messages: readonly NewMessage[],
@@ -230,7 +237,7 @@ export class Sending {
     return writer.view();
   }
 
-  /** One for each message, in their order. */
+  /** Returns one result per message, in order. */
   #results(
     messages: readonly NewMessage[],
     { attributes, refusals }: Judgement,
@@ -267,7 +274,10 @@ function judge(messages: readonly NewMessage[], attributes: QueueAttributes): Ju
   return { attributes, refusal, refusals };
 }
 
-/** How many messages an earlier try stored is known, and not which: none may be called stored that was not. */
+/**
+ * The engine knows how many messages an earlier attempt stored, but not which ones, so no message can be reported as
+ * stored.
+ */
 function storedInPart(queue: string): KQueueyError {
   return new KQueueyError(
     "OUTCOME_UNKNOWN",
@@ -275,7 +285,7 @@ function storedInPart(queue: string): KQueueyError {
   );
 }
 
-/** Whether bodies alone are all that the queue needs, and none is too long. */
+/** Returns whether the bodies can be stored as they are: the queue is not FIFO and no body is too large. */
 function isPlain(lengths: Uint32Array, { fifo, maximumMessageBytes }: QueueAttributes): boolean {
   return fifo === undefined && lengths.every((length) => length <= maximumMessageBytes);
 }
