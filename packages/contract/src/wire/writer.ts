@@ -38,7 +38,7 @@ export class WireWriter {
     return this.#at - this.#start;
   }
 
-  /** Returns the written frame, to be passed to a socket. The writer does not touch it again unless it is recycled. */
+  /** Returns the written frame, to be passed to a socket. The writer does not touch it again unless it is passed to `giveBack`. */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(this.#start, this.#at);
     this.#start = this.#at;

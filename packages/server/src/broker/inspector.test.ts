@@ -50,13 +50,13 @@ async function explain(cluster: MemoryCluster, queue: string, id = ""): Promise<
   return (await cluster.follower.broker.explainMessage(call, queue, id)).text;
 }
 
-test("a message says where it is, from its send to its end as a dead letter", async () => {
+test("explain follows a message from ready through in flight to the dead-letter queue", async () => {
   const cluster = await setUp("q", "q-failed");
   const { broker } = cluster.follower;
   await broker.send(call, "q", [text("one"), text("two"), text("late", { delayMs: 70_000 })]);
   const [one, two, late] = await idsOf(cluster, "q");
   expect(await explain(cluster, "q", one)).toBe(
-    "ready: the next receive gets it; no worker has asked since this leader was elected",
+    "ready: the next receive gets it; no worker has called receive since this leader was elected",
   );
   expect(await explain(cluster, "q", late)).toBe("delayed for 1 min 10 s more");
   expect((await broker.receive(call, "q", { maxMessages: 1 })).count).toBe(1);
@@ -65,22 +65,22 @@ test("a message says where it is, from its send to its end as a dead letter", as
     "leased to a worker for 14 s more, received once so far",
   );
   expect(await explain(cluster, "q", two)).toBe(
-    "ready: the next receive gets it; no worker has asked for 6 s",
+    "ready: the next receive gets it; no worker has called receive for 6 s",
   );
   cluster.advance(15_000);
   expect(await explain(cluster, "q", one)).toBe(
-    "a dead letter in q-failed, received once without success",
+    "dead-lettered to q-failed after being received once",
   );
-  const letters = await broker.peekMessages(call, "q", { ...ALL, state: "dead_letters" });
-  expect(letters.queue).toBe("q-failed");
-  expect(letters.messages).toMatchObject([
+  const deadLetters = await broker.peekMessages(call, "q", { ...ALL, state: "dead_letters" });
+  expect(deadLetters.queue).toBe("q-failed");
+  expect(deadLetters.messages).toMatchObject([
     { messageId: one, state: "ready", receiveCount: 1, deadLetterSource: "q" },
   ]);
   expect(await explain(cluster, "q", "00000000-0000-8000-8000-000000000000")).toMatch(/^gone/);
-  await expect(explain(cluster, "q", "12")).rejects.toThrow("no message id");
+  await expect(explain(cluster, "q", "12")).rejects.toThrow("not a message id");
 });
 
-test("bodies are cut where it was said, and nothing is taken", async () => {
+test("peek truncates bodies to the requested size and leases nothing", async () => {
   const cluster = await setUp("q");
   const { broker } = cluster.follower;
   await broker.send(call, "q", [text("0123456789")]);
@@ -90,7 +90,7 @@ test("bodies are cut where it was said, and nothing is taken", async () => {
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 1, inFlight: 0 });
 });
 
-test("a group says which message it waits for", async () => {
+test("explain names the in-flight message that blocks a FIFO group", async () => {
   const cluster = await setUp("f.fifo");
   const { broker } = cluster.follower;
   const group = { groupId: "7" };
@@ -105,7 +105,7 @@ test("a group says which message it waits for", async () => {
   );
 });
 
-test("a paused queue looks empty to receives, and who waits has its messages when it goes on", async () => {
+test("a paused queue appears empty, and a waiting receive gets its messages after resume", async () => {
   const cluster = await setUp("q");
   const { leader, follower } = cluster;
   const { broker } = follower;
@@ -135,7 +135,7 @@ test("a paused queue looks empty to receives, and who waits has its messages whe
   expect(await leader.broker.pauseQueue(call, "q", false)).toBe(false);
 });
 
-test("figures of many queues come sorted, searched and in pages, with what a second brings", async () => {
+test("queue statistics can be sorted, searched and paged, and include per-second rates", async () => {
   const cluster = await setUp("orders");
   const { broker } = cluster.follower;
   for (const name of ["returns", "Orders-old"]) {
@@ -168,21 +168,21 @@ test("figures of many queues come sorted, searched and in pages, with what a sec
 });
 
 /** Starts one node whose engine replies to every inspect request with the given response. */
-async function answering(answer: (nowMs: number) => LookAnswer): Promise<MemoryCluster> {
+async function withInspectResponse(answer: (nowMs: number) => LookAnswer): Promise<MemoryCluster> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   const nowMs = must(node.engine.clusterNow(CATALOGUE, monotonic(cluster.time.nowMs)), "a time");
-  const heard = new HeardEngine(node.engine);
-  heard.answer = ({ kind }) =>
+  const spy = new HeardEngine(node.engine);
+  spy.answer = ({ kind }) =>
     kind === "look" ? { kind: "looked", answer: answer(nowMs) } : undefined;
   return cluster;
 }
 
-test("figures are those of a second, and none is paused but the queue that is", async () => {
+test("queue statistics convert rates to per-second values and flag only the paused queue", async () => {
   const load = { available: 1, inFlight: 2, delayed: 3, waiting: 4 };
   const rates = { sent: 2_500, received: 1_500, deleted: 500 };
-  const cluster = await answering((nowMs) => {
+  const cluster = await withInspectResponse((nowMs) => {
     const seen = { ...load, ...rates, oldestSecond: Math.ceil(nowMs / 1_000) + 1 };
     const queue = { ...seen, id: queueId(1), name: "q", deadLetterQueue: 0 } as const;
     return { kind: "figures", queues: [queue], found: 1, total: seen, queueCount: 1 };
@@ -190,7 +190,7 @@ test("figures are those of a second, and none is paused but the queue that is", 
   const { broker } = cluster;
   await broker.pauseQueue(call, "q", true);
   const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
-  const figures = {
+  const stats = {
     available: 1,
     inFlight: 2,
     delayed: 3,
@@ -201,17 +201,17 @@ test("figures are those of a second, and none is paused but the queue that is", 
     receivesWaiting: 4,
   };
   expect(await broker.listQueueFigures(call, query)).toEqual({
-    queues: [{ queue: "q", ...figures, isPaused: true, deadLetterQueue: undefined }],
-    total: { queue: "", ...figures, isPaused: false },
+    queues: [{ queue: "q", ...stats, isPaused: true, deadLetterQueue: undefined }],
+    total: { queue: "", ...stats, isPaused: false },
     found: 1,
     queueCount: 1,
   });
 });
 
-test("a node that knows no time yet says of no message that it is old, also of a cluster's first ones", async () => {
+test("the age of the oldest message is 0 while the node does not know the cluster time", async () => {
   const load = { available: 1, inFlight: 0, delayed: 0, waiting: 0 };
   const total = { ...load, sent: 0, received: 0, deleted: 0, oldestSecond: 0 };
-  const { broker, node } = await answering(() => {
+  const { broker, node } = await withInspectResponse(() => {
     return { kind: "figures", queues: [], found: 0, total, queueCount: 1 };
   });
   vi.spyOn(node.engine, "clusterNow").mockReturnValue(undefined);
@@ -219,8 +219,8 @@ test("a node that knows no time yet says of no message that it is old, also of a
   expect((await broker.listQueueFigures(call, query)).total.oldestMs).toBe(0);
 });
 
-test("a message whose body is lost says so, and one whose lease just ended has no time left", async () => {
-  const cluster = await answering((nowMs) => {
+test("peek flags a message with a lost body, and shows no remaining time for an expired lease", async () => {
+  const cluster = await withInspectResponse((nowMs) => {
     const view = {
       sequence: sequence(1),
       state: "in-flight",
@@ -244,7 +244,7 @@ test("a message whose body is lost says so, and one whose lease just ended has n
   expect(messages).toMatchObject([{ ...lost, remainingMs: 0, receiveCount: 1 }]);
 });
 
-test("a message of a paused queue says for how long that has been so", async () => {
+test("explain reports how long the queue has been paused", async () => {
   const cluster = new MemoryCluster();
   const { broker } = cluster;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });

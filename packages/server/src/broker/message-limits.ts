@@ -4,7 +4,7 @@ import type { QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "./broker.ts";
 
 /** The maximum delay in Amazon SQS. */
-const SHORT_DELAY_MS = 900_000;
+const SQS_DELAY_MAX_MS = 900_000;
 
 /** Returns an error if the message with its attributes exceeds the queue's maximum message size. */
 export function tooLarge(
@@ -18,7 +18,7 @@ export function tooLarge(
   if (bytes <= attributes.maximumMessageBytes) return undefined;
   return new KQueueyError(
     "MESSAGE_TOO_LARGE",
-    `the message has ${bytes} bytes with its attributes; this queue takes at most ${attributes.maximumMessageBytes}`,
+    `the message has ${bytes} bytes including its attributes; the queue's maximum is ${attributes.maximumMessageBytes}`,
     { details: { bytes, maximum: attributes.maximumMessageBytes } },
   );
 }
@@ -27,7 +27,7 @@ export function tooLarge(
  * Returns whether the delay exceeds the SQS maximum, in which case it must be validated against the retention period.
  */
 export function isDelayedForLong({ delayMs = 0 }: NewMessage): boolean {
-  return delayMs > SHORT_DELAY_MS;
+  return delayMs > SQS_DELAY_MAX_MS;
 }
 
 /**
@@ -42,6 +42,6 @@ export function tooLate(
   if (!isDelayedForLong(message) || delayMs < attributes.retentionMs) return undefined;
   return new KQueueyError(
     "INVALID_ARGUMENT",
-    `the message would be delayed for ${delayMs} ms, and this queue keeps it for ${attributes.retentionMs}: set a longer retention`,
+    `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,
   );
 }

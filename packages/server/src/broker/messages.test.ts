@@ -20,19 +20,19 @@ import {
 const MESSAGE: NewMessage = { body: encodeUtf8("hello"), attributes: [] };
 const DAY_MS = 86_400_000;
 
-test("a message is too large with its attributes, and not without", () => {
+test("attributes count towards the maximum message size", () => {
   const attributes = [{ name: "ü", type: "Binary", value: new Uint8Array(10) }];
   const message = { ...MESSAGE, attributes };
-  const judged = [22, 23].map((maximumMessageBytes) =>
+  const errors = [22, 23].map((maximumMessageBytes) =>
     tooLarge(message, { ...DEFAULT_ATTRIBUTES, maximumMessageBytes }),
   );
-  expect(judged).toMatchObject([
+  expect(errors).toMatchObject([
     { code: "MESSAGE_TOO_LARGE", details: { bytes: 23, maximum: 22 } },
     undefined,
   ]);
 });
 
-test("a message must not be delayed for as long as its queue keeps it, but for minutes it may", () => {
+test("a delay over 15 minutes must be shorter than the retention period", () => {
   const isLate = (delayMs: number | undefined, retentionMs: number): boolean => {
     const message = delayMs === undefined ? MESSAGE : { ...MESSAGE, delayMs };
     return tooLate(message, { ...DEFAULT_ATTRIBUTES, retentionMs }) !== undefined;
@@ -45,30 +45,30 @@ test("a message must not be delayed for as long as its queue keeps it, but for m
   expect([isLate(DAY_MS, DAY_MS), isLate(DAY_MS - 1, DAY_MS)]).toEqual([true, false]);
 });
 
-test("a FIFO queue takes messages that have all it needs, or none", () => {
+test("one invalid message rejects the whole FIFO batch", () => {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
-  const whole = { ...MESSAGE, groupId: "a", deduplicationId: "1" };
-  const { deduplicationId, ...unnamed } = whole;
-  const refusal = (messages: readonly NewMessage[], isNamedByContent = false): unknown =>
+  const complete = { ...MESSAGE, groupId: "a", deduplicationId: "1" };
+  const { deduplicationId, ...unnamed } = complete;
+  const errorFor = (messages: readonly NewMessage[], isNamedByContent = false): unknown =>
     validateFifoMessages(messages, { ...fifo, contentBasedDeduplication: isNamedByContent })
       ?.message;
   expect([
-    refusal([whole, { ...whole, delayMs: 0 }]),
-    refusal([whole, MESSAGE]),
-    refusal([whole, unnamed]),
-    refusal([whole, unnamed], true),
-    refusal([whole, { ...whole, delayMs: 1 }]),
+    errorFor([complete, { ...complete, delayMs: 0 }]),
+    errorFor([complete, MESSAGE]),
+    errorFor([complete, unnamed]),
+    errorFor([complete, unnamed], true),
+    errorFor([complete, { ...complete, delayMs: 1 }]),
   ]).toEqual([
     undefined,
     "The request must contain the parameter MessageGroupId.",
     expect.stringMatching("MessageDeduplicationId provided explicitly"),
     undefined,
-    "a message of a FIFO queue has no delay of its own: set the queue's",
+    "FIFO queues do not support per-message delays: set the delay on the queue instead",
   ]);
   expect(deduplicationId).toBe("1");
 });
 
-test("groups and deduplication ids have keys, and a body stands for an id that is not there", () => {
+test("group and deduplication ids are hashed to keys, and the body hash is the default deduplication id", () => {
   const record = { ...MESSAGE, sentAtMs: wallTime(1), bodyMd5: new Uint8Array(16), sender: "a" };
   const sent = { ...record, traceHeader: undefined, delayMs: undefined };
   const hash = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824";
@@ -89,7 +89,7 @@ test("groups and deduplication ids have keys, and a body stands for an id that i
   ]);
 });
 
-test("the names of the newest ten destinations are kept", () => {
+test("the names of the ten most recent move destinations are kept", () => {
   let text = "";
   for (let id = 1; id <= 11; id++) text = addDestinationName(text, queueId(id), `q${id}`);
   text = addDestinationName(text, queueId(2), "other");
@@ -98,8 +98,8 @@ test("the names of the newest ten destinations are kept", () => {
   text = addDestinationName(text, queueId(12), "q12");
   expect([3, 2].map((id) => findDestinationName(text, queueId(id)))).toEqual([undefined, "other"]);
   // A malformed attribute value yields no name.
-  for (const odd of ["{}", '[1,["2","b"],[3,4],[5]]'])
-    expect(findDestinationName(odd, queueId(3))).toBeUndefined();
+  for (const malformed of ["{}", '[1,["2","b"],[3,4],[5]]'])
+    expect(findDestinationName(malformed, queueId(3))).toBeUndefined();
   expect([findDestinationName("", queueId(1)), DESTINATION_NAMES_ATTRIBUTE]).toEqual([
     undefined,
     "kqueuey.destinations",

@@ -26,7 +26,7 @@ async function setUp(): Promise<MemoryCluster> {
   return cluster;
 }
 
-test("dead letters go back to where they came from", async () => {
+test("a move task without a destination returns dead letters to their source queue", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
   const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
@@ -48,7 +48,7 @@ test("dead letters go back to where they came from", async () => {
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 2 });
 });
 
-test("a task runs alone until it is cancelled, and still names its destination when that is gone", async () => {
+test("only one task runs per queue, and a cancelled task still names its deleted destination", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
   const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
@@ -71,34 +71,34 @@ test("a task runs alone until it is cancelled, and still names its destination w
   });
 });
 
-test("the name of a destination is kept once, however many tasks bring messages there", async () => {
+test("a destination's name is stored only once for repeated tasks", async () => {
   const cluster = await setUp();
-  const heard = new HeardEngine(cluster.node.engine);
+  const spy = new HeardEngine(cluster.node.engine);
   const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
-  const asked = async (): Promise<string> => {
+  const startAndCancel = async (): Promise<string> => {
     const { taskId } = await moves.start(call, "dead", {
       destination: "other",
       messagesPerSecond: 1,
     });
-    const kinds = heard.takeKinds();
+    const kinds = spy.takeKinds();
     await moves.cancel(call, "dead", taskId);
-    heard.take();
+    spy.take();
     return kinds;
   };
-  expect(await asked()).toBe("find describe command command");
-  expect(await asked()).toBe("find describe command");
+  expect(await startAndCancel()).toBe("find describe command command");
+  expect(await startAndCancel()).toBe("find describe command");
 });
 
-test("messages go only to a queue of the same group, and from one that is there", async () => {
+test("a move task fails if the source queue is gone or the destination is in another group", async () => {
   const cluster = await setUp();
-  const heard = new HeardEngine(cluster.node.engine);
+  const spy = new HeardEngine(cluster.node.engine);
   const calls = new QueueCalls(cluster.node.engine);
   const moves = new MoveCalls(calls);
   const start = (): Promise<unknown> => moves.start(call, "dead", { destination: "other" });
-  heard.answer = ({ kind }) =>
+  spy.answer = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(start()).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  heard.answer = () => undefined;
+  spy.answer = () => undefined;
   const elsewhere = { queueId: queueId(2), group: groupId(1) };
   calls.directory.findAtLeader = () => Promise.resolve(elsewhere);
   await expect(start()).rejects.toMatchObject({ code: "UNSUPPORTED" });

@@ -22,7 +22,7 @@ import { contentOfValues } from "./request-ids.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
-interface NamedPlace extends QueueLocation {
+interface NamedLocation extends QueueLocation {
   readonly name: string;
 }
 
@@ -43,15 +43,16 @@ export class MoveCalls {
       contentOfValues(options, crc),
     );
     // The task id is the request id of the starting call, so a retry yields the same task id.
-    if (requestId.kind !== "hash") throw new KQueueyError("INTERNAL", "a call without an id");
+    if (requestId.kind !== "hash") throw new KQueueyError("INTERNAL", "the call has no request id");
     const taskId = requestId.hash;
     const target = await this.#target(context, options.destination);
     const started = this.#calls.onQueue(context, queue, async ({ group, queueId }) => {
       if (target !== undefined && target.group !== group) {
         throw new KQueueyError("UNSUPPORTED", `queue ${options.destination} is in another group`);
       }
-      const place = { group, queueId };
-      if (target !== undefined) await this.#keepName(context, { place, queue }, target);
+      const location = { group, queueId };
+      if (target !== undefined)
+        await this.#storeDestinationName(context, { place: location, queue }, target);
       const writer = new ByteWriter();
       encodeStartMove(writer, {
         requestId,
@@ -61,9 +62,9 @@ export class MoveCalls {
         perSecond: options.messagesPerSecond,
       });
       const outcome = await this.#command(context, { group, queue }, writer.view());
-      return { taskId: textOf(outcome.taskId) };
+      return { taskId: formatUuid(outcome.taskId) };
     });
-    return started.catch(ifAppliedToDeletedQueue({ taskId: textOf(taskId) }));
+    return started.catch(ifAppliedToDeletedQueue({ taskId: formatUuid(taskId) }));
   }
 
   async cancel(
@@ -71,9 +72,12 @@ export class MoveCalls {
     queue: string,
     taskId: string,
   ): Promise<{ readonly moved: number }> {
-    const bytes = bytesOf(taskId);
+    const bytes = parseUuid(taskId);
     if (bytes === undefined) {
-      throw new KQueueyError("INVALID_ARGUMENT", `${taskId} is no id of a task`);
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        `${taskId} is not a valid task id: expected a UUID`,
+      );
     }
     return this.#calls.onPresentQueue(caller, queue, async ({ group, queueId }, context) => {
       const requestId = this.#calls.ids.make(context, "cancelMove", queue);
@@ -91,19 +95,19 @@ export class MoveCalls {
       if (reply.kind !== "tasks") throw unexpectedReply(reply);
       if (reply.tasks === undefined) throw queueNotFound(queue);
       const view = await this.#calls.directory.viewAtLeader({ group, queueId }, context.signal);
-      const kept = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
-      const from = { context, group, kept };
-      return Promise.all(reply.tasks.map((task) => this.#shown(from, task)));
+      const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
+      const from = { context, group, kept: storedNames };
+      return Promise.all(reply.tasks.map((task) => this.#toMoveTask(from, task)));
     });
   }
 
   /** Stores the destination's name. This runs before the task starts, so no task exists without it. */
-  async #keepName(
+  async #storeDestinationName(
     context: CallContext,
-    { place, queue }: { readonly place: QueueLocation; readonly queue: string },
-    target: NamedPlace,
+    { place: location, queue }: { readonly place: QueueLocation; readonly queue: string },
+    target: NamedLocation,
   ): Promise<void> {
-    const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+    const view = await this.#calls.directory.viewAtLeader(location, context.signal);
     if (view === undefined) throw queueNotFound(queue);
     const before = view.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
     if (findDestinationName(before, target.queueId) === target.name) return;
@@ -115,7 +119,7 @@ export class MoveCalls {
     const { principal, signal } = context;
     const requestId = this.#calls.ids.make({ principal, signal }, "keepName", queue);
     const writer = new ByteWriter();
-    const { queueId, group } = place;
+    const { queueId, group } = location;
     encodeSetQueue(writer, { requestId, queueId, attributes: {}, extra, tags: new Map() });
     await this.#calls.command(context, { group, queue }, writer.take());
   }
@@ -123,10 +127,10 @@ export class MoveCalls {
   async #target(
     context: CallContext,
     destination: string | undefined,
-  ): Promise<NamedPlace | undefined> {
+  ): Promise<NamedLocation | undefined> {
     if (destination === undefined) return undefined;
-    const place = await this.#calls.directory.findAtLeader(destination, context.signal);
-    return { group: place.group, queueId: place.queueId, name: destination };
+    const location = await this.#calls.directory.findAtLeader(destination, context.signal);
+    return { group: location.group, queueId: location.queueId, name: destination };
   }
 
   async #command(
@@ -135,24 +139,25 @@ export class MoveCalls {
     command: Uint8Array,
   ): Promise<MoveOutcome> {
     const outcome = await this.#calls.command(context, to, command);
-    if (outcome.kind !== "move") throw new KQueueyError("INTERNAL", "a move task went wrong");
+    if (outcome.kind !== "move")
+      throw new KQueueyError("INTERNAL", "unexpected outcome of a move task command");
     return outcome;
   }
 
-  async #shown(
+  async #toMoveTask(
     from: { readonly context: CallContext; readonly group: GroupId; readonly kept: string },
     task: MoveTaskView,
   ): Promise<MoveTask> {
     const { status, moved, toMove, startedAtMs, destination: queueId } = task;
-    const { context, group, kept } = from;
+    const { context, group, kept: storedNames } = from;
     return {
-      taskId: textOf(task.taskId),
+      taskId: formatUuid(task.taskId),
       status,
       failure: task.failure === "none" ? undefined : task.failure,
       destination:
         queueId === undefined
           ? undefined
-          : (findDestinationName(kept, queueId) ??
+          : (findDestinationName(storedNames, queueId) ??
             (await this.#calls.directory.nameAtLeader({ group, queueId }, context.signal))),
       messagesPerSecond: task.perSecond,
       moved,
@@ -163,14 +168,14 @@ export class MoveCalls {
 }
 
 /** Formats 16 bytes as a UUID. */
-function textOf(bytes: Uint8Array): string {
+function formatUuid(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes).toString("hex");
   const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
   return [...parts, hex.slice(20)].join("-");
 }
 
 /** Parses a UUID. Returns undefined if `text` is not one. */
-function bytesOf(text: string): Uint8Array | undefined {
+function parseUuid(text: string): Uint8Array | undefined {
   if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
   return new Uint8Array(Buffer.from(text.replaceAll("-", ""), "hex"));
 }

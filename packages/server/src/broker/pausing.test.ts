@@ -10,12 +10,12 @@ import { QueueCalls } from "./queue-calls.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
-test("queues that were paused before a node began are paused, and odd settings mean none", async () => {
+test("existing pause settings apply at startup, and those with an invalid queue id are ignored", async () => {
   const { broker, node } = new MemoryCluster();
   const { engine } = node;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   const settings = memorySettings();
-  for (const odd of ["0", "-1", "1.5", "x"]) await settings.put(`paused/${odd}`, "5");
+  for (const invalidId of ["0", "-1", "1.5", "x"]) await settings.put(`paused/${invalidId}`, "5");
   await settings.put("paused/1", "7");
   const calls = new QueueCalls(engine);
   const pausing = new Pausing({ engine, calls }, { settings, wallMs: () => wallTime(9) });

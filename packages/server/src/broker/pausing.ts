@@ -44,10 +44,10 @@ export class Pausing {
 
   /** Pauses or resumes the queue. Returns false if it was already in that state. */
   set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
-    return this.#calls.onQueue(context, queue, async (place) => {
+    return this.#calls.onQueue(context, queue, async (location) => {
       // The local replica may be stale and still list a queue that was deleted.
-      await this.#calls.checkPlace(context, queue, place);
-      const name = `${PREFIX}${place.queueId}`;
+      await this.#calls.checkPlace(context, queue, location);
+      const name = `${PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })
         : await this.#settings.delete(name);

@@ -23,7 +23,7 @@ function create(
   return admin.create(call, name, { attributes, extra, tags: { team: "a" } });
 }
 
-test("a queue is created once, and is then as it was asked for or said to be another", async () => {
+test("creating a queue is idempotent, and fails with QUEUE_EXISTS if the attributes differ", async () => {
   const admin = adminOf(new MemoryCluster());
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
   const deadLetter = { queue: "dead", maximumReceives: 3 };
@@ -32,9 +32,15 @@ test("a queue is created once, and is then as it was asked for or said to be ano
     message: "the dead-letter queue dead does not exist: create it first",
   });
   await create(admin, "dead");
-  const asked = { deadLetter, delayMs: 5_000, fairness: { inFlightMin: 5, inFlightPercent: 50 } };
-  expect(await create(admin, "q", asked, { Policy: "all", Kms: "" })).toEqual({ created: true });
-  expect(await create(admin, "q", asked, { Policy: "all" })).toEqual({ created: false });
+  const requested = {
+    deadLetter,
+    delayMs: 5_000,
+    fairness: { inFlightMin: 5, inFlightPercent: 50 },
+  };
+  expect(await create(admin, "q", requested, { Policy: "all", Kms: "" })).toEqual({
+    created: true,
+  });
+  expect(await create(admin, "q", requested, { Policy: "all" })).toEqual({ created: false });
   expect(await create(admin, "q")).toEqual({ created: false });
   await expect(create(admin, "q", { delayMs: 6_000 })).rejects.toMatchObject({
     code: "QUEUE_EXISTS",
@@ -52,14 +58,14 @@ test("a queue is created once, and is then as it was asked for or said to be ano
   expect(await admin.describe(call, "f.fifo")).toMatchObject({ attributes: { fifo } });
   expect(await admin.describe(call, "q")).toMatchObject({
     name: "q",
-    attributes: { ...asked, visibilityTimeoutMs: 30_000 },
+    attributes: { ...requested, visibilityTimeoutMs: 30_000 },
     extra: { Policy: "all" },
     tags: { team: "a" },
     pausedAtMs: undefined,
   });
 });
 
-test("of two who create a queue at once, one is told that it is another than he asked for", async () => {
+test("of two concurrent creates with different attributes, the second fails with QUEUE_EXISTS", async () => {
   const admin = adminOf(new MemoryCluster());
   const made = [1_000, 2_000].map((delayMs) => create(admin, "q", { delayMs }));
   expect(await Promise.allSettled(made)).toMatchObject([
@@ -69,17 +75,17 @@ test("of two who create a queue at once, one is told that it is another than he 
   expect(await admin.describe(call, "q")).toMatchObject({ attributes: { delayMs: 1_000 } });
 });
 
-test("who took a queue's name and was overtaken is not told that he created it", async () => {
+test("a create that reserved the name but was overtaken by a conflicting create fails with QUEUE_EXISTS", async () => {
   const { engine } = new MemoryCluster().node;
   const admin = new QueueAdmin(new QueueCalls(engine));
-  const ask = engine.call.bind(engine);
-  const goOn = await new Promise<() => Promise<{ readonly created: boolean }>>((resolve) => {
+  const realCall = engine.call.bind(engine);
+  const resume = await new Promise<() => Promise<{ readonly created: boolean }>>((resolve) => {
     engine.call = (group, request, done) => {
       const isCreation = request.kind === "command" && kindOf(request.command) === "createQueue";
-      if (!isCreation) return ask(group, request, done);
-      engine.call = ask;
+      if (!isCreation) return realCall(group, request, done);
+      engine.call = realCall;
       resolve(() => {
-        ask(group, request, done);
+        realCall(group, request, done);
         return slow;
       });
       return 0;
@@ -87,7 +93,7 @@ test("who took a queue's name and was overtaken is not told that he created it",
     const slow = create(admin, "q", { delayMs: 1_000 });
   });
   expect(await create(admin, "q", { delayMs: 2_000 })).toEqual({ created: true });
-  await expect(goOn()).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
+  await expect(resume()).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
 });
 
 function kindOf(command: Uint8Array): string | undefined {
@@ -95,7 +101,7 @@ function kindOf(command: Uint8Array): string | undefined {
   return valid.ok ? valid.kind : undefined;
 }
 
-test("what is set is changed, what is empty is removed, and the rest stays", async () => {
+test("an update changes the given attributes, removes empty ones and keeps the rest", async () => {
   const admin = adminOf(new MemoryCluster());
   await create(admin, "dead");
   const deadLetter = { queue: "dead", maximumReceives: 3 };
@@ -120,15 +126,15 @@ test("what is set is changed, what is empty is removed, and the rest stays", asy
   expect([await replace("two", ""), (await described())[2]]).toEqual([true, { Kms: "k" }]);
 });
 
-test("a dead-letter queue that is gone is none any more", async () => {
+test("a queue has no dead-letter queue after that queue is deleted", async () => {
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "dead");
   await create(admin, "q", { deadLetter: { queue: "dead", maximumReceives: 3 } });
   await admin.delete(call, "dead");
   expect((await admin.describe(call, "q")).attributes.deadLetter).toBeUndefined();
-  const letters = { state: "dead_letters", after: 0, limit: 1, bodyBytes: 1 } as const;
-  await expect(cluster.broker.peekMessages(call, "q", letters)).rejects.toThrow(
+  const query = { state: "dead_letters", after: 0, limit: 1, bodyBytes: 1 } as const;
+  await expect(cluster.broker.peekMessages(call, "q", query)).rejects.toThrow(
     "has no dead-letter queue",
   );
   await expect(admin.describe(call, "dead")).rejects.toMatchObject({
@@ -138,7 +144,7 @@ test("a dead-letter queue that is gone is none any more", async () => {
   expect(await create(admin, "dead")).toEqual({ created: true });
 });
 
-test("a queue can be created as its own dead-letter queue, and again", async () => {
+test("a queue can be created, idempotently, as its own dead-letter queue", async () => {
   const admin = adminOf(new MemoryCluster());
   const deadLetter = { queue: "q", maximumReceives: 3 };
   expect(await create(admin, "q", { deadLetter })).toEqual({ created: true });
@@ -149,26 +155,29 @@ test("a queue can be created as its own dead-letter queue, and again", async () 
 });
 
 test.each([
-  ["at once", 0, true],
-  ["after the leader created it", 60_000, false],
-])("who fails to create a queue as its own dead-letter queue succeeds %s", async (...row) => {
-  const [, laterMs, created] = row;
-  const cluster = new MemoryCluster();
-  const admin = adminOf(cluster);
-  const deadLetter = { queue: "q", maximumReceives: 3 };
-  const heard = new HeardEngine(cluster.node.engine);
-  heard.answer = (request) =>
-    request.kind === "command" && kindOf(request.command) === "createQueue"
-      ? { kind: "failed", code: "UNAVAILABLE", message: "no leader" }
-      : undefined;
-  await expect(create(admin, "q", { deadLetter })).rejects.toThrow("no leader");
-  heard.answer = () => undefined;
-  cluster.advance(laterMs);
-  expect(await create(admin, "q", { deadLetter })).toEqual({ created });
-  expect(await admin.describe(call, "q")).toMatchObject({ attributes: { deadLetter } });
-});
+  ["immediately", 0, true],
+  ["after the leader completed the creation", 60_000, false],
+])(
+  "an interrupted creation of a queue that is its own dead-letter queue succeeds when retried %s",
+  async (...row) => {
+    const [, laterMs, created] = row;
+    const cluster = new MemoryCluster();
+    const admin = adminOf(cluster);
+    const deadLetter = { queue: "q", maximumReceives: 3 };
+    const spy = new HeardEngine(cluster.node.engine);
+    spy.answer = (request) =>
+      request.kind === "command" && kindOf(request.command) === "createQueue"
+        ? { kind: "failed", code: "UNAVAILABLE", message: "no leader" }
+        : undefined;
+    await expect(create(admin, "q", { deadLetter })).rejects.toThrow("no leader");
+    spy.answer = () => undefined;
+    cluster.advance(laterMs);
+    expect(await create(admin, "q", { deadLetter })).toEqual({ created });
+    expect(await admin.describe(call, "q")).toMatchObject({ attributes: { deadLetter } });
+  },
+);
 
-test("purges that keep an interval are refused within it", async () => {
+test("a purge with an interval is rejected within the interval of the previous one", async () => {
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "q");
@@ -182,7 +191,7 @@ test("purges that keep an interval are refused within it", async () => {
   expect(await purge()).toBe(true);
 });
 
-test("a queue that was paused leaves nothing to the next one of its name", async () => {
+test("deleting a paused queue removes the pause, so a recreated queue is not paused", async () => {
   const { broker, node } = new MemoryCluster();
   const options = { attributes: {}, extra: {}, tags: {} };
   await broker.createQueue(call, "q", options);
@@ -194,7 +203,7 @@ test("a queue that was paused leaves nothing to the next one of its name", async
   expect((await broker.describeQueue(call, "q")).pausedAtMs).toBeUndefined();
 });
 
-test("who deletes a queue once more, not knowing that he did, leaves the next one of its name", async () => {
+test("a retried delete does not delete a recreated queue with the same name", async () => {
   const admin = adminOf(new MemoryCluster());
   const deletion = { ...call, requestId: "deletion" };
   await create(admin, "q");
@@ -204,7 +213,7 @@ test("who deletes a queue once more, not knowing that he did, leaves the next on
   expect(await admin.describe(call, "q")).toMatchObject({ name: "q" });
 });
 
-test("a deletion that is tried again went well, and another one finds no queue", async () => {
+test("a retried delete succeeds, while a new delete fails with QUEUE_NOT_FOUND", async () => {
   const admin = adminOf(new MemoryCluster());
   await create(admin, "q");
   await admin.delete({ ...call, requestId: "one" }, "q");
@@ -214,31 +223,31 @@ test("a deletion that is tried again went well, and another one finds no queue",
   });
 });
 
-test("a queue that is half deleted can't be created until the rest of it is gone", async () => {
+test("a half-deleted queue cannot be recreated until the leader completes the deletion", async () => {
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "q");
-  const heard = new HeardEngine(cluster.node.engine);
-  heard.answer = () => {
-    heard.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  const spy = new HeardEngine(cluster.node.engine);
+  spy.answer = () => {
+    spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
     return undefined;
   };
   await expect(admin.delete(call, "q")).rejects.toThrow("no leader");
-  heard.answer = () => undefined;
+  spy.answer = () => undefined;
   await expect(create(admin, "q")).rejects.toThrow("queue q is being deleted: try again shortly");
   cluster.advance(60_000);
   expect(await create(admin, "q")).toEqual({ created: true });
 });
 
-test("a queue that goes while it is created is not there, and a failure stays what it is", async () => {
+test("create reports a concurrent deletion as QUEUE_NOT_FOUND and passes other failures through", async () => {
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "q");
-  const heard = new HeardEngine(cluster.node.engine);
-  heard.answer = ({ kind }) =>
+  const spy = new HeardEngine(cluster.node.engine);
+  spy.answer = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(create(admin, "q")).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  heard.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
   const deadLetter = { queue: "q", maximumReceives: 3 };
   await expect(create(admin, "other", { deadLetter })).rejects.toThrow("no leader");
 });

@@ -45,17 +45,17 @@ type SetOptions = Parameters<Broker["setQueueAttributes"]>[2];
  * It is the largest possible id and is never assigned. A queue is created with the placeholder only when the leader
  * completes an interrupted creation.
  */
-const ITSELF = queueIdOf(2 ** 48 - 1);
+const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
 
 /** Implements the broker's queue administration calls. */
 export class QueueAdmin {
   readonly #calls: QueueCalls;
-  readonly #pausing: Pausing | undefined;
+  readonly #pauses: Pausing | undefined;
 
   /** Omit `pauses` for queues that are never paused. */
-  constructor(calls: QueueCalls, pausing?: Pausing) {
+  constructor(calls: QueueCalls, pauses?: Pausing) {
     this.#calls = calls;
-    this.#pausing = pausing;
+    this.#pauses = pauses;
   }
 
   async create(
@@ -64,7 +64,7 @@ export class QueueAdmin {
     options: CreateOptions,
   ): Promise<{ readonly created: boolean }> {
     if (name.endsWith(".fifo") !== (options.attributes.fifo !== undefined)) {
-      const text = "the name of a FIFO queue ends with .fifo, and no other queue's does";
+      const text = "a queue name must end with .fifo if and only if it is a FIFO queue";
       throw new KQueueyError("INVALID_QUEUE_NAME", text);
     }
     const { ids } = this.#calls;
@@ -80,16 +80,17 @@ export class QueueAdmin {
       ...reserve,
     });
     const reserved = await this.#calls.command(context, catalogue, reserving.take());
-    if (reserved.kind !== "reserved") throw new KQueueyError("INTERNAL", "reserve went wrong");
+    if (reserved.kind !== "reserved")
+      throw new KQueueyError("INTERNAL", "unexpected outcome of reserving a queue name");
     const { queueId, group, placement } = reserved;
-    const place = { queueId, group };
+    const location = { queueId, group };
     const check = async (): Promise<void> => {
-      const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
       const { deadLetter } = view.attributes;
-      const found = { ...view, attributes: knowingItself(view.attributes, place) };
-      checkEqual(found, { changes: knowingItself(changes, place), extra });
-      if (deadLetter?.queueId !== ITSELF) return;
+      const found = { ...view, attributes: resolveSelfReference(view.attributes, location) };
+      checkEqual(found, { changes: resolveSelfReference(changes, location), extra });
+      if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
       const { maximumReceives } = deadLetter;
       const known = { deadLetter: { queue: name, maximumReceives } };
       await this.set(context, name, { attributes: known, extra: {} });
@@ -102,13 +103,13 @@ export class QueueAdmin {
       throw new KQueueyError("UNAVAILABLE", `queue ${name} is being deleted: try again shortly`);
     }
     const creating = new ByteWriter();
-    const about = {
+    const header = {
       requestId: ids.make(context, "create", name, (crc) => contentOfValues(options, crc)),
       queueId,
       placement,
     };
-    const own = knowingItself(attributes, place);
-    encodeCreateQueue(creating, { ...about, name, attributes: own, extra, tags });
+    const own = resolveSelfReference(attributes, location);
+    encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
     const made = await this.#calls.command(context, { group, queue: name }, creating.take());
     const confirming = new ByteWriter();
     encodeConfirmQueue(confirming, { requestId: ids.make(context, "confirm", name), queueId });
@@ -121,8 +122,8 @@ export class QueueAdmin {
   }
 
   describe(context: CallContext, name: string): Promise<QueueDescription> {
-    return this.#calls.onQueue(context, name, async (place) => {
-      const view = await this.#calls.directory.viewAtLeader(place, context.signal);
+    return this.#calls.onQueue(context, name, async (location) => {
+      const view = await this.#calls.directory.viewAtLeader(location, context.signal);
       if (view === undefined) throw queueNotFound(name);
       return this.#description(view, context.signal);
     });
@@ -137,13 +138,13 @@ export class QueueAdmin {
     const tags = new Map(Object.entries(options.tags ?? {}));
     const set = this.#calls.onQueue(context, name, async ({ group, queueId }) => {
       const writer = new ByteWriter();
-      const about = {
+      const header = {
         requestId: this.#calls.ids.make(context, "set", name, (crc) =>
           contentOfValues(options, crc),
         ),
         queueId,
       };
-      encodeSetQueue(writer, { ...about, attributes, extra, tags });
+      encodeSetQueue(writer, { ...header, attributes, extra, tags });
       await this.#calls.command(context, { group, queue: name }, writer.take());
     });
     await set.catch(ifAppliedToDeletedQueue(undefined));
@@ -161,10 +162,10 @@ export class QueueAdmin {
       const requestId = this.#calls.ids.make(context, "replace", name, (crc) =>
         contentOfValues(change, crc),
       );
-      const about = { requestId, queueId, attributes: {}, tags: new Map() };
-      encodeSetQueue(writer, { ...about, extra: text(change.to), expected: text(change.from) });
-      const asked = { group, queue: name, command: writer.take() };
-      return (await this.#calls.commandUnless("not-as-expected", context, asked)) !== undefined;
+      const header = { requestId, queueId, attributes: {}, tags: new Map() };
+      encodeSetQueue(writer, { ...header, extra: text(change.to), expected: text(change.from) });
+      const request = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("not-as-expected", context, request)) !== undefined;
     });
     return replaced.catch(ifAppliedToDeletedQueue(true));
   }
@@ -174,8 +175,8 @@ export class QueueAdmin {
       const writer = new ByteWriter();
       const requestId = this.#calls.ids.make(context, "purge", name);
       encodePurgeQueue(writer, { requestId, queueId, intervalMs });
-      const asked = { group, queue: name, command: writer.take() };
-      return (await this.#calls.commandUnless("purged-recently", context, asked)) !== undefined;
+      const request = { group, queue: name, command: writer.take() };
+      return (await this.#calls.commandUnless("purged-recently", context, request)) !== undefined;
     });
     return purged.catch(ifAppliedToDeletedQueue(true));
   }
@@ -196,17 +197,17 @@ export class QueueAdmin {
       await step({ ...found, group: CATALOGUE }, "mark", encodeMarkDeleting);
       return found;
     });
-    const place = await marked.catch((error: unknown) => {
+    const location = await marked.catch((error: unknown) => {
       if (error instanceof AppliedToDeletedQueueError) return undefined;
       const isGone = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
       if (isGone && this.#calls.ids.tookEffect(context, "mark", name)) return undefined;
       throw error;
     });
     // An earlier attempt of this call deleted the queue. If it stopped halfway, the leader completes the deletion.
-    if (place === undefined) return;
-    await step(place, "delete", encodeDeleteQueue);
-    await step({ ...place, group: CATALOGUE }, "forget", encodeForgetQueue);
-    await this.#pausing?.forget(place.queueId);
+    if (location === undefined) return;
+    await step(location, "delete", encodeDeleteQueue);
+    await step({ ...location, group: CATALOGUE }, "forget", encodeForgetQueue);
+    await this.#pauses?.forget(location.queueId);
   }
 
   /** Converts API attribute changes to the engine's form. `created` is the name of the queue being created, if any. */
@@ -227,7 +228,10 @@ export class QueueAdmin {
     if (target === undefined) return { ...result, deadLetter: undefined };
     const { maximumReceives } = target;
     if (target.queue === created) {
-      return { ...result, deadLetter: { queueId: ITSELF, group: CATALOGUE, maximumReceives } };
+      return {
+        ...result,
+        deadLetter: { queueId: SELF_QUEUE_ID, group: CATALOGUE, maximumReceives },
+      };
     }
     // The id is stored permanently, so it must come from the leader and not from a stale replica.
     const { queueId, group } = await this.#calls.directory
@@ -266,25 +270,25 @@ export class QueueAdmin {
       availableQuiet: view.availableQuiet,
       createdAtMs: view.createdAtMs,
       modifiedAtMs: view.modifiedAtMs,
-      pausedAtMs: this.#pausing?.pausedAtMs(view.id),
+      pausedAtMs: this.#pauses?.pausedAtMs(view.id),
     };
   }
 }
 
 /** Replaces the placeholder for a self-referencing dead-letter queue with the queue's real location. */
-function knowingItself<T extends EngineChanges>(attributes: T, place: QueueLocation): T {
+function resolveSelfReference<T extends EngineChanges>(attributes: T, location: QueueLocation): T {
   const { deadLetter } = attributes;
-  if (deadLetter?.queueId !== ITSELF) return attributes;
-  return { ...attributes, deadLetter: { ...deadLetter, ...place } };
+  if (deadLetter?.queueId !== SELF_QUEUE_ID) return attributes;
+  return { ...attributes, deadLetter: { ...deadLetter, ...location } };
 }
 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */
-function checkEqual(view: QueueView, asked: Parameters<typeof differingAttribute>[1]): void {
-  const attribute = differingAttribute(view, asked);
+function checkEqual(view: QueueView, request: Parameters<typeof differingAttribute>[1]): void {
+  const attribute = differingAttribute(view, request);
   if (attribute === undefined) return;
   throw new KQueueyError(
     "QUEUE_EXISTS",
-    `queue ${view.name} exists with another value of ${attribute}: change it with set`,
+    `queue ${view.name} already exists with a different value of ${attribute}: set the queue's attributes to change it`,
     { details: { attribute } },
   );
 }

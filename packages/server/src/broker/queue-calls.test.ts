@@ -36,48 +36,48 @@ async function handleOf(delivery: Promise<Delivery>): Promise<string> {
   return must((await delivery).messages[0], "a message").receiptHandle;
 }
 
-test("a node asks for nothing that it knows", async () => {
+test("the broker does not ask the leader for data that the local replica has", async () => {
   const { broker, node } = new MemoryCluster();
-  const heard = new HeardEngine(node.engine);
-  const asked = async (asking: Promise<unknown>): Promise<string> => {
-    await asking;
-    return heard.takeKinds();
+  const spy = new HeardEngine(node.engine);
+  const requestsOf = async (pending: Promise<unknown>): Promise<string> => {
+    await pending;
+    return spy.takeKinds();
   };
   const made = "command command command";
-  expect(await asked(broker.createQueue(call, "dead", PLAIN))).toBe(made);
+  expect(await requestsOf(broker.createQueue(call, "dead", PLAIN))).toBe(made);
   const deadLetter = { queue: "dead", maximumReceives: 3 };
   const options = { ...PLAIN, attributes: { deadLetter } };
-  expect(await asked(broker.createQueue(call, "q", options))).toBe(`find ${made}`);
-  expect(await asked(broker.createQueue(call, "q", PLAIN))).toBe("command describe");
-  expect(await asked(broker.describeQueue(call, "q"))).toBe("describe");
-  expect(await asked(broker.send(call, "q", [MESSAGE, MESSAGE]))).toBe("command");
-  expect(await asked(broker.sendPacked(call, "q", BODIES))).toBe("command");
+  expect(await requestsOf(broker.createQueue(call, "q", options))).toBe(`find ${made}`);
+  expect(await requestsOf(broker.createQueue(call, "q", PLAIN))).toBe("command describe");
+  expect(await requestsOf(broker.describeQueue(call, "q"))).toBe("describe");
+  expect(await requestsOf(broker.send(call, "q", [MESSAGE, MESSAGE]))).toBe("command");
+  expect(await requestsOf(broker.sendPacked(call, "q", BODIES))).toBe("command");
   const handle = await handleOf(broker.receive(call, "q", { maxMessages: 1 }));
   const { receipts } = must(
     (await broker.receive(call, "q", { maxMessages: 1 })).packed(),
     "a new message",
   );
-  expect(heard.takeKinds()).toBe("receive receive");
+  expect(spy.takeKinds()).toBe("receive receive");
   const lease = { receiptHandle: handle, visibilityTimeoutMs: 1_000, delayMs: 0 };
-  expect(await asked(broker.extend(call, "q", [lease]))).toBe("command");
-  expect(await asked(broker.tombstone(call, "q", [handle]))).toBe("command");
-  expect(await asked(broker.tombstoneRuns(call, "q", [receipts]))).toBe("command");
-  expect(await asked(broker.tombstone(call, "q", ["none"]))).toBe("find");
-  expect(await asked(broker.deleteQueue(call, "q"))).toBe(made);
-  expect(await asked(node.settings.put("a", "1"))).toBe(made);
+  expect(await requestsOf(broker.extend(call, "q", [lease]))).toBe("command");
+  expect(await requestsOf(broker.tombstone(call, "q", [handle]))).toBe("command");
+  expect(await requestsOf(broker.tombstoneRuns(call, "q", [receipts]))).toBe("command");
+  expect(await requestsOf(broker.tombstone(call, "q", ["none"]))).toBe("find");
+  expect(await requestsOf(broker.deleteQueue(call, "q"))).toBe(made);
+  expect(await requestsOf(node.settings.put("a", "1"))).toBe(made);
 });
 
-test("what is done with a new queue of an old name is done, also where only the old one is known", async () => {
+test("calls reach a recreated queue even if the local replica still lists the deleted one", async () => {
   const { cluster, calls } = await setUp();
   const { broker, node } = cluster;
   const { engine } = node;
   calls.directory.findLocal = () => OLD;
   const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
-  const sending = new Sending(calls, ports);
-  const settling = new Settling(calls);
-  const pausing = new Pausing({ engine, calls }, { ...ports, settings: memorySettings() });
-  const admin = new QueueAdmin(calls, pausing);
-  const sent = await sending.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);
+  const sender = new Sending(calls, ports);
+  const actions = new Settling(calls);
+  const pauses = new Pausing({ engine, calls }, { ...ports, settings: memorySettings() });
+  const admin = new QueueAdmin(calls, pauses);
+  const sent = await sender.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);
   expect(sent).toMatchObject([{ ok: true }, { ok: true }, { ok: true }]);
   const handles = [
     await handleOf(broker.receive(call, "q", { maxMessages: 1 })),
@@ -85,46 +85,46 @@ test("what is done with a new queue of an old name is done, also where only the 
   ];
   const packed = (await broker.receive(call, "q", { maxMessages: 1 })).packed();
   const done = { ok: true, effective: true };
-  expect(await settling.tombstone(call, "q", handles)).toEqual([done, done]);
+  expect(await actions.tombstone(call, "q", handles)).toEqual([done, done]);
   const { receipts } = must(packed, "a new message");
-  expect(await settling.tombstoneRuns(call, "q", [receipts])).toEqual([done]);
-  expect(await pausing.set(call, "q", true)).toBe(true);
+  expect(await actions.tombstoneRuns(call, "q", [receipts])).toEqual([done]);
+  expect(await pauses.set(call, "q", true)).toBe(true);
   expect(await admin.describe(call, "q")).toMatchObject({ pausedAtMs: cluster.nowMs() });
-  expect([pausing.pausedAtMs(queueId(1)), pausing.names]).toEqual([undefined, ["q"]]);
+  expect([pauses.pausedAtMs(queueId(1)), pauses.names]).toEqual([undefined, ["q"]]);
   await admin.delete(call, "q");
-  const figures = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
-  expect(await broker.listQueueFigures(call, figures)).toMatchObject({ queues: [], queueCount: 0 });
+  const query = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 1 };
+  expect(await broker.listQueueFigures(call, query)).toMatchObject({ queues: [], queueCount: 0 });
 });
 
-test("a call is made again only for a queue that is another one by now", async () => {
+test("a call is retried only if the name now refers to a different queue", async () => {
   const { cluster, calls } = await setUp();
-  const heard = new HeardEngine(cluster.node.engine);
-  const tried = async (code: "QUEUE_NOT_FOUND" | "UNAVAILABLE"): Promise<unknown[]> => {
-    const places: number[] = [];
-    const fail = (place: { readonly queueId: number }): Promise<never> => {
-      places.push(place.queueId);
+  const spy = new HeardEngine(cluster.node.engine);
+  const attempt = async (code: "QUEUE_NOT_FOUND" | "UNAVAILABLE"): Promise<unknown[]> => {
+    const queueIds: number[] = [];
+    const fail = (location: { readonly queueId: number }): Promise<never> => {
+      queueIds.push(location.queueId);
       return Promise.reject(new KQueueyError(code, "no"));
     };
     await expect(calls.onQueue(call, "q", fail)).rejects.toMatchObject({ code });
-    return [places, heard.takeKinds()];
+    return [queueIds, spy.takeKinds()];
   };
-  expect(await tried("UNAVAILABLE")).toEqual([[2], ""]);
-  expect(await tried("QUEUE_NOT_FOUND")).toEqual([[2], "find"]);
+  expect(await attempt("UNAVAILABLE")).toEqual([[2], ""]);
+  expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[2], "find"]);
   calls.directory.findLocal = () => OLD;
-  expect(await tried("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find"]);
+  expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find"]);
   await expect(calls.checkPlace(call, "q", OLD)).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
   await calls.checkPlace(call, "q", { ...OLD, queueId: queueId(2) });
 });
 
-test("an answer of another kind to where a queue lives is an error", async () => {
+test("an unexpected reply to a queue lookup is an INTERNAL error", async () => {
   const { cluster, calls } = await setUp();
-  const heard = new HeardEngine(cluster.node.engine);
-  heard.answer = () => ({ kind: "listed", names: [] });
+  const spy = new HeardEngine(cluster.node.engine);
+  spy.answer = () => ({ kind: "listed", names: [] });
   const found = calls.directory.findAtLeader("q", undefined);
   await expect(found).rejects.toMatchObject({ code: "INTERNAL" });
 });
 
-test("a request id stands for one call with its contents, and a first try repeats nobody's", async () => {
+test("a request id deduplicates only identical content, and a first attempt is never deduplicated", async () => {
   const { broker } = (await setUp()).cluster;
   const send = async (text: string, isFirstTry = false): Promise<unknown> => {
     const named = { ...call, requestId: "r", isFirstTry };
@@ -136,13 +136,13 @@ test("a request id stands for one call with its contents, and a first try repeat
   expect([await send("a", true), await send("a")]).toEqual([3, 1]);
 });
 
-test("a follower names queues as the leader does, which may know more", async () => {
+test("a follower resolves queue names at the leader, not from its own replica", async () => {
   const { leader, follower } = new MemoryCluster({ nodes: 3 });
   await leader.broker.createQueue(call, "dead", PLAIN);
   const deadLetter = { queue: "dead", maximumReceives: 3 };
   await leader.broker.createQueue(call, "q", { ...PLAIN, attributes: { deadLetter } });
   const calls = new QueueCalls(follower.engine);
-  calls.directory.nameOf = () => "an older name";
-  const place = { queueId: queueId(1), group: groupId(0) };
-  expect(await calls.directory.nameAtLeader(place, undefined)).toBe("dead");
+  calls.directory.nameOf = () => "a stale name";
+  const location = { queueId: queueId(1), group: groupId(0) };
+  expect(await calls.directory.nameAtLeader(location, undefined)).toBe("dead");
 });

@@ -51,9 +51,9 @@ export class QueueCalls {
   onQueue<T>(
     context: CallContext,
     queue: string,
-    call: (place: QueueLocation, context: CallContext) => Promise<T>,
+    call: (location: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
-    return this.#where(context, queue, { call, isForPresent: false });
+    return this.#runOnQueue(context, queue, { call, isForPresent: false });
   }
 
   /**
@@ -64,39 +64,39 @@ export class QueueCalls {
   onPresentQueue<T>(
     context: CallContext,
     queue: string,
-    call: (place: QueueLocation, context: CallContext) => Promise<T>,
+    call: (location: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
-    return this.#where(context, queue, { call, isForPresent: true });
+    return this.#runOnQueue(context, queue, { call, isForPresent: true });
   }
 
   /** Implements both variants with a single async function, because every message takes this path. */
-  async #where<T>(
+  async #runOnQueue<T>(
     caller: CallContext,
     queue: string,
     {
       call,
-      isForPresent,
+      isForPresent: isForCurrent,
     }: {
-      readonly call: (place: QueueLocation, context: CallContext) => Promise<T>;
+      readonly call: (location: QueueLocation, context: CallContext) => Promise<T>;
       readonly isForPresent: boolean;
     },
   ): Promise<T> {
     let context = caller;
-    let place =
+    let location =
       // The local lookup nearly always succeeds, which avoids an `await` on every call.
       this.directory.findLocal(queue) ?? (await this.directory.findAtLeader(queue, caller.signal));
     for (let isFresh = false; ; ) {
       try {
-        return await call(place, context);
+        return await call(location, context);
       } catch (error) {
-        if (isForPresent && context === caller && error instanceof AppliedToDeletedQueueError) {
-          context = { ...caller, requestId: `${caller.requestId}\0${place.queueId}` };
+        if (isForCurrent && context === caller && error instanceof AppliedToDeletedQueueError) {
+          context = { ...caller, requestId: `${caller.requestId}\0${location.queueId}` };
           continue;
         }
         if (isFresh || !KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") throw error;
         const fresh = await this.directory.findAtLeader(queue, caller.signal);
-        if (fresh.queueId === place.queueId) throw error;
-        place = fresh;
+        if (fresh.queueId === location.queueId) throw error;
+        location = fresh;
         context = caller;
         isFresh = true;
       }
@@ -107,9 +107,9 @@ export class QueueCalls {
    * Confirms a location with the leader before reporting an error that depends on it. If the name now refers to another
    * queue, this rejects with QUEUE_NOT_FOUND, which makes `onQueue` retry.
    */
-  async checkPlace(context: CallContext, queue: string, place: QueueLocation): Promise<void> {
+  async checkPlace(context: CallContext, queue: string, location: QueueLocation): Promise<void> {
     const { queueId } = await this.directory.findAtLeader(queue, context.signal);
-    if (queueId !== place.queueId) throw queueNotFound(queue);
+    if (queueId !== location.queueId) throw queueNotFound(queue);
   }
 
   /** Proposes a command, and throws if the state machine rejects it. */
@@ -138,9 +138,9 @@ export class QueueCalls {
   async judgedCommand(
     context: CallContext,
     { group, queue }: Target,
-    judged: { readonly command: Uint8Array; readonly terms: number },
+    conditional: { readonly command: Uint8Array; readonly terms: number },
   ): Promise<Done | Misjudged> {
-    const { command, terms } = judged;
+    const { command, terms } = conditional;
     const request = { kind: "command", command, terms, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);
     if (reply.kind === "described") {

@@ -32,7 +32,7 @@ function grantOf(n: number): GrantedOutcome {
   };
 }
 
-test("receipts name what they were made for, in whatever order they come back", () => {
+test("receipts decode to their sequence and token in any order", () => {
   const made = new Receipts(SECRET);
   const read = new Receipts(SECRET);
   const numbers = Array.from({ length: 20 }, (_, n) => n + 1);
@@ -47,7 +47,7 @@ test("receipts name what they were made for, in whatever order they come back", 
   }
 });
 
-test("receipts that come back soon are checked without another hash", () => {
+test("recently issued receipts are verified from the MAC cache", () => {
   const receipts = new Receipts(SECRET);
   const handles = [1, 2, 3, 4].flatMap((n) => receipts.make(GROUP, grantOf(n)));
   const hashed = vi.spyOn(Buffer, "concat");
@@ -59,12 +59,12 @@ test("receipts that come back soon are checked without another hash", () => {
   hashed.mockRestore();
 });
 
-test("what was made for another queue, by another cluster or by nobody is refused", () => {
+test("a receipt for another queue, from another cluster or with altered text is rejected", () => {
   const receipts = new Receipts(SECRET);
   const [handle = ""] = receipts.make(GROUP, grantOf(1));
   const run = receipts.pack(GROUP, grantOf(1));
   const other = new Receipts(new Uint8Array(32).fill(8));
-  const refused = [
+  const rejected = [
     receipts.read(handle, queueId(8)),
     receipts.readRun(run, queueId(8)),
     other.read(handle, QUEUE),
@@ -73,7 +73,7 @@ test("what was made for another queue, by another cluster or by nobody is refuse
     receipts.read(`${handle} `, QUEUE),
     receipts.read("", QUEUE),
   ];
-  expect(refused).toMatchObject(refused.map(() => ({ code: "RECEIPT_INVALID" })));
+  expect(rejected).toMatchObject(rejected.map(() => ({ code: "RECEIPT_INVALID" })));
   const shown = [80, 81].map((length) => receipts.read("x".repeat(length), QUEUE));
   expect(shown).toMatchObject([
     { message: expect.stringContaining(`"${"x".repeat(80)}"`) },

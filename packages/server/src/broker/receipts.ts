@@ -23,7 +23,7 @@ import { createMac } from "./digests.ts";
 /** The length of the truncated MAC in a receipt. */
 const MAC_BYTES = 16;
 /** The size of the MAC cache. Scanning this many entries is faster than computing one MAC. */
-const SEEN_MAX = 8;
+const MAC_CACHE_SIZE = 8;
 
 let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
 
@@ -47,17 +47,17 @@ const BASE64: Base64Url = {
 export class Receipts {
   readonly #mac: Mac;
   /** The most recent grants and their MACs. Receipts of a grant usually come back soon and together. */
-  readonly #seen: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
-  #nextSeen = 0;
+  readonly #macCache: { readonly grant: Uint8Array; readonly mac: Uint8Array }[] = [];
+  #nextSlot = 0;
 
   /** `secret` is the 32-byte cluster secret. */
   constructor(secret: Uint8Array) {
     const make = createMac(secret, MAC_BYTES);
     this.#mac = (bytes) => {
-      for (const { grant, mac } of this.#seen) if (equalBytes(bytes, grant)) return mac;
+      for (const { grant, mac } of this.#macCache) if (equalBytes(bytes, grant)) return mac;
       const mac = make(bytes);
-      this.#seen[this.#nextSeen] = { grant: bytes.slice(), mac };
-      this.#nextSeen = (this.#nextSeen + 1) % SEEN_MAX;
+      this.#macCache[this.#nextSlot] = { grant: bytes.slice(), mac };
+      this.#nextSlot = (this.#nextSlot + 1) % MAC_CACHE_SIZE;
       return mac;
     };
   }
@@ -86,7 +86,7 @@ export class Receipts {
     if (result.ok && result.grant.queueId === queueId) return result.grant.grantFirst;
     return new KQueueyError(
       "RECEIPT_INVALID",
-      "a run of receipts was not made by this cluster for this queue: pass its parts exactly as received",
+      "the packed receipts were not issued by this cluster for this queue: pass them exactly as received",
     );
   }
 
@@ -97,7 +97,7 @@ export class Receipts {
     const shown = handle.length > 80 ? `${handle.slice(0, 80)}…` : handle;
     return new KQueueyError(
       "RECEIPT_INVALID",
-      `receipt handle "${shown}" was not made by this cluster for this queue: pass it exactly as received`,
+      `receipt handle "${shown}" was not issued by this cluster for this queue: pass it exactly as received`,
     );
   }
 }

@@ -12,7 +12,7 @@ import { Receiving } from "./receiving.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
-interface Parts {
+interface Fixture {
   readonly cluster: MemoryCluster;
   readonly calls: QueueCalls;
   readonly heard: HeardEngine;
@@ -21,34 +21,34 @@ interface Parts {
 }
 
 /** Creates the queue `q` with two messages. */
-async function setUp(receiveWaitMs = 0): Promise<Parts> {
+async function setUp(receiveWaitMs = 0): Promise<Fixture> {
   const cluster = new MemoryCluster();
   const { broker, node } = cluster;
   await broker.createQueue(call, "q", { attributes: { receiveWaitMs }, extra: {}, tags: {} });
   const messages = ["a", "b"].map((text) => ({ body: encodeUtf8(text), attributes: [] }));
   await broker.send(call, "q", messages);
-  const heard = new HeardEngine(node.engine);
+  const spy = new HeardEngine(node.engine);
   const calls = new QueueCalls(node.engine);
   const monotonicMs = () => monotonic(cluster.time.nowMs);
-  const receiving = new Receiving(calls, { crc32: nodeCrc32, monotonicMs });
+  const receiver = new Receiving(calls, { crc32: nodeCrc32, monotonicMs });
   const receive = (options: Partial<ReceiveOptions> = {}): Promise<unknown> =>
-    receiving.receive(call, "q", { maxMessages: 1, ...options }).then(
+    receiver.receive(call, "q", { maxMessages: 1, ...options }).then(
       ({ count }) => count,
       (error: unknown) => error,
     );
-  return { cluster, calls, heard, receive };
+  return { cluster, calls, heard: spy, receive };
 }
 
-function turn(): Promise<"it waits"> {
-  return new Promise((resolve) => setImmediate(() => resolve("it waits")));
+function nextIteration(): Promise<"still waiting"> {
+  return new Promise((resolve) => setImmediate(() => resolve("still waiting")));
 }
 
 afterEach(() => {
   vi.useRealTimers();
 });
 
-test("a receive takes 4 MiB of bodies at most when it does not say how much", async () => {
-  const { calls, heard, receive } = await setUp();
+test("a receive without maxBytes is limited to 4 MiB of bodies", async () => {
+  const { calls, heard: spy, receive } = await setUp();
   calls.ids.make = () => NO_REQUEST_ID;
   await receive();
   const writer = new ByteWriter();
@@ -61,53 +61,53 @@ test("a receive takes 4 MiB of bodies at most when it does not say how much", as
     inFlightMax: undefined,
     attemptKey: undefined,
   });
-  expect(heard.take()).toMatchObject([{ kind: "receive", command: writer.view(), waitMs: 0 }]);
+  expect(spy.take()).toMatchObject([{ kind: "receive", command: writer.view(), waitMs: 0 }]);
 });
 
-test("a receive waits for as long as the queue says now, where this node knows an older wait", async () => {
+test("a receive uses the queue's current wait time even if the local replica is stale", async () => {
   const { cluster, calls, receive } = await setUp(1_000);
   calls.directory.localAttributes = () => DEFAULT_ATTRIBUTES;
   await receive({ maxMessages: 2 });
-  const asked = receive();
-  await turn();
+  const pending = receive();
+  await nextIteration();
   cluster.advance(800);
-  expect(await Promise.race([asked, turn()])).toBe("it waits");
+  expect(await Promise.race([pending, nextIteration()])).toBe("still waiting");
   cluster.advance(400);
-  expect(await Promise.race([asked, turn()])).toBe(0);
+  expect(await Promise.race([pending, nextIteration()])).toBe(0);
 });
 
-test("a receive that is refused is not tried again, whatever time it has", async () => {
-  const { heard, receive } = await setUp();
-  heard.answer = () => ({
+test("a rejected receive is not retried, even with wait time left", async () => {
+  const { heard: spy, receive } = await setUp();
+  spy.answer = () => ({
     kind: "outcome",
     outcome: { kind: "refused", reason: "limit-reached" },
   });
-  const asked = receive({ waitMs: 20_000 });
-  expect(await Promise.race([asked, turn()])).toMatchObject({ code: "LIMIT_REACHED" });
-  expect(heard.takeKinds()).toBe("receive");
+  const pending = receive({ waitMs: 20_000 });
+  expect(await Promise.race([pending, nextIteration()])).toMatchObject({ code: "LIMIT_REACHED" });
+  expect(spy.takeKinds()).toBe("receive");
 });
 
-test("while too much is in flight a receive looks again every second, by the host's timers", async () => {
+test("at the in-flight limit, a receive retries every second using the default timer", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
-  const { cluster, heard, receive } = await setUp();
+  const { cluster, heard: spy, receive } = await setUp();
   expect(await receive()).toBe(1);
   expect(await receive({ inFlightMax: 1 })).not.toHaveProperty("details.waitMs");
-  heard.take();
-  const asked = receive({ inFlightMax: 1, waitMs: 20_000 });
-  await turn();
-  expect(heard.takeKinds()).toBe("receive");
-  const askedAfter = async (ms: number): Promise<string> => {
+  spy.take();
+  const pending = receive({ inFlightMax: 1, waitMs: 20_000 });
+  await nextIteration();
+  expect(spy.takeKinds()).toBe("receive");
+  const requestsAfter = async (ms: number): Promise<string> => {
     vi.advanceTimersByTime(ms);
-    await turn();
-    return heard.takeKinds();
+    await nextIteration();
+    return spy.takeKinds();
   };
-  expect([await askedAfter(999), await askedAfter(1)]).toEqual(["", "receive"]);
+  expect([await requestsAfter(999), await requestsAfter(1)]).toEqual(["", "receive"]);
   cluster.advance(30_000);
-  await askedAfter(1_000);
-  expect(await Promise.race([asked, turn()])).toBe(1);
+  await requestsAfter(1_000);
+  expect(await Promise.race([pending, nextIteration()])).toBe(1);
 });
 
-test("messages that nobody saw are given back, as if they had not been received", async () => {
+test("undelivered messages become available again without counting as received", async () => {
   const { broker } = (await setUp()).cluster;
   const delivery = await broker.receive(call, "q", { maxMessages: 2 });
   delivery.undelivered();

@@ -26,7 +26,7 @@ export interface ReceivingPorts {
 }
 
 /** Retry interval of a long poll while the queue is at its in-flight limit. */
-const FULL_PAUSE_MS = 1_000;
+const IN_FLIGHT_RETRY_MS = 1_000;
 /** The limit on body bytes per response if the caller sets none. */
 const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 
@@ -41,7 +41,7 @@ interface Poll {
 }
 
 /** How long a poll waits. If that is the queue's default, the precondition detects a stale attribute value. */
-interface Patience {
+interface WaitTime {
   readonly waitMs: number;
   readonly terms: number | undefined;
 }
@@ -60,23 +60,23 @@ export class Receiving {
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
     const startedMs = this.#ports.monotonicMs();
-    return this.#calls.onPresentQueue(caller, queue, async (place, context) => {
+    return this.#calls.onPresentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
         requestId: this.#calls.ids.make(context, "receive", queue, (crc) =>
           this.#contents.of(options, crc),
         ),
-        queueId: place.queueId,
+        queueId: location.queueId,
         limit: options.maxMessages,
         maxBytes: options.maxBytes ?? RECEIVE_BYTES_DEFAULT,
         visibilityTimeoutMs: options.visibilityTimeoutMs,
         inFlightMax: options.inFlightMax,
         attemptKey: options.attemptId === undefined ? undefined : keyOf(options.attemptId),
       });
-      const { group } = place;
+      const { group } = location;
       const command = writer.view();
-      const poll = { queue, place, command, startedMs, signal: context.signal };
-      const granted = await this.#poll(poll, await this.#patience(poll, options.waitMs));
+      const poll = { queue, place: location, command, startedMs, signal: context.signal };
+      const granted = await this.#poll(poll, await this.#waitTime(poll, options.waitMs));
       return makeDelivery(granted, {
         group,
         secret,
@@ -90,11 +90,14 @@ export class Receiving {
     });
   }
 
-  async #patience({ queue, place, signal }: Poll, waitMs: number | undefined): Promise<Patience> {
+  async #waitTime(
+    { queue, place: location, signal }: Poll,
+    waitMs: number | undefined,
+  ): Promise<WaitTime> {
     if (waitMs !== undefined) return { waitMs, terms: undefined };
     const attributes =
-      this.#calls.directory.localAttributes(place) ??
-      (await this.#calls.directory.attributesAtLeader(queue, place, signal));
+      this.#calls.directory.localAttributes(location) ??
+      (await this.#calls.directory.attributesAtLeader(queue, location, signal));
     return { waitMs: attributes.receiveWaitMs, terms: receiveTerms(attributes) };
   }
 
@@ -102,15 +105,15 @@ export class Receiving {
    * Retries until the receive is granted or the wait time elapses. A poll at the in-flight limit waits here and not at
    * the leader, because the leader wakes polls only when messages arrive, and this queue already has messages.
    */
-  async #poll(poll: Poll, patience: Patience): Promise<Granted> {
-    const { place, queue, command, startedMs, signal } = poll;
-    let { waitMs, terms } = patience;
+  async #poll(poll: Poll, waitTime: WaitTime): Promise<Granted> {
+    const { place: location, queue, command, startedMs, signal } = poll;
+    let { waitMs, terms } = waitTime;
     let isLast = false;
     for (;;) {
       const endMs = isLast ? 0 : startedMs + waitMs;
       const leftMs = Math.max(0, Math.round(endMs - this.#ports.monotonicMs()));
       const request = { kind: "receive", command, waitMs: leftMs, terms, caller: signal } as const;
-      const reply = await callEngine(this.#calls.engine, place.group, request);
+      const reply = await callEngine(this.#calls.engine, location.group, request);
       if (reply.kind === "granted") return reply;
       if (reply.kind === "described") {
         // The queue's receive wait time has changed.
@@ -125,7 +128,7 @@ export class Receiving {
       const error = rejectionError(reason, queue);
       if (reason !== "in-flight-limit" || waitMs === 0) throw error;
       if (leftMs === 0) throw new KQueueyError(error.code, error.message, { details: { waitMs } });
-      await this.#pause(Math.min(leftMs, FULL_PAUSE_MS));
+      await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
       // At shutdown the engine ends the polls that wait in it, but it does not know about this one.
       isLast = this.#ports.isStopping?.() === true;
     }

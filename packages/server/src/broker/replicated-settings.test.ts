@@ -7,12 +7,12 @@ import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
 import { ReplicatedSettings } from "./replicated-settings.ts";
 
-test("a setting is known on all nodes, also after a restart, and is no queue to anybody", async () => {
+test("a setting is replicated to all nodes, survives a restart and is not listed as a queue", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
-  let told = 0;
+  let notifications = 0;
   follower.settings.onChange(() => {
-    told += 1;
+    notifications += 1;
   });
   expect(await leader.settings.put("keys/one", "1")).toBe(true);
   expect(await leader.settings.put("keys/two", "2")).toBe(true);
@@ -24,7 +24,7 @@ test("a setting is known on all nodes, also after a restart, and is no queue to 
   ];
   expect(follower.settings.list("keys/")).toEqual(both);
   expect(follower.settings.get("keys/two")).toBe("2");
-  await expect.poll(() => told).toBeGreaterThan(0);
+  await expect.poll(() => notifications).toBeGreaterThan(0);
 
   const call = { principal: "tester", signal: new CallAborter() };
   await leader.broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
@@ -40,15 +40,15 @@ test("a setting is known on all nodes, also after a restart, and is no queue to 
 });
 
 test.each([
-  ["a cluster", () => new MemoryCluster().node.settings],
-  ["a test", memorySettings],
+  ["replicated", () => new MemoryCluster().node.settings],
+  ["in-memory", memorySettings],
 ])(
-  "in %s a change on a condition is made once, and what was removed can be set again",
+  "%s settings support compare-and-set, and a deleted setting can be set again",
   async (_, make) => {
     const settings = make();
-    let told = 0;
+    let notifications = 0;
     const stop = settings.onChange(() => {
-      told += 1;
+      notifications += 1;
     });
     expect(await settings.put("level", "1", { from: undefined })).toBe(true);
     expect(await settings.put("level", "2", { from: undefined })).toBe(false);
@@ -63,22 +63,24 @@ test.each([
     expect(await settings.put("a", "b")).toBe(true);
     expect(settings.list("").map(({ name }) => name)).toEqual(["a", "level"]);
     expect(settings.list("l")).toEqual([{ name: "level", value: "1" }]);
-    await expect.poll(() => told).toBeGreaterThan(0);
+    await expect.poll(() => notifications).toBeGreaterThan(0);
     stop();
-    const before = told;
+    const before = notifications;
     expect(await settings.delete("a")).toBe(true);
-    expect(told).toBe(before);
+    expect(notifications).toBe(before);
   },
 );
 
-test("a setting has a name and a value of some length", async () => {
+test("invalid setting names and empty or oversized values are rejected", async () => {
   const settings = new ReplicatedSettings(new MemoryCluster().node.engine);
   const fits = (name: string, value: string): Promise<boolean> => settings.put(name, value);
   expect(await fits("n".repeat(200), "x".repeat(16_384))).toBe(true);
-  await expect(fits("n".repeat(201), "x")).rejects.toThrow("can't name a setting");
+  await expect(fits("n".repeat(201), "x")).rejects.toThrow("is not a valid setting name");
   await expect(fits("n", "x".repeat(16_385))).rejects.toThrow("has 16385 bytes");
   await expect(fits("n", "")).rejects.toThrow("has 0 bytes");
-  await expect(settings.put("no name", "1")).rejects.toThrow(`"no name" can't name a setting`);
+  await expect(settings.put("no name", "1")).rejects.toThrow(
+    '"no name" is not a valid setting name',
+  );
   await expect(settings.put("big", "x".repeat(20_000))).rejects.toThrow("has 20000 bytes");
 });
 
@@ -89,112 +91,112 @@ afterEach(() => {
 });
 
 /** Resolves in the next event-loop iteration, after the change listeners have run. */
-function turn(): Promise<"later"> {
+function nextIteration(): Promise<"later"> {
   return new Promise((resolve) => setImmediate(() => resolve("later")));
 }
 
 /** Resolves with the promise's value if it settles within this event-loop iteration, otherwise with "later". */
-function atOnce<T>(answer: Promise<T>): Promise<T | "later"> {
-  return Promise.race([answer, turn()]);
+function ifImmediate<T>(answer: Promise<T>): Promise<T | "later"> {
+  return Promise.race([answer, nextIteration()]);
 }
 
-test("who changes a setting has the answer when this node knows it, and after 5 s if it hears nothing", async () => {
+test("a write on a follower resolves once it is applied locally, or after 5 s at most", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
   const { settings } = follower;
   await leader.settings.put("a", "1");
   cluster.advance(200);
-  await turn();
+  await nextIteration();
   const put = settings.put("a", "2").then(() => settings.get("a"));
-  expect([await atOnce(put), await atOnce(put)]).toEqual(["later", "later"]);
+  expect([await ifImmediate(put), await ifImmediate(put)]).toEqual(["later", "later"]);
   cluster.advance(200);
   expect(await put).toBe("2");
   const get = vi.spyOn(settings, "get").mockReturnValue("2");
   const set = vi.spyOn(globalThis, "setTimeout");
   const cleared = vi.spyOn(globalThis, "clearTimeout");
   const removed = settings.delete("a");
-  expect(await atOnce(removed)).toBe("later");
+  expect(await ifImmediate(removed)).toBe("later");
   get.mockReset();
   await leader.settings.put("b", "1");
   cluster.advance(200);
-  expect(await atOnce(removed)).toBe(true);
-  const patience = set.mock.calls.findIndex(([, ms]) => ms === 5_000);
-  expect(cleared, "a node that ends need not wait").toHaveBeenCalledWith(
-    set.mock.results[patience]?.value,
+  expect(await ifImmediate(removed)).toBe(true);
+  const timeoutCall = set.mock.calls.findIndex(([, ms]) => ms === 5_000);
+  expect(cleared, "the timeout is cleared, so it cannot delay shutdown").toHaveBeenCalledWith(
+    set.mock.results[timeoutCall]?.value,
   );
   for (const spy of [set, cleared]) spy.mockRestore();
   get.mockClear();
   await leader.settings.put("b", "2");
   cluster.advance(200);
-  await turn();
+  await nextIteration();
   expect(get).not.toHaveBeenCalled();
 
-  const unheard = settings.put("b", "3");
-  await turn();
+  const notApplied = settings.put("b", "3");
+  await nextIteration();
   vi.advanceTimersByTime(4_999);
-  expect(await atOnce(unheard)).toBe("later");
+  expect(await ifImmediate(notApplied)).toBe("later");
   vi.advanceTimersByTime(1);
-  expect(await atOnce(unheard)).toBe(true);
+  expect(await ifImmediate(notApplied)).toBe(true);
 });
 
-test("a leader answers at once, also when nothing was changed", async () => {
+test("a write on the leader resolves immediately, even if it changes nothing", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   const { settings } = new MemoryCluster().node;
   expect([
-    await atOnce(settings.put("a", "1")),
-    await atOnce(settings.put("a", "1")),
-    await atOnce(settings.put("a", "2", { from: "3" })),
-    await atOnce(settings.put("a", "2", { from: undefined })),
-    await atOnce(settings.delete("a")),
+    await ifImmediate(settings.put("a", "1")),
+    await ifImmediate(settings.put("a", "1")),
+    await ifImmediate(settings.put("a", "2", { from: "3" })),
+    await ifImmediate(settings.put("a", "2", { from: undefined })),
+    await ifImmediate(settings.delete("a")),
   ]).toEqual([true, true, false, false, true]);
 });
 
-test("listeners are told once of changes that come together, and of nothing else", async () => {
+test("listeners are notified once per batch of changes, and not for other commands", async () => {
   const { broker, settings } = new MemoryCluster().node;
   const call = { principal: "tester", signal: new CallAborter() };
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
-  let told = 0;
+  let notifications = 0;
   settings.onChange(() => {
-    told += 1;
+    notifications += 1;
   });
-  const toldOf = async (act: () => Promise<unknown>): Promise<number> => {
-    await turn();
-    told = 0;
+  const countNotifications = async (act: () => Promise<unknown>): Promise<number> => {
+    await nextIteration();
+    notifications = 0;
     await act();
-    await turn();
-    return told;
+    await nextIteration();
+    return notifications;
   };
   const message = { body: encodeUtf8("a"), attributes: [] };
   expect([
-    await toldOf(() => settings.put("a", "1")),
-    await toldOf(() => Promise.all([settings.put("a", "2"), settings.put("b", "1")])),
-    await toldOf(() => broker.send(call, "q", [message])),
-    await toldOf(() => settings.delete("none")),
-    await toldOf(() => settings.delete("a")),
+    await countNotifications(() => settings.put("a", "1")),
+    await countNotifications(() => Promise.all([settings.put("a", "2"), settings.put("b", "1")])),
+    await countNotifications(() => broker.send(call, "q", [message])),
+    await countNotifications(() => settings.delete("none")),
+    await countNotifications(() => settings.delete("a")),
   ]).toEqual([1, 1, 0, 0, 1]);
 });
 
-test("settings of a test tell of each change, and of nothing else", async () => {
+test("in-memory settings notify listeners of each change, and only of changes", async () => {
   const settings = memorySettings();
-  let told = 0;
+  let notifications = 0;
   settings.onChange(() => {
-    told += 1;
+    notifications += 1;
   });
   await settings.put("a", "1");
   await settings.delete("none");
-  expect(told).toBe(1);
+  expect(notifications).toBe(1);
   await settings.delete("a");
-  expect(told).toBe(2);
+  expect(notifications).toBe(2);
 });
 
-test("a change that no leader hears of fails, and so does one of a name that can't be", async () => {
+test("writes fail without a leader, and a delete with an invalid name is rejected", async () => {
   const { engine } = new MemoryCluster().node;
   const settings = new ReplicatedSettings(engine);
-  await expect(settings.delete("no name")).rejects.toThrow(`"no name" can't name a setting`);
+  await expect(settings.delete("no name")).rejects.toThrow('"no name" is not a valid setting name');
   await settings.put("a", "1");
-  const heard = new HeardEngine(engine);
-  heard.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  const spy = new HeardEngine(engine);
+  spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
   for (const change of [
     () => settings.put("a", "2"),
     () => settings.put("a", "2", { from: undefined }),

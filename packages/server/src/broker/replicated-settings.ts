@@ -23,7 +23,7 @@ const NAME = /^[A-Za-z0-9/._-]+$/;
  * How long a write waits to be applied locally. A partitioned node may never apply it, but the write is committed
  * anyway.
  */
-const LEARN_MS_MAX = 5_000;
+const LOCAL_APPLY_TIMEOUT_MS = 5_000;
 
 /** Reads settings from the local replica and writes them through the leader. */
 export class ReplicatedSettings implements ClusterSettings {
@@ -31,7 +31,7 @@ export class ReplicatedSettings implements ClusterSettings {
   readonly #admin: QueueAdmin;
   readonly #listeners = new Set<() => void>();
   #seen: { readonly machine: QueueMachine; readonly changes: number } | undefined;
-  #isTold = true;
+  #hasNotified = true;
 
   constructor(engine: NodeEngine) {
     this.#engine = engine;
@@ -51,22 +51,22 @@ export class ReplicatedSettings implements ClusterSettings {
     value: string,
     only?: { readonly from: string | undefined },
   ): Promise<boolean> {
-    check(name, value);
+    validate(name, value);
     const isSet =
       only === undefined ? await this.#set(name, value) : await this.#replace(name, value, only);
-    if (isSet) await this.#learn(() => this.get(name) === value);
+    if (isSet) await this.#awaitLocalApply(() => this.get(name) === value);
     return isSet;
   }
 
   async delete(name: string): Promise<boolean> {
-    check(name, "-");
+    validate(name, "-");
     try {
       await this.#admin.delete(context(), SETTING_MARK + name);
     } catch (error) {
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
       throw error;
     }
-    await this.#learn(() => this.get(name) === undefined);
+    await this.#awaitLocalApply(() => this.get(name) === undefined);
     return true;
   }
 
@@ -80,10 +80,10 @@ export class ReplicatedSettings implements ClusterSettings {
     const { queueChanges: changes } = machine;
     if (this.#seen?.machine === machine && this.#seen.changes === changes) return;
     this.#seen = { machine, changes };
-    if (!this.#isTold) return;
-    this.#isTold = false;
+    if (!this.#hasNotified) return;
+    this.#hasNotified = false;
     setImmediate(() => {
-      this.#isTold = true;
+      this.#hasNotified = true;
       for (const listener of this.#listeners) listener();
     });
   }
@@ -126,17 +126,17 @@ export class ReplicatedSettings implements ClusterSettings {
   }
 
   /** Waits until the local replica has applied a change that the leader committed. */
-  #learn(isKnown: () => boolean): Promise<void> {
-    if (isKnown()) return Promise.resolve();
+  #awaitLocalApply(isApplied: () => boolean): Promise<void> {
+    if (isApplied()) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
         stop();
         resolve();
       };
-      const timer = setTimeout(end, LEARN_MS_MAX);
+      const timer = setTimeout(end, LOCAL_APPLY_TIMEOUT_MS);
       const stop = this.onChange(() => {
-        if (isKnown()) end();
+        if (isApplied()) end();
       });
     });
   }
@@ -146,12 +146,12 @@ function context(): CallContext {
   return { principal: "cluster", signal: new CallAborter() };
 }
 
-function check(name: string, value: string): void {
+function validate(name: string, value: string): void {
   if (!NAME.test(name) || name.length > SETTING_NAME_BYTES_MAX) {
-    throw new KQueueyError("INVALID_ARGUMENT", `"${name}" can't name a setting`);
+    throw new KQueueyError("INVALID_ARGUMENT", `"${name}" is not a valid setting name`);
   }
   const bytes = encodeUtf8(value).length;
   if (bytes > 0 && bytes <= SETTING_VALUE_BYTES_MAX) return;
-  const text = `the value of ${name} has ${bytes} bytes: it may have 1 to ${SETTING_VALUE_BYTES_MAX}`;
+  const text = `the value of ${name} has ${bytes} bytes; it must have 1 to ${SETTING_VALUE_BYTES_MAX}`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }

@@ -25,8 +25,8 @@ function idsAt(known: readonly string[] = []): (context: CallContext, content: n
   };
 }
 
-describe("a call's id", () => {
-  test("is that of its retries, and of no other content, caller or id", () => {
+describe("RequestIds.make", () => {
+  test("retries share an id, which differs for other content, principals or request ids", () => {
     const make = idsAt();
     const first = make(CALL, 1);
     expect(make({ ...CALL, isFirstTry: false }, 1)).toBe(first);
@@ -40,26 +40,26 @@ describe("a call's id", () => {
     expect(new Set([first, ...others]).size).toBe(6);
   });
 
-  test("is a new one for a first try, when another call had it", () => {
+  test("a first attempt gets a fresh id if its id is already known", () => {
     const first = idsAt()(CALL, 1);
     expect(idsAt([first])({ ...CALL, isFirstTry: true }, 1)).not.toBe(first);
     expect(idsAt([first])(CALL, 1)).toBe(first);
   });
 
-  test("is the one that an older node gave, when that took the first try", () => {
+  test("a retry reuses the id of an older version that handled the first attempt", () => {
     const older = idsAt()(CALL, 0);
     expect(idsAt([older])(CALL, 1)).toBe(older);
   });
 });
 
-describe("the content of a send", () => {
+describe("the content checksum of a send", () => {
   const bodies = { bytes: new TextEncoder().encode("abc"), lengths: Uint32Array.of(1, 2) };
 
-  test("is the same for packed messages and for others", () => {
+  test("packed and unpacked messages have the same content checksum", () => {
     expect(contentOfMessages(unpackBodies(bodies), crc32)).toBe(contentOfBodies(bodies, crc32));
   });
 
-  test("differs with whatever differs in its messages", () => {
+  test("any difference between messages changes the content checksum", () => {
     const message: NewMessage = { body: bodies.bytes, attributes: [] };
     const attribute = { name: "n", type: "String", value: bodies.bytes };
     const sends: NewMessage[][] = [
@@ -79,7 +79,7 @@ describe("the content of a send", () => {
   });
 });
 
-test("the content of a receive is that of its other tries, at other nodes and versions, and of no other receive", () => {
+test("the checksum of a receive ignores the wait time, covers all other options and is stable across versions", () => {
   const options = { maxMessages: 10, maxBytes: 4_096, visibilityTimeoutMs: 30_000, waitMs: 900 };
   const contents = new ReceiveContents();
   const first = contents.of(options, crc32);
@@ -99,7 +99,7 @@ test("the content of a receive is that of its other tries, at other nodes and ve
   expect(contents.of({ ...options, waitMs: 20 }, crc32)).toBe(first);
 });
 
-test("receives that ask for the same as the one before are spared the sum of their content", () => {
+test("consecutive receives with the same options compute the checksum only once", () => {
   let sums = 0;
   const counted: Crc32 = (bytes, seed) => {
     sums += 1;
@@ -110,14 +110,14 @@ test("receives that ask for the same as the one before are spared the sum of the
   expect(sums).toBe(1);
 });
 
-test("calls without an id have one of their own, however many there are", () => {
+test("every call without a request id gets a unique 16-byte id", () => {
   const make = idsAt();
   const drawn = Array.from({ length: 600 }, () => make({ principal: "a", signal }, 1));
   expect(new Set(drawn).size).toBe(600);
   expect(new Set(drawn.map(({ length }) => length))).toEqual(new Set([32]));
 });
 
-test("random bytes for ids are made for hundreds of calls at a time", () => {
+test("random bytes for ids are generated in batches for hundreds of calls", () => {
   const ids = new RequestIds(() => false);
   const hashes = Array.from({ length: 600 }, () =>
     ids.make({ principal: "a", signal }, "send", "q"),
@@ -126,7 +126,7 @@ test("random bytes for ids are made for hundreds of calls at a time", () => {
   expect(made.size).toBeLessThan(6);
 });
 
-test("a call that says nothing but its name has the same id at nodes of other versions", () => {
+test("default content and checksums are stable across versions", () => {
   const ids = new RequestIds(() => false);
   expect(ids.make(CALL, "delete", "q")).toEqual(ids.make(CALL, "delete", "q", () => 0));
   expect(contentOfValues([1], crc32)).toBe(crc32("[1]"));

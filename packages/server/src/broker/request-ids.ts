@@ -119,7 +119,7 @@ export class ReceiveContents {
     ) {
       // The wait time shrinks with each retry, so it is zeroed. The key order must match earlier versions, which may
       // handle another attempt.
-      const asked = {
+      const fields = {
         maxMessages,
         maxBytes,
         visibilityTimeoutMs,
@@ -127,7 +127,7 @@ export class ReceiveContents {
         inFlightMax,
         attemptId,
       };
-      this.#content = contentOfValues(asked, crc);
+      this.#content = contentOfValues(fields, crc);
       this.#last = options;
     }
     return this.#content;

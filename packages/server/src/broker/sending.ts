@@ -40,10 +40,10 @@ export interface SendingPorts {
 /** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
 const NO_MD5 = new Uint8Array(16);
 /** Maximum number of validations per call. Each repeat means that the queue's attributes changed concurrently. */
-const JUDGEMENTS_MAX = 100;
+const VALIDATIONS_MAX = 100;
 
 /** The result of validating a batch against a queue's attributes. */
-interface Judgement {
+interface Validation {
   readonly attributes: QueueAttributes;
   /** The error that rejects the whole batch. FIFO batches are all or nothing. */
   readonly refusal: KQueueyError | undefined;
@@ -51,7 +51,7 @@ interface Judgement {
   readonly refusals: ReadonlyMap<number, KQueueyError> | undefined;
 }
 
-interface Sent {
+interface SendCall {
   readonly context: CallContext;
   readonly queue: string;
   readonly place: QueueLocation;
@@ -75,11 +75,11 @@ export class Sending {
     messages: readonly NewMessage[],
   ): Promise<readonly SendResult[]> {
     this.#calls.secret.get();
-    return this.#calls.onPresentQueue(caller, queue, (place, context) => {
+    return this.#calls.onPresentQueue(caller, queue, (location, context) => {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfMessages(messages, crc),
       );
-      return this.#send({ context, queue, place, requestId }, messages);
+      return this.#send({ context, queue, place: location, requestId }, messages);
     });
   }
 
@@ -89,19 +89,19 @@ export class Sending {
     bodies: PackedBodies,
   ): Promise<PackedSent | readonly SendResult[]> {
     const { bytes: secret } = this.#calls.secret.get();
-    return this.#calls.onPresentQueue(caller, queue, async (place, context) => {
+    return this.#calls.onPresentQueue(caller, queue, async (location, context) => {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfBodies(bodies, crc),
       );
-      const sent = { context, queue, place, requestId };
+      const sent = { context, queue, place: location, requestId };
       const { lengths } = bodies;
-      const attributes = this.#calls.directory.localAttributes(place);
+      const attributes = this.#calls.directory.localAttributes(location);
       if (attributes === undefined || !isPlain(lengths, attributes)) {
         return this.#send(sent, unpackBodies(bodies));
       }
       const command = {
         requestId,
-        queueId: place.queueId,
+        queueId: location.queueId,
         bodies: bodies.bytes,
         lengths,
         sentAtMs: this.#ports.wallMs(),
@@ -109,27 +109,28 @@ export class Sending {
       };
       const writer = this.#writers.take(64 + bodies.bytes.length + lengths.length * 64);
       encodePackedSend(writer, command, this.#ports.crc32);
-      const judged = { command: writer.view(), terms: sendTerms(attributes) };
+      const conditional = { command: writer.view(), terms: sendTerms(attributes) };
       const outcome = await this.#calls
-        .judgedCommand(context, { group: place.group, queue }, judged)
+        .judgedCommand(context, { group: location.group, queue }, conditional)
         .finally(() => this.#writers.recycle(writer));
       if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
-      if (outcome.kind !== "sent") throw new KQueueyError("INTERNAL", "send went wrong");
+      if (outcome.kind !== "sent")
+        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
       const { firstSequence, count, queueId } = outcome;
-      if (count !== lengths.length) throw storedInPart(queue);
+      if (count !== lengths.length) throw partiallyStoredError(queue);
       const run = { first: firstSequence, count };
       return { firstSequence, count, messageIds: () => messageIdRun(secret, queueId, run) };
     });
   }
 
-  async #send(sent: Sent, messages: readonly NewMessage[]): Promise<readonly SendResult[]> {
-    const judgement = await this.#judge(sent, messages);
+  async #send(sent: SendCall, messages: readonly NewMessage[]): Promise<readonly SendResult[]> {
+    const validation = await this.#validate(sent, messages);
     const isKeyed =
-      judgement.attributes.fifo === undefined &&
+      validation.attributes.fifo === undefined &&
       messages.some(({ deduplicationId }) => deduplicationId !== undefined);
     return isKeyed
-      ? this.#storeKeyed(sent, messages, judgement.attributes)
-      : this.#store(sent, messages, judgement);
+      ? this.#storeKeyed(sent, messages, validation.attributes)
+      : this.#store(sent, messages, validation);
   }
 
   /**
@@ -138,7 +139,7 @@ export class Sending {
    * command.
    */
   async #storeKeyed(
-    sent: Sent,
+    sent: SendCall,
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Promise<readonly SendResult[]> {
@@ -147,7 +148,7 @@ export class Sending {
       requestId: RequestId,
       some: readonly NewMessage[],
     ): Promise<readonly SendResult[]> =>
-      this.#store({ ...sent, requestId }, some, judge(some, attributes));
+      this.#store({ ...sent, requestId }, some, validateBatch(some, attributes));
     const others = messages.filter(({ deduplicationId }) => deduplicationId === undefined);
     const ofOthers = others.length > 0 ? store(sent.requestId, others) : Promise.resolve([]);
     const ofEach = messages.flatMap((message) => {
@@ -158,40 +159,43 @@ export class Sending {
     const results = { plain: plain.values(), keyed: keyed.flat().values() };
     return messages.map(({ deduplicationId }) => {
       const { value } = (deduplicationId === undefined ? results.plain : results.keyed).next();
-      return value ?? { ok: false, error: new KQueueyError("INTERNAL", "a message got lost") };
+      return (
+        value ?? { ok: false, error: new KQueueyError("INTERNAL", "a message has no send result") }
+      );
     });
   }
 
   async #store(
-    sent: Sent,
+    sent: SendCall,
     messages: readonly NewMessage[],
-    judged: Judgement,
+    initial: Validation,
   ): Promise<readonly SendResult[]> {
-    let judgement = judged;
-    for (let judgements = 0; judgements < JUDGEMENTS_MAX; judgements++) {
-      const { attributes, refusal, refusals } = judgement;
+    let validation = initial;
+    for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
+      const { attributes, refusal: batchError, refusals: messageErrors } = validation;
       const accepted =
-        refusals === undefined ? messages : messages.filter((_, at) => !refusals.has(at));
-      const isRefused = refusal !== undefined || accepted.length === 0;
+        messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
+      const isRejected = batchError !== undefined || accepted.length === 0;
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
-      if (isRefused && !this.#calls.ids.isOfRetry(sent.requestId)) {
-        if (refusal !== undefined) throw refusal;
-        return this.#results(messages, judgement, undefined);
+      if (isRejected && !this.#calls.ids.isOfRetry(sent.requestId)) {
+        if (batchError !== undefined) throw batchError;
+        return this.#results(messages, validation, undefined);
       }
-      const command = this.#encode(sent, isRefused ? messages : accepted, attributes);
+      const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
       const to = { group: sent.place.group, queue: sent.queue };
       const terms = sendTerms(attributes);
       const outcome = await this.#calls.judgedCommand(sent.context, to, { command, terms });
       if (outcome.kind === "sent") {
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (outcome.count === messages.length) {
-          return this.#results(messages, { ...judgement, refusals: undefined }, outcome);
+          return this.#results(messages, { ...validation, refusals: undefined }, outcome);
         }
-        if (outcome.count !== accepted.length) throw storedInPart(sent.queue);
-        return this.#results(messages, judgement, outcome);
+        if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
+        return this.#results(messages, validation, outcome);
       }
-      if (outcome.kind !== "misjudged") throw new KQueueyError("INTERNAL", "send went wrong");
-      judgement = judge(messages, outcome.attributes);
+      if (outcome.kind !== "misjudged")
+        throw new KQueueyError("INTERNAL", "unexpected outcome of a send command");
+      validation = validateBatch(messages, outcome.attributes);
     }
     throw new KQueueyError("UNAVAILABLE", `queue ${sent.queue} is being changed: try again`);
   }
@@ -200,23 +204,23 @@ export class Sending {
    * Validates against the local replica. Asks the leader if that fails, if the replica lacks the queue, or if a long
    * delay depends on the retention, which the precondition does not cover.
    */
-  async #judge(
-    { context, queue, place }: Sent,
+  async #validate(
+    { context, queue, place: location }: SendCall,
     messages: readonly NewMessage[],
-  ): Promise<Judgement> {
-    const here = this.#calls.directory.localAttributes(place);
-    if (here !== undefined && !messages.some(isDelayedForLong)) {
-      const judgement = judge(messages, here);
-      if ((judgement.refusal ?? judgement.refusals) === undefined) return judgement;
+  ): Promise<Validation> {
+    const local = this.#calls.directory.localAttributes(location);
+    if (local !== undefined && !messages.some(isDelayedForLong)) {
+      const validation = validateBatch(messages, local);
+      if ((validation.refusal ?? validation.refusals) === undefined) return validation;
     }
-    return judge(
+    return validateBatch(
       messages,
-      await this.#calls.directory.attributesAtLeader(queue, place, context.signal),
+      await this.#calls.directory.attributesAtLeader(queue, location, context.signal),
     );
   }
 
   #encode(
-    { context, place, requestId }: Sent,
+    { context, place: location, requestId }: SendCall,
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Uint8Array {
@@ -224,15 +228,15 @@ export class Sending {
     const { crc32 } = this.#ports;
     const records = messages.map((message) => recordOf(message, sentAtMs, context.principal));
     const writer = new ByteWriter(64 + sizeOf(records));
-    const about = { requestId, queueId: place.queueId };
+    const header = { requestId, queueId: location.queueId };
     if (attributes.fifo !== undefined) {
       const grouped = records.map((message) => fifoMessage(message));
-      encodeSendFifo(writer, { messages: grouped, ...about }, crc32);
+      encodeSendFifo(writer, { messages: grouped, ...header }, crc32);
     } else if (records.some(({ groupId }) => groupId !== undefined)) {
       const grouped = records.map((message) => groupedMessage(message));
-      encodeSendGrouped(writer, { messages: grouped, ...about }, crc32);
+      encodeSendGrouped(writer, { messages: grouped, ...header }, crc32);
     } else {
-      encodeSend(writer, { messages: records, ...about }, crc32);
+      encodeSend(writer, { messages: records, ...header }, crc32);
     }
     return writer.view();
   }
@@ -240,15 +244,18 @@ export class Sending {
   /** Returns one result per message, in order. */
   #results(
     messages: readonly NewMessage[],
-    { attributes, refusals }: Judgement,
+    { attributes, refusals: messageErrors }: Validation,
     outcome: SentOutcome | undefined,
   ): readonly SendResult[] {
     const { bytes: secret } = this.#calls.secret.get();
     let ordinal = 0;
     return messages.map((_, at): SendResult => {
-      const error = refusals?.get(at);
+      const error = messageErrors?.get(at);
       if (error !== undefined || outcome === undefined) {
-        return { ok: false, error: error ?? new KQueueyError("INTERNAL", "a message got lost") };
+        return {
+          ok: false,
+          error: error ?? new KQueueyError("INTERNAL", "a message has no send result"),
+        };
       }
       const number = sequence(outcome.sequences?.[ordinal] ?? outcome.firstSequence + ordinal);
       ordinal += 1;
@@ -261,27 +268,27 @@ export class Sending {
   }
 }
 
-function judge(messages: readonly NewMessage[], attributes: QueueAttributes): Judgement {
+function validateBatch(messages: readonly NewMessage[], attributes: QueueAttributes): Validation {
   const { fifo } = attributes;
-  const refusal = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
-  let refusals: Map<number, KQueueyError> | undefined;
+  const batchError = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
+  let messageErrors: Map<number, KQueueyError> | undefined;
   messages.forEach((message, at) => {
     const error = tooLarge(message, attributes) ?? tooLate(message, attributes);
     if (error === undefined) return;
-    refusals ??= new Map();
-    refusals.set(at, error);
+    messageErrors ??= new Map();
+    messageErrors.set(at, error);
   });
-  return { attributes, refusal, refusals };
+  return { attributes, refusal: batchError, refusals: messageErrors };
 }
 
 /**
  * The engine knows how many messages an earlier attempt stored, but not which ones, so no message can be reported as
  * stored.
  */
-function storedInPart(queue: string): KQueueyError {
+function partiallyStoredError(queue: string): KQueueyError {
   return new KQueueyError(
     "OUTCOME_UNKNOWN",
-    `an earlier try stored some of the messages, and queue ${queue} was changed since: send them in a new call`,
+    `an earlier attempt stored only some of the messages, and queue ${queue} has changed since: send them in a new call`,
   );
 }
 
