@@ -1,4 +1,4 @@
-/** What every command that talks to a cluster has in common: its options, its client, its errors. */
+/** Shared by all commands that call a cluster: their options, client life cycle and result output. */
 import type { Client } from "@kqueuey/client";
 import { authorizationOf } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -11,13 +11,13 @@ import { CLEAR_LINE } from "./render/progress.ts";
 import { withSimilarQueue } from "./similar-queue.ts";
 import { DEFAULT_ENDPOINTS, parseEndpoints, parseTimeout } from "./values.ts";
 
-/** The options of every such command. */
+/** The options of every command that calls a cluster. */
 export interface ClusterOptions extends TargetOptions {
   readonly json: boolean | undefined;
   readonly timeout: number | undefined;
 }
 
-/** Adds `--endpoint`, `--timeout` and `--json`, and examples below the help. */
+/** Adds `--endpoint`, `--context`, `--timeout` and `--json`, and appends examples to the help. */
 export function addClusterOptions(command: Command, examples: readonly string[]): Command {
   return command
     .addOption(
@@ -32,12 +32,12 @@ export function addClusterOptions(command: Command, examples: readonly string[])
     .addHelpText("after", exampleText(examples));
 }
 
-/** Examples as they stand below a command's help. */
+/** Formats the examples that follow a command's help. */
 export function exampleText(examples: readonly string[]): string {
   return `\nExamples:\n${examples.map((example) => `  $ ${example}`).join("\n")}`;
 }
 
-/** Thrown by a command that has said all there is to say, to end with this exit code. */
+/** Thrown by a command that has already printed its outcome, to exit with the given code. */
 export class Finished extends Error {
   override readonly name = "Finished";
   readonly exitCode: number;
@@ -48,7 +48,7 @@ export class Finished extends Error {
   }
 }
 
-/** Runs `run` with a client and closes it, whatever happens. */
+/** Calls `run` with a client and always closes the client afterwards. */
 export async function withClient<T>(
   context: CliContext,
   options: ClusterOptions,
@@ -59,7 +59,7 @@ export async function withClient<T>(
     accessKey: accessKeyOf(context, target),
     timeoutMs: options.timeout,
     onWaiting: (why) => {
-      // Programs read one document of JSON there.
+      // With --json, redirected standard error must hold at most one JSON document.
       if (options.json === true && context.errIsTerminal !== true) return;
       const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
       context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
@@ -74,7 +74,7 @@ export async function withClient<T>(
   }
 }
 
-/** The headers that say who calls, for what is asked of a node itself. */
+/** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */
 export function identityFor(
   context: CliContext,
   options: TargetOptions,
@@ -83,7 +83,7 @@ export function identityFor(
   return accessKey === undefined ? {} : { authorization: authorizationOf(accessKey) };
 }
 
-/** Prints a result: JSON if asked for, else the text. */
+/** Prints a result as JSON if `--json` is set, otherwise as text. */
 export function print(
   context: CliContext,
   options: { readonly json: boolean | undefined },

@@ -1,4 +1,7 @@
-/** How far a copy is: a line that changes on a terminal, and elsewhere a plain one every now and then. */
+/**
+ * Reports the progress of a backup, restore or verification: one updating line on a terminal, otherwise a plain log
+ * line every 30 seconds.
+ */
 import type { CliContext } from "../context.ts";
 import { Progress } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
@@ -6,6 +9,7 @@ import { MIB } from "./words.ts";
 
 const PLAIN_EVERY_MS = 30_000;
 
+/** Progress reporter that counts bytes. */
 export class CopyProgress {
   readonly #context: CliContext;
   readonly #verb: string;
@@ -13,7 +17,7 @@ export class CopyProgress {
   readonly #line: Progress;
   #saidAtMs: number;
 
-  /** With JSON, programs read one document on standard error. */
+  /** With `json`, plain lines are suppressed, because standard error must hold at most one JSON document. */
   constructor(context: CliContext, verb: string, json: boolean | undefined) {
     this.#context = context;
     this.#verb = verb;

@@ -1,4 +1,4 @@
-/** What `kqueuey verify` says of the data directory of a node that does not run. */
+/** Reads and verifies the data directory of a stopped node, for `kqueuey verify` and `kqueuey recover`. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
@@ -11,12 +11,12 @@ import { Progress } from "../render/progress.ts";
 import { formatCount, formatMessages } from "../render/table.ts";
 import { countOf } from "./words.ts";
 
-/** Whether a node keeps its data there. */
+/** Whether `path` looks like a node's data directory. */
 export function isDataDirectory(path: string): boolean {
   return ["node.meta", "wal", "groups"].some((name) => existsSync(join(path, name)));
 }
 
-/** Reads all of a data directory and shows how far it is, until somebody presses Ctrl-C. */
+/** Reads a whole data directory and reports progress. Ctrl-C rejects with CANCELLED. */
 export async function readDirectory(
   context: CliContext,
   path: string,
@@ -25,7 +25,7 @@ export async function readDirectory(
   const { signal } = context;
   const progress = new Progress(context, verb, "%");
   const found = checkDirectory(path, (part) => {
-    // It can't be told to stop: it reads on until the process ends, which is soon.
+    // The check cannot be cancelled. After Ctrl-C it keeps reading until the process exits, which is soon.
     if (!signal.aborted) progress.show({ done: part * 100, part });
   });
   const interrupted = whenAborted(signal).then(() => {
@@ -34,6 +34,7 @@ export async function readDirectory(
   return Promise.race([found, interrupted]).finally(() => progress.end());
 }
 
+/** Prints the result of verifying a data directory, and exits with code 2 if it is corrupt or unusable. */
 export async function verifyDirectory(
   context: CliContext,
   path: string,

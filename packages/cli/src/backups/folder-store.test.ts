@@ -1,3 +1,4 @@
+/** Tests the folder backup repository, including full disks and concurrent writers. */
 import fs from "node:fs";
 import promises from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";

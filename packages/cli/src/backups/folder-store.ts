@@ -1,4 +1,4 @@
-/** Many backups in a folder of this machine, or of one that is mounted here. */
+/** A backup repository in a local or mounted folder. */
 import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
@@ -6,9 +6,10 @@ import { dirname, join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, LOST_AND_FOUND, type StoredFile } from "@kqueuey/server";
 
-/** Behind the name of a file that is being written. */
+/** Suffix of a file that is still being written. */
 const UNFINISHED = ".part";
 
+/** Stores each file atomically: it is written under a temporary name, fsynced and then renamed. */
 export class FolderStore implements BackupStore {
   readonly where: string;
 
@@ -37,7 +38,7 @@ export class FolderStore implements BackupStore {
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     const path = join(this.where, name);
-    // Its own: another backup may write the same piece now, and break off.
+    // The temporary name is unique, because a concurrent backup may write the same chunk and fail halfway.
     const unfinished = `${path}.${randomBytes(4).toString("hex")}${UNFINISHED}`;
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -58,7 +59,7 @@ export class FolderStore implements BackupStore {
     return (await this.#try(() => readdir(join(this.where, folder)))) ?? [];
   }
 
-  /** Undefined when there is no such file. */
+  /** Runs a file operation. Returns undefined if the file does not exist. */
   async #try<T>(run: () => Promise<T>): Promise<T | undefined> {
     try {
       return await run();
@@ -88,7 +89,7 @@ function codeOf(error: unknown): unknown {
   return error instanceof Error && "code" in error ? error.code : undefined;
 }
 
-/** So that a name in it survives a loss of power. Windows, and some mounts, have no way to say so. */
+/** Fsyncs a folder so that its entries survive a power loss. Windows and some mounts do not support this. */
 export async function syncFolder(path: string): Promise<void> {
   if (process.platform === "win32") return;
   const folder = await open(path, constants.O_RDONLY);

@@ -1,3 +1,4 @@
+/** Tests how a backup is retried when its repository fails. */
 import { createServer } from "node:http";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
@@ -14,7 +15,7 @@ test("a backup whose place failed half-way begins anew at once, though one node 
     response.once("close", () => {
       isBusy = false;
     });
-    // More than waits in sockets: it is done when somebody has read it.
+    // The body exceeds the socket buffers, so the response stays open until the client reads or closes it.
     return response.end(Buffer.alloc(64 * 1_048_576));
   });
   await new Promise<void>((resolve) => node.listen(0, "127.0.0.1", resolve));

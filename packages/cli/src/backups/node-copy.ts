@@ -1,29 +1,31 @@
-/** A copy of a running cluster, as one of its nodes gives it; of another node when that one is gone before the end. */
+/** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { type ClusterOptions, identityFor, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 
-/** Copies begun, of one cluster, before it is given up. */
+/** How many streams are started before the backup fails. */
 const TRIES = 6;
 const PAUSE_MS = 2_000;
-/** Another backup of the node is being made: it may take long, and ends. */
+/** How long to wait while the nodes are busy serving other backups. */
 const BUSY_MS_MAX = 3_600_000;
-/** What a node answers then. */
+/** The HTTP status of a node that is already serving a backup. */
 const BUSY = 429;
-/** A cluster that is busy now learns of the next backup. */
+/** Timeout for recording a finished backup. A cluster that misses this one records the next. */
 const REMEMBER_MS = 10_000;
 
+/** A backup stream and the node that serves it. */
 export interface NodeCopy {
   readonly node: number;
   readonly source: AsyncIterable<Uint8Array>;
 }
 
+/** The cluster as a source of backup streams. */
 export class CopiedCluster {
   readonly #context: CliContext;
   readonly #options: ClusterOptions;
-  /** How often each node failed. */
+  /** The number of failures so far, by node id. */
   readonly #failures = new Map<number, number>();
 
   constructor(context: CliContext, options: ClusterOptions) {
@@ -31,14 +33,14 @@ export class CopiedCluster {
     this.#options = options;
   }
 
-  /** The cluster's name. */
+  /** Returns the cluster id. */
   async name(): Promise<string> {
     return (await this.#status()).clusterId;
   }
 
   /**
-   * Runs `run` with a copy that has all that was acknowledged before, and once more with another when the node ends it.
-   * The leader is asked only when nobody else is there, and `preferred` before others.
+   * Calls `run` with a backup stream that includes every write acknowledged before the call, and retries with a new
+   * stream if the node breaks it off. Followers are tried before the leader, and `preferred` before other followers.
    */
   async copy<T>(run: (copy: NodeCopy) => Promise<T>, preferred?: number): Promise<T> {
     for (let tries = 1; ; tries++) {
@@ -54,7 +56,7 @@ export class CopiedCluster {
       } catch (error) {
         this.#checkWanted();
         const why = failure ?? error;
-        // A node whose copy nobody reads on waits for minutes, and gives no other one meanwhile.
+        // Close the stream: a node waits for minutes on an unread stream and serves no other backup meanwhile.
         reading.abort();
         const isOver = failure === undefined && !isUnavailable(error);
         if (isOver || tries === TRIES) throw why;
@@ -64,7 +66,7 @@ export class CopiedCluster {
     }
   }
 
-  /** Tells the cluster that a whole backup is there now. One is good, too, when nobody wants to know. */
+  /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
   async remember(place: string, madeAtMs: number): Promise<void> {
     const headers = identityFor(this.#context, this.#options);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(REMEMBER_MS)]);
@@ -113,7 +115,7 @@ export class CopiedCluster {
     }
   }
 
-  /** Whom to ask, in this order. */
+  /** Returns the nodes to try, best first. */
   #candidates(
     { nodes, leader }: ClusterStatus,
     preferred: number | undefined,
@@ -131,7 +133,7 @@ export class CopiedCluster {
   }
 
   #say(text: string): void {
-    // Programs read one document of JSON there.
+    // With --json, standard error must hold at most one JSON document.
     if (this.#options.json !== true) this.#context.err(`kqueuey: ${text}\n`);
   }
 
@@ -141,7 +143,7 @@ export class CopiedCluster {
   }
 }
 
-/** Tells why the source failed, which its reader may take for damage. */
+/** Passes a stream through and reports its failure, which the reader could otherwise mistake for corruption. */
 async function* watched(
   source: AsyncIterable<Uint8Array>,
   failed: (error: unknown) => void,

@@ -1,4 +1,4 @@
-/** What an operator may name as the place of backups. */
+/** Resolves a backup location on the command line to a repository: a folder or an S3 bucket. */
 import { statSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
 import type { BackupStore } from "@kqueuey/server";
@@ -6,10 +6,12 @@ import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { FolderStore } from "./folder-store.ts";
 
+/** The options that describe a backup repository. */
 export interface PlaceOptions {
   readonly s3Endpoint?: string;
 }
 
+/** Adds `--s3-endpoint` to a command. */
 export function addPlaceOptions(command: Command): Command {
   return command.option(
     "--s3-endpoint <url>",
@@ -17,7 +19,10 @@ export function addPlaceOptions(command: Command): Command {
   );
 }
 
-/** The place of many backups that `path` names: a folder, what is to be one, or a bucket. Undefined for one file. */
+/**
+ * Opens the repository at `path`: an existing folder, a path with a trailing slash, or an S3 URL. Returns undefined if
+ * `path` names a single backup file.
+ */
 export async function placeOf(
   context: CliContext,
   path: string,

@@ -1,3 +1,4 @@
+/** Tests that the S3 repository retries downloads that stall or break. */
 import type { RequestListener } from "node:http";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { startHttpNode } from "../testing/http-node.ts";
@@ -40,6 +41,6 @@ test.each<[string, RequestListener]>([
   const options = { url: "s3://backups/orders", endpoint: bucket.url, signal, silenceMsMax: 300 };
   const store = await S3Store.open(options);
   expect(Buffer.from((await store.read("piece")) ?? [])).toEqual(PIECE);
-  // On a busy machine the second answer may be late, too.
+  // On a busy machine the second response may time out too.
   expect(asked).toBeGreaterThan(1);
 });

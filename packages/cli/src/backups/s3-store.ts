@@ -1,6 +1,6 @@
 /**
- * Many backups in a bucket of Amazon S3, or of any store with its API. Loaded only when it is used, since the SDK is
- * large. Nothing here needs uploads in parts: pieces are small, and each is tried again by itself.
+ * A backup repository in Amazon S3 or an S3-compatible store. The module is loaded on demand because the SDK is large.
+ * Multipart uploads are not needed: chunks are small and each is retried separately.
  */
 import {
   DeleteObjectCommand,
@@ -15,20 +15,22 @@ import type { BackupStore, StoredFile } from "@kqueuey/server";
 
 const TRIES = 6;
 const CONNECTION_TIMEOUT_MS = 5_000;
-/** A connection on which nothing moves for so long is given up. */
+/** A connection that is idle for this long is closed. */
 const SILENCE_MS_MAX = 60_000;
-/** Of a store that has none, and of Amazon's before the bucket's own is known. */
+/** The default region, for stores without regions and for S3 until the bucket's region is known. */
 const REGION = "us-east-1";
 
+/** The location of the bucket and the limits of requests to it. */
 export interface S3Options {
   /** `s3://bucket/prefix` */
   readonly url: string;
-  /** Amazon's unless given here or in AWS_ENDPOINT_URL_S3. */
+  /** Defaults to AWS_ENDPOINT_URL_S3, then to Amazon S3. */
   readonly endpoint: string | undefined;
   readonly signal: AbortSignal;
   readonly silenceMsMax?: number;
 }
 
+/** Stores each file of the repository as one object. */
 export class S3Store implements BackupStore {
   readonly where: string;
   readonly #client: S3Client;
@@ -51,7 +53,7 @@ export class S3Store implements BackupStore {
   }
 
   static async open(options: S3Options): Promise<S3Store> {
-    // Its advice to install another Node is for those who take in new versions of it.
+    // The SDK's warning about old Node versions concerns those who upgrade the SDK, not our users.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const endpoint = options.endpoint ?? process.env["AWS_ENDPOINT_URL_S3"];
     const region = await new S3Client({}).config.region().catch(() => REGION);
@@ -61,13 +63,13 @@ export class S3Store implements BackupStore {
       maxAttempts: TRIES,
       requestHandler: {
         connectionTimeout: CONNECTION_TIMEOUT_MS,
-        // A `requestTimeout` would only be a warning in the log.
+        // `requestTimeout` would only log a warning instead of failing the request.
         socketTimeout: options.silenceMsMax ?? SILENCE_MS_MAX,
       },
-      // Pieces have digests of their own, and stores of others know fewer of Amazon's.
+      // Chunks carry their own digests, and other S3 implementations support fewer checksum algorithms.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      // A store elsewhere seldom has a host name for each bucket.
+      // S3-compatible stores rarely have a host name per bucket.
       ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
     });
     return new S3Store(client, options);
@@ -107,7 +109,7 @@ export class S3Store implements BackupStore {
         try {
           return await Body?.transformToByteArray();
         } catch (error) {
-          // The SDK tries again until an answer begins; this one broke off.
+          // The SDK retries only until the response begins, so a broken body must be retried here.
           if (tries === TRIES || options.abortSignal.aborted) throw error;
         }
       }
@@ -121,11 +123,11 @@ export class S3Store implements BackupStore {
 
   async remove(name: string): Promise<void> {
     const command = new DeleteObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + name });
-    // Also after Ctrl-C: what says that a backup runs must go.
+    // No abort signal: the repository lock must be removed even after Ctrl-C.
     await this.#try(() => this.#client.send(command));
   }
 
-  /** Undefined when there is no such object. */
+  /** Runs a request and translates its errors. Returns undefined if the object does not exist. */
   async #try<T>(
     run: (options: { readonly abortSignal: AbortSignal }) => Promise<T>,
   ): Promise<T | undefined> {
@@ -145,7 +147,7 @@ export class S3Store implements BackupStore {
     return new KQueueyError(code, message, { cause: error, details: { place: this.where } });
   }
 
-  /** What it means, and whether the store's own words belong behind it. */
+  /** Returns an error code and an explanation. If the explanation ends with a colon, the store's message follows it. */
   #reasonOf(error: unknown): readonly [ErrorCode, string] {
     switch (nameOf(error)) {
       case "NoSuchBucket":
@@ -172,14 +174,14 @@ export class S3Store implements BackupStore {
   }
 }
 
-/** Buckets are named as hosts are. */
+/** Bucket names follow the rules of host names. */
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/+(.*?))?\/*$/;
 const NO_CREDENTIALS =
   "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
 const DENIED =
   "the credentials don't allow it: they need s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject there:";
 
-/** Of unknown, expired or wrong keys; stores name that in many ways. */
+/** Whether the error means unknown, expired or wrong credentials. Stores name such errors in many ways. */
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof S3ServiceException)) return false;
   const { httpStatusCode = 0 } = error.$metadata;

@@ -1,3 +1,4 @@
+/** Tests writing single-file backups with partial writes and concurrent writers. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -42,7 +43,7 @@ test("a backup is whole though an earlier one into the same file was still being
   async function* slow(): AsyncGenerator<Uint8Array> {
     yield COPY.subarray(0, 5_000);
     await saveCopy(all(), file, progress);
-    // Another moment's state.
+    // Bytes of a different backup.
     yield Buffer.alloc(COPY.length, 1);
   }
   await expect(saveCopy(slow(), file, progress)).rejects.toThrow();

@@ -1,4 +1,4 @@
-/** A backup that is one file. */
+/** Reads, writes and verifies a backup that is stored as a single file. */
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -7,20 +7,20 @@ import { type BackupHead, BackupReader } from "@kqueuey/server";
 import type { CopyProgress } from "./copy-progress.ts";
 import { syncFolder } from "./folder-store.ts";
 
-/** The bytes of a copy that is one file. */
+/** Opens a backup file as a byte stream. */
 export function openFile(path: string): AsyncIterable<Uint8Array> {
   if (existsSync(path)) return createReadStream(path);
   throw new KQueueyError("INVALID_ARGUMENT", `there is no ${path}`);
 }
 
-/** Writes the copy; a file that is there is replaced once the copy is whole. */
+/** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */
 export async function saveCopy(
   source: AsyncIterable<Uint8Array>,
   file: string,
   progress: CopyProgress,
 ): Promise<BackupHead> {
   const unfinished = `${file}.part`;
-  // What a killed backup left. One that still writes there sees in the end that the name is not its own any more.
+  // Remove what a killed backup left behind. A backup that is still writing there detects the replacement at its end.
   await rm(unfinished, { force: true });
   const target = await open(unfinished, "wx", 0o600);
   try {
@@ -42,13 +42,13 @@ export async function saveCopy(
   }
 }
 
-/** Whether the open file is the one that has this name now. */
+/** Whether `name` still refers to the open file. */
 async function isNamed(file: FileHandle, name: string): Promise<boolean> {
   const [own, there] = await Promise.all([file.stat(), stat(name).catch(() => undefined)]);
   return own.ino === there?.ino;
 }
 
-/** What goes by, written on the way. */
+/** Passes a stream through and writes every byte to `target`. */
 export async function* saving(
   source: AsyncIterable<Uint8Array>,
   target: {
@@ -56,13 +56,13 @@ export async function* saving(
   },
 ): AsyncGenerator<Uint8Array, void> {
   for await (const chunk of source) {
-    // A disk that fills up takes a part, and refuses only the next bytes.
+    // A disk that is filling up accepts a partial write and fails only the next one.
     for (let at = 0; at < chunk.length; ) at += (await target.write(chunk, at)).bytesWritten;
     yield chunk;
   }
 }
 
-/** Reads a copy to its end, which checks it. */
+/** Reads a backup to its end, which verifies its checksums, and returns its header. */
 export async function readWhole(
   source: AsyncIterable<Uint8Array>,
   progress: CopyProgress,
@@ -79,7 +79,7 @@ export async function readWhole(
   return head;
 }
 
-/** The source until somebody presses Ctrl-C. */
+/** Passes a stream through and throws CANCELLED once `signal` is aborted. */
 export async function* whileWanted(
   source: AsyncIterable<Uint8Array>,
   signal: AbortSignal,

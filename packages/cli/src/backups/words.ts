@@ -1,28 +1,33 @@
-/** How commands speak of copies. */
+/** Formats backup headers, summaries and sizes for output. */
 import type { BackupHead, BackupSummary } from "@kqueuey/server";
 import { formatCount, formatMessages, formatTime } from "../render/table.ts";
 
+/** Bytes per mebibyte. */
 export const MIB = 1_048_576;
 
+/** The `--json` fields of a backup header. */
 export function headToJson({ madeAtMs, bytes, index }: BackupHead): Record<string, unknown> {
   return { madeAt: formatTime(madeAtMs), bytes, index };
 }
 
+/** The time and size of a backup, as a phrase. */
 export function describeHead({ madeAtMs, bytes }: BackupHead): string {
   return `the state of ${formatTime(madeAtMs)}, ${toMib(bytes)}`;
 }
 
+/** The contents and size of a backup in a repository, as a phrase. */
 export function describeSummary({ messages, queues, bytes, addedBytes }: BackupSummary): string {
   const held = `${formatMessages(messages)} in ${countOf(queues, "queue")}`;
   return `${held}, ${toMib(bytes)}, of which ${toMib(addedBytes)} are new`;
 }
 
-/** Less than one is said in KiB. */
+/** Formats a size in MiB, or in KiB if it is below 1 MiB. */
 export function toMib(bytes: number): string {
   if (bytes < MIB) return `${Math.ceil(bytes / 1_024)} KiB`;
   return `${(bytes / MIB).toFixed(1)} MiB`;
 }
 
+/** Formats a count with its noun: "1 queue", "2 queues". */
 export function countOf(count: number, what: string): string {
   return `${formatCount(count)} ${what}${count === 1 ? "" : "s"}`;
 }

@@ -1,4 +1,4 @@
-/** A private authority for one cluster's certificates, and what it signs. */
+/** Creates a private certificate authority (CA) for one cluster and issues node certificates. */
 import "reflect-metadata";
 import { createPrivateKey, webcrypto, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
@@ -8,12 +8,13 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as con
 const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_650;
 
-/** PEM texts. */
+/** A certificate and its private key, in PEM format. */
 export interface KeyPair {
   readonly certificate: string;
   readonly key: string;
 }
 
+/** Creates a self-signed CA that is valid for ten years. */
 export async function makeAuthority(cluster: string, nowMs: number): Promise<KeyPair> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -33,7 +34,7 @@ export async function makeAuthority(cluster: string, nowMs: number): Promise<Key
   return { certificate: certificate.toString("pem"), key: await pemOf(keys.privateKey) };
 }
 
-/** Whether the two are such a pair. What the key of another authority signed no node would trust. */
+/** Whether the key is a P-256 key that matches the certificate. No node would trust what another key signs. */
 export function isAuthority({ certificate, key }: KeyPair): boolean {
   try {
     const { asymmetricKeyDetails: details } = createPrivateKey(key);
@@ -44,7 +45,7 @@ export function isAuthority({ certificate, key }: KeyPair): boolean {
   }
 }
 
-/** A certificate for all of `names`, which are host names and addresses; good for both ends of a connection. */
+/** Issues a certificate for `names` (host names and IP addresses), valid for both server and client authentication. */
 export async function certify(
   authority: KeyPair,
   names: readonly string[],
@@ -66,7 +67,7 @@ export async function certify(
     signingKey,
     signingAlgorithm: ALGORITHM,
     notBefore,
-    // Past the authority's end it is good for nothing, and a node warns of what its own certificate says.
+    // A certificate is useless once its CA expires, and a node warns only about its own certificate's expiry.
     notAfter: new Date(Math.min(Number(notAfter), Number(issuer.notAfter))),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
@@ -82,7 +83,7 @@ export async function certify(
   return { certificate: certificate.toString("pem"), key: await pemOf(keys.privateKey) };
 }
 
-/** From an hour ago on: clocks differ. */
+/** Validity starts an hour in the past, to tolerate clock skew. */
 function validity(nowMs: number, days: number): { notBefore: Date; notAfter: Date } {
   return { notBefore: new Date(nowMs - 3_600_000), notAfter: new Date(nowMs + days * DAY_MS) };
 }

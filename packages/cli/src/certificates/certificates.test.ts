@@ -1,4 +1,4 @@
-/** Certificates that `kqueuey certs` makes, between real sockets of nodes. */
+/** Tests the CA and the node certificates that `kqueuey certs` creates. */
 import { X509Certificate } from "node:crypto";
 import {
   copyFileSync,

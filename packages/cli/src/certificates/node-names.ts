@@ -1,16 +1,17 @@
-/** What people say of nodes that want certificates: `1`, or `1=10.0.0.1,kq1.example.org`. */
+/** Parses the node arguments of `kqueuey certs`: `1`, or `1=10.0.0.1,kq1.example.org`. */
 import { isIP } from "node:net";
 import { UsageError } from "../usage-error.ts";
 
+/** A node and the names that its certificate must cover. */
 export interface NodeNames {
   readonly id: number;
-  /** Where clients and other nodes reach it. */
+  /** The host names and addresses at which clients and peers reach the node. */
   readonly hosts: readonly string[];
 }
 
 const HOST = /^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/i;
 
-/** Throws UsageError. */
+/** Parses the arguments. Throws a UsageError for a malformed or repeated node. */
 export function parseNodeNames(texts: readonly string[]): readonly NodeNames[] {
   const nodes = texts.map((text) => {
     const [id = "", hosts = ""] = text.split("=", 2);

@@ -1,4 +1,4 @@
-/** `kqueuey ack` */
+/** `kqueuey ack`: acknowledges received messages by their receipts. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

@@ -1,4 +1,4 @@
-/** `kqueuey backups`: what a place of backups holds. */
+/** `kqueuey backups`: lists the backups in a repository. */
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupSummary, listBackups } from "@kqueuey/server";
 import type { Command } from "commander";

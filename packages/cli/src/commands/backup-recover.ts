@@ -1,4 +1,4 @@
-/** `kqueuey recover`: makes a copy of what one node's disk has, when there is no majority any more. */
+/** `kqueuey recover`: disaster recovery. Exports a stopped node's data as a backup after quorum is permanently lost. */
 import { KQueueyError } from "@kqueuey/contract";
 import { lastWriteOf, refusalText, salvageCopy } from "@kqueuey/server";
 import type { Command } from "commander";

@@ -1,4 +1,4 @@
-/** `kqueuey restore`: makes the nodes of a new cluster from a copy. */
+/** `kqueuey restore`: initialises the data directory of a new cluster's node from a backup. */
 import { KQueueyError } from "@kqueuey/contract";
 import { findBackup, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
 import { type Command, Option } from "commander";

@@ -1,3 +1,4 @@
+/** Tests that `kqueuey verify` and `kqueuey recover` can be interrupted. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

@@ -1,4 +1,4 @@
-/** `kqueuey verify`: checks copies. */
+/** `kqueuey verify`: checks backups or a stopped node's data directory for corruption. */
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, checkPlace } from "@kqueuey/server";
 import type { Command } from "commander";

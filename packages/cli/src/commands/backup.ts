@@ -1,4 +1,4 @@
-/** `kqueuey backup`: copies a running cluster into a file, or into a place of many backups. */
+/** `kqueuey backup`: backs up a running cluster to a single file or to a repository of incremental backups. */
 import { constants, setPriority } from "node:os";
 import { resolve } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
@@ -59,16 +59,16 @@ export function addBackup(program: Command, context: CliContext): void {
   });
 }
 
-/** On a machine that also has a node, the node goes first. */
+/** Lowers this process's CPU priority, so that a node on the same machine is not slowed down. */
 function stepBack(): void {
   try {
     setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // A host that forbids it.
+    // The host does not allow it. The backup works regardless.
   }
 }
 
-/** `24`: so many backups; `30d`: those of so long. */
+/** Parses `--retain`: a number of backups (`24`) or a maximum age (`30d`). */
 function parseRetain(text: string): KeepRule {
   if (/^[1-9]\d{0,5}$/.test(text)) return { count: Number(text) };
   if (/^\d/.test(text) && /[a-z]$/.test(text)) return { ageMs: parseDuration(text) };

@@ -1,4 +1,4 @@
-/** `kqueuey bench`: a simple load, to see that a cluster is well and about how fast it is. */
+/** `kqueuey bench`: a simple load generator that checks a cluster and measures its approximate throughput. */
 import { randomFillSync } from "node:crypto";
 import type { Client, Message, Queue } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
@@ -26,9 +26,9 @@ interface Options extends ClusterOptions {
   readonly keep?: boolean;
 }
 
-/** Nobody else's: what an earlier run left there may go. */
+/** This queue is reserved for the benchmark, so messages left by an earlier run may be deleted. */
 const DEFAULT_QUEUE = "kqueuey-bench";
-/** A receive waits so long; so many empty ones in a row mean that messages are missing. */
+/** The wait time of one receive. After EMPTY_RECEIVES_MAX empty receives in a row, messages count as missing. */
 const WAIT_MS = 2_000;
 const EMPTY_RECEIVES_MAX = 15;
 
@@ -60,7 +60,7 @@ interface Run {
   readonly options: Options;
   readonly nowMs: () => number;
   readonly signal: AbortSignal;
-  /** Aborted when every message was received: the polls that still wait need not. */
+  /** Aborted once every message has been received, to cancel the remaining long polls. */
   readonly allReceived: AbortController;
   readonly send: Latencies;
   readonly receive: Latencies;
@@ -102,7 +102,7 @@ async function bench(context: CliContext, client: Client, options: Options): Pro
   }
 }
 
-/** What is received is deleted, whoever sent it. */
+/** Throws unless the queue is empty, because the benchmark acknowledges every message that it receives. */
 async function refuseMessages(client: Client, queue: string, signal: AbortSignal): Promise<void> {
   const { available, inFlight, delayed } = await client.describeQueue(queue, { signal });
   const count = available + inFlight + delayed;
@@ -170,7 +170,7 @@ async function receiveLoop(run: Run): Promise<void> {
   }
 }
 
-/** One poll; empty, too, when the others have received all. */
+/** One long poll. It also returns nothing when the other loops have received all messages. */
 async function receive(run: Run): Promise<readonly Message[]> {
   const { allReceived } = run;
   const signal = AbortSignal.any([run.signal, allReceived.signal]);

@@ -1,4 +1,4 @@
-/** `kqueuey certs` */
+/** `kqueuey certs`: creates a private CA and TLS certificates for a cluster's nodes. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
@@ -79,7 +79,7 @@ function daysOf(text: string): number {
   throw new InvalidArgumentError(`It must be a whole number from 1 to ${DAYS_MAX}.`);
 }
 
-/** The authority of before. Half of one is no reason to begin another, which no node would know. */
+/** Reads the existing CA. If one of its two files is missing this throws, because no node would trust a new CA. */
 function readAuthority(out: string): KeyPair | undefined {
   const [certificate, key] = [join(out, "ca.crt"), join(out, "ca.key")];
   if (!existsSync(certificate) && !existsSync(key)) return undefined;
@@ -97,7 +97,7 @@ function writePair(
   names: { readonly certificate: string; readonly key: string },
   pair: KeyPair,
 ): void {
-  // A node that looks in between finds two that don't belong together, and takes both a moment later.
+  // A node that reloads between the two writes sees a mismatched pair, and loads both files a moment later.
   write(join(directory, names.key), pair.key);
   write(join(directory, names.certificate), pair.certificate);
 }

@@ -1,4 +1,4 @@
-/** `kqueuey cluster lost`: messages whose bodies no node has any more, and the word that ends them. */
+/** `kqueuey cluster lost`: lists messages whose bodies are lost on all replicas, and discards them on request. */
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
@@ -23,7 +23,7 @@ interface LostMessage {
   readonly offset: number;
 }
 
-/** How long a node may take to answer, unless `--timeout` says otherwise. */
+/** The default of `--timeout`. */
 const TIMEOUT_MS = 10_000;
 
 export function addClusterLost(parent: Command, context: CliContext): void {
@@ -68,7 +68,7 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
     const headers = { "content-type": "application/json", ...identity };
     const order = { method: "POST", headers, body: JSON.stringify({ messages: refs }), signal };
     await ask(context, leader.clientUrl, order);
-    // The others are told as far as they can be, since one of them may lead next.
+    // Inform the followers too, as a best effort, because one of them may become the next leader.
     const others = status.nodes.filter(({ id, healthy }) => healthy && id !== leader.id);
     await Promise.allSettled(others.map(({ clientUrl }) => ask(context, clientUrl, order)));
   }

@@ -1,4 +1,7 @@
-/** `kqueuey cluster invite|replace|remove|drain|transfer`: changes of a cluster while it runs. */
+/**
+ * `kqueuey cluster invite|replace|remove|drain|transfer|upgrade`: online changes to a cluster's membership, leadership
+ * and feature level.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
@@ -17,7 +20,7 @@ interface InviteOptions extends ClusterOptions {
 }
 
 const LOOK_EVERY_MS = 500;
-/** Who joined at the last moment is seen by then. */
+/** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
 const LATE_MS = 10_000;
 
 export function addClusterInvite(parent: Command, context: CliContext): void {
@@ -140,7 +143,7 @@ async function invite(
   const order = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
   const { token, nodeId, endsMs } = await askMembers(context, options, order);
   const ends = formatTime(Number(endsMs));
-  // In a clone the program is reached by npx alone.
+  // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
   const newcomer = { program, token: String(token), id: Number(nodeId), replaces };
   const { command, notes } = joinCommand(nodes, newcomer);
@@ -164,7 +167,7 @@ async function invite(
   }
 }
 
-/** Tells each step of a node that joins, until it votes. Ctrl-C ends the waiting, not the invitation. */
+/** Reports a joining node's progress until it is a voter. Ctrl-C stops waiting but does not cancel the invitation. */
 async function waitForVoter(
   context: CliContext,
   options: InviteOptions,
@@ -174,7 +177,7 @@ async function waitForVoter(
   const lateMs = context.nowMs() + options.expires + LATE_MS;
   let told = "";
   const tell = (step: string, rest = ""): void => {
-    // A terminal shows each look on one line, a log each step once.
+    // A terminal gets one line that is updated on every poll; a log gets each step once.
     if (isTerminal) context.err(`${CLEAR_LINE}${cutToScreen(context, step + rest)}`);
     else if (step !== told) context.err(`${step}\n`);
     told = step;
@@ -200,7 +203,10 @@ async function waitForVoter(
   }
 }
 
-/** Whole where the cluster is on this machine alone, as that of `kqueuey dev`; else with the new host to fill in. */
+/**
+ * Builds the `serve --join` command. It is complete if all nodes are on this machine, as with `kqueuey dev`; otherwise
+ * it has a HOST placeholder.
+ */
 function joinCommand(
   nodes: readonly ClusterNode[],
   newcomer: {
@@ -236,7 +242,7 @@ function joinCommand(
   return { command: `  ${lines.join(" \\\n    ")}`, notes };
 }
 
-/** Where one more node does most good; undefined where nodes have no zones. */
+/** Returns the zone with the fewest nodes, or undefined if the nodes have no zones. */
 function emptiestZone(
   nodes: readonly ClusterNode[],
   replaced: number | undefined,
@@ -248,7 +254,7 @@ function emptiestZone(
   return [...counts].sort(([, one], [, other]) => one - other)[0]?.[0];
 }
 
-/** Ports of nodes on one machine are ten apart. */
+/** Returns the client port of the next local node. The ports of nodes on one machine are ten apart. */
 function nextPort(last: number): number {
   return last - (last % 10) + 14;
 }

@@ -1,4 +1,4 @@
-/** `kqueuey cluster nodes` */
+/** `kqueuey cluster nodes`: lists the cluster's members as the leader sees them. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
@@ -25,10 +25,12 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
   });
 }
 
+/** The hint that all nodes support a higher feature level than the cluster uses. */
 export function adviceOnLevel(level: number, next: number): string {
   return `\nlevel ${level} of ${next}: every node's version has more, kqueuey cluster upgrade lets them use it\n`;
 }
 
+/** Renders the members as a table. */
 export function renderNodes(nodes: readonly ClusterNode[]): string {
   const hasZones = nodes.some(({ zone = "" }) => zone !== "");
   const columns = [

@@ -1,4 +1,4 @@
-/** `kqueuey cluster secure` */
+/** `kqueuey cluster secure`: enables authentication on a running cluster and creates the administrator's access key. */
 import { randomBytes } from "node:crypto";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
@@ -25,7 +25,8 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     "kqueuey cluster secure",
     "kqueuey cluster secure --key ops --json",
   ]).action(async (options: Options) => {
-    // Known here before anybody asks for it: an answer can be lost, and the door is closed then.
+    // The secret is generated here, not by the server: if the response is lost, authentication is already enabled and
+    // the operator would be locked out.
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
     const body = { id: options.key, secret };
     const ifLost = ifLostFor(options.key, secret);

@@ -1,4 +1,4 @@
-/** `kqueuey cluster status` */
+/** `kqueuey cluster status`: shows the leader and each node's health. */
 import type { ClusterStatus } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
@@ -45,7 +45,9 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
   if (options.check === true && !isWell) throw new Finished(EXIT_CODE.unavailable);
 }
 
-/** That all nodes could use more than they do: a word for whoever looks, and nothing to those who may not know. */
+/**
+ * Returns the upgrade hint if one applies. Errors are ignored, because the caller may lack the right to list members.
+ */
 async function levelAdvice(context: CliContext, options: Options): Promise<string> {
   const known = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
   return known?.next === undefined ? "" : adviceOnLevel(known.level, known.next);

@@ -1,4 +1,4 @@
-/** `kqueuey completion` prints a shell's script; `kqueuey complete`, which the script calls, says what can come next. */
+/** Shell completion: `kqueuey completion` prints a shell script, which calls the hidden `kqueuey complete`. */
 import { Argument, type Command } from "commander";
 import { exampleText, withClient } from "../cluster-command.ts";
 import { type Candidate, type Completion, complete } from "../completion/candidates.ts";
@@ -14,10 +14,13 @@ import type { CliContext } from "../context.ts";
 import { readContexts } from "../contexts/contexts-file.ts";
 import { parseEndpoints } from "../values.ts";
 
-/** A cluster that takes longer is no help to who waits for a menu. */
+/** Timeout for listing queue names. A slower response is useless to a user who has pressed Tab. */
 const NAMES_TIMEOUT_MS = 500;
 
-/** `programFor` also loads what is there by name only, if the words call it. */
+/**
+ * Registers both commands. `programFor` returns the command tree, including lazily loaded commands if the words name
+ * one.
+ */
 export function addCompletion(
   program: Command,
   context: CliContext,
@@ -72,7 +75,7 @@ async function named(
       .filter((name) => name.startsWith(begin))
       .map((name) => ({ value: `${before}${name}`, description: "" }));
   } catch {
-    // A menu has no place for errors; the command itself will tell.
+    // Completion cannot show errors. The command itself reports them when it runs.
     return [];
   }
 }
@@ -100,7 +103,7 @@ async function queueNames(
   return queues;
 }
 
-/** The value of an option that was typed, as `--endpoint a` or `--endpoint=a`. */
+/** Returns the value of an option that is already typed, as `--endpoint a` or `--endpoint=a`. */
 function valueIn(words: readonly string[], flag: RegExp): string | undefined {
   const parts = words.slice(0, -1).flatMap((word) => {
     const at = word.startsWith("--") ? word.indexOf("=") : -1;

@@ -1,4 +1,4 @@
-/** The question before what can't be undone. Only a person who typed the command is asked: scripts go on. */
+/** The confirmation prompt before a destructive queue operation. Only interactive users are asked, never scripts. */
 import type { Client } from "@kqueuey/client";
 import type { Command } from "commander";
 import { type ClusterOptions, Finished } from "../cluster-command.ts";
@@ -7,20 +7,22 @@ import { targetOf } from "../contexts/target.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { formatMessages } from "../render/table.ts";
 
+/** The options of a command that asks for confirmation. */
 export interface ConfirmOptions extends ClusterOptions {
   readonly yes?: boolean;
 }
 
+/** Adds `--yes` to a command. */
 export function addYesOption(command: Command): Command {
   return command.option("-y, --yes", "don't ask; nobody is asked in a script or a pipe either");
 }
 
-/** Ends the command unless the answer is yes. */
+/** Prompts an interactive user, and exits with code 130 unless the user answers yes. */
 export async function confirm(
   context: CliContext,
   client: Client,
   call: {
-    /** "delete", "purge" */
+    /** The operation: "delete" or "purge". */
     readonly verb: string;
     readonly queue: string;
     readonly options: ConfirmOptions;

@@ -1,4 +1,4 @@
-/** `kqueuey context`: names for clusters, and which one commands go to. */
+/** `kqueuey context`: manages named clusters and selects the default one. */
 import type { AccessKey } from "@kqueuey/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { exampleText, print } from "../cluster-command.ts";
@@ -62,7 +62,10 @@ function addList(parent: Command, context: CliContext): void {
   });
 }
 
-/** What is wrong is told, too: who lists the contexts may want to see just that. */
+/**
+ * Resolves the current target. A usage error is returned as a value, because the user may be listing contexts to debug
+ * it.
+ */
 function targetHere(context: CliContext): Target | { readonly error: string } {
   try {
     return targetOf(context, { endpoint: undefined, context: undefined });
@@ -140,7 +143,10 @@ function addAdd(parent: Command, context: CliContext): void {
   });
 }
 
-/** A secret is not shown to whoever has the name now. A cluster that grew still has an address that was known. */
+/**
+ * Throws if all addresses are new, so that a saved secret is never sent to a different cluster by accident. A cluster
+ * that merely grew keeps at least one known address.
+ */
 function refuseStrangers(
   name: string,
   before: readonly string[] = [],
@@ -155,7 +161,7 @@ function refuseStrangers(
   );
 }
 
-/** `http://h:1/` is `h:1`. */
+/** Normalises an address for comparison: `http://h:1/` becomes `h:1`. */
 function plainAddress(address: string): string {
   return address.replace(/^http:\/\//, "").replace(/\/$/, "");
 }
@@ -181,7 +187,7 @@ function addUse(parent: Command, context: CliContext): void {
   });
 }
 
-/** Whoever chose a cluster must know when commands go to another all the same. */
+/** Warns if a setting with higher precedence overrides the context that the user just selected. */
 function warnIfElsewhere(context: CliContext, name: string): void {
   const here = targetHere(context);
   if ("error" in here || here.context !== name) context.err(`kqueuey: but ${describe(here)}\n`);

@@ -1,4 +1,4 @@
-/** `kqueuey dev` */
+/** `kqueuey dev`: runs a local development cluster. */
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { exampleText } from "../cluster-command.ts";

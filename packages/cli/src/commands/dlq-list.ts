@@ -1,4 +1,4 @@
-/** `kqueuey dlq list` */
+/** `kqueuey dlq list`: lists dead-letter queues, or one queue's dead letters grouped by failure reason. */
 import type { Client, PeekedMessage, QueueFiguresPage } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
@@ -73,7 +73,7 @@ async function listQueues(
   print(context, options, { json: rows, text });
 }
 
-/** Of every queue that the caller may see. */
+/** Returns the statistics of every queue that the caller may see. */
 export async function allFigures(client: Client, signal: AbortSignal): Promise<readonly Figures[]> {
   const all: Figures[] = [];
   for (;;) {
@@ -107,7 +107,7 @@ interface Reason {
   readonly count: number;
 }
 
-/** Most frequent first. */
+/** Counts messages by failure reason, most frequent first. */
 function countReasons(messages: readonly PeekedMessage[]): readonly Reason[] {
   const counts = new Map<string, number>();
   for (const message of messages) {

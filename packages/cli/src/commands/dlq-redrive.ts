@@ -1,4 +1,4 @@
-/** `kqueuey dlq redrive` */
+/** `kqueuey dlq redrive`: moves dead letters back to their source queues. */
 import type { Client } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, withClient } from "../cluster-command.ts";
@@ -27,7 +27,7 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
   });
 }
 
-/** The queue that is emptied. */
+/** Returns the dead-letter queue to move messages from. */
 async function lettersOf(
   client: Client,
   queue: string,
@@ -35,7 +35,7 @@ async function lettersOf(
 ): Promise<string> {
   const { attributes } = await client.describeQueue(queue, { signal });
   if (attributes.deadLetter !== undefined) return attributes.deadLetter.queue;
-  // Back to where they came from go dead letters alone, but to another queue whatever is there.
+  // Without --to only dead letters move. With --to every message moves, so the queue must be a dead-letter queue.
   if (to === undefined) return queue;
   const all = await allFigures(client, signal);
   if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;

@@ -1,4 +1,4 @@
-/** `kqueuey doctor` */
+/** `kqueuey doctor`: runs health checks against every node and recommends a fix for each problem. */
 import type { ClusterStatus } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
@@ -15,9 +15,9 @@ import { checkNode, type NodeCheck } from "../doctor/node-check.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { visible } from "../render/table.ts";
 
-/** For each question to a node. */
+/** Timeout for fetching the cluster status, and again for checking the nodes. */
 const PATIENCE_MS = 10_000;
-/** Dates are told to a second. */
+/** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCKS_APART_MS = 2_500;
 
 export function addDoctor(parent: Command, context: CliContext): void {
@@ -50,7 +50,7 @@ async function examine(context: CliContext, options: ClusterOptions): Promise<vo
         checkNode({ id, clientUrl, conditions, identity, signal }),
       ),
   );
-  // Nodes that were no longer waited for look as if they were down.
+  // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
   const findings = [...checkCluster(status, checks), ...checks.flatMap((check) => check.findings)];
   const worst = worstOf(findings);
@@ -96,7 +96,7 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
 
 const MARKS = { fine: "ok  ", look: "LOOK", act: "ACT " } as const;
 
-/** What is worst comes first. */
+/** Renders the findings, most severe first, followed by a summary line. */
 function renderFindings(findings: readonly Finding[]): string {
   const sorted = (["act", "look", "fine"] as const).flatMap((level) =>
     findings.filter((finding) => finding.level === level),

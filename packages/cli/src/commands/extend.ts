@@ -1,4 +1,4 @@
-/** `kqueuey extend` */
+/** `kqueuey extend`: extends the leases of received messages. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

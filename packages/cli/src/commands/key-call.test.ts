@@ -1,9 +1,10 @@
+/** Tests retries and lost responses in the commands that create secrets. */
 import type { RequestListener } from "node:http";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { setUp } from "../testing/command-line.ts";
 import { startHttpNode } from "../testing/http-node.ts";
 
-/** Runs `key …` on a node that treats requests so; gives what came there, too. */
+/** Runs a command against a stopped node and a stub node with this handler. Also returns the stub's requests. */
 async function run(answer: RequestListener, ...words: string[]) {
   const asked: string[] = [];
   const node = await startHttpNode((request, response) => {
@@ -17,7 +18,7 @@ async function run(answer: RequestListener, ...words: string[]) {
   return { ...ended, asked };
 }
 
-/** What a proxy says in the place of a node that didn't answer it. */
+/** The response of a proxy whose upstream node timed out. */
 const giveUp: RequestListener = (_, response) => void response.writeHead(504).end("<html>");
 const loseAnswer: RequestListener = (request) => void request.socket.destroy();
 const unknownToNode: RequestListener = (_, response) => {
@@ -80,7 +81,7 @@ test("a key that can't be made now is asked for again", async () => {
 });
 
 test("an order that nobody could take in time is known not to be carried out", async () => {
-  // Over a connection the time could end while an answer is on its way: then nobody would know.
+  // fetch is stubbed: over a real connection the timeout could hit mid-response and leave the outcome unknown.
   const refusal = JSON.stringify({ code: "UNAVAILABLE", message: "no node leads" });
   const refuse = vi.fn(() => Promise.resolve(new Response(refusal, { status: 503 })));
   vi.stubGlobal("fetch", refuse);

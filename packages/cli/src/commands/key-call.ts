@@ -1,4 +1,4 @@
-/** Asks any node for what concerns access keys: `/access/…`. */
+/** HTTP client for the access key API (`/access/…`), which any node serves. */
 import { isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { type ClusterOptions, Finished, identityFor } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
@@ -11,21 +11,25 @@ import { errorToJson, renderJson } from "../render/json.ts";
 const TIMEOUT_MS = 15_000;
 const AGAIN_MS = 250;
 
+/** A JSON object sent to or returned by the access key API. */
 export type Answer = Readonly<Record<string, unknown>>;
 
 interface Order {
   readonly method: "GET" | "POST" | "DELETE";
-  /** Behind `/access/`. */
+  /** The path below `/access/`. */
   readonly path: string;
   readonly body?: Answer;
   /**
-   * Of an order that makes a secret, what to do when the answer is lost. It is not given again then: who finds the door
-   * closed by the first, or a key that is there already, would take that for a refusal.
+   * For requests that create a secret: the advice to print if the response is lost. Such a request is not retried,
+   * because the retry would find authentication enabled or the key already there, and report a misleading rejection.
    */
   readonly ifLost?: string;
 }
 
-/** One node after another, until one answers; an order that must not be given twice only while none can have it. */
+/**
+ * Tries the endpoints in turn until one responds or the timeout expires. A request with `lostResponseAdvice` is retried
+ * only while it is certain that no node has executed it.
+ */
 export async function askAccess(
   context: CliContext,
   options: ClusterOptions,
@@ -40,7 +44,7 @@ export async function askAccess(
   let why: unknown;
   for (;;) {
     for (const endpoint of endpoints) {
-      // Asked now, it would only say that the time is over.
+      // Another attempt would only fail with a timeout, which says less than the last error.
       if (timeout.aborted && why !== undefined) throw why;
       context.signal.throwIfAborted();
       const url = new URL(`/access/${path}`, withScheme(endpoint));
@@ -56,7 +60,7 @@ export async function askAccess(
           throw new Finished(EXIT_CODE.interrupted);
         }
         context.signal.throwIfAborted();
-        // What went wrong at last is of use, that time ran out meanwhile is not.
+        // Keep the last real error instead of replacing it with the timeout.
         if (!timeout.aborted || why === undefined) why = error;
       }
     }
@@ -89,7 +93,10 @@ async function ask(url: URL, init: RequestInit): Promise<Answer> {
   throw new KQueueyError(codeOf(code, response.status), String(message), { details });
 }
 
-/** A node that takes no order says so by 503 or a status below: others lost its answer, or it failed on its way. */
+/**
+ * Whether the status may come from a proxy that lost the node's response. A node itself rejects a request with 4xx or
+ * 503.
+ */
 function isOfProxy(status: number): boolean {
   return status < 400 || (status >= 500 && status !== 503);
 }
@@ -101,9 +108,9 @@ function mayHaveHappened(error: unknown): boolean {
   return details["mayHaveHappened"] === true;
 }
 
-/** There was no connection yet, or no trust in who is at its other end. */
+/** Whether the request was certainly not sent, because the connection or the TLS handshake failed. */
 function isUnsent(cause: unknown): boolean {
-  // Of a host with several addresses, one for each.
+  // Connecting to a host with several addresses fails with one error per address.
   if (cause instanceof AggregateError) return true;
   if (!(cause instanceof Error)) return false;
   const { code = "", syscall }: NodeJS.ErrnoException = cause;

@@ -1,4 +1,4 @@
-/** `kqueuey key create` */
+/** `kqueuey key create`: creates an access key with rights and limits. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

@@ -1,4 +1,4 @@
-/** `kqueuey key list` and `kqueuey key show` */
+/** `kqueuey key list` and `kqueuey key show`: print access keys without their secrets. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

@@ -1,4 +1,4 @@
-/** `kqueuey key rotate`, `kqueuey key revoke` and `kqueuey key reseal` */
+/** `kqueuey key rotate`, `revoke` and `reseal`: replace, revoke and re-encrypt the secrets of access keys. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

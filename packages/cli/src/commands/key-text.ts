@@ -1,7 +1,7 @@
-/** What people are told of access keys. */
+/** Formats access keys, their rights and their limits for output. */
 import type { Answer } from "./key-call.ts";
 
-/** A new secret, shown this once, with what its holders do with it. */
+/** Renders a newly created secret, which is shown only this once, with usage instructions. */
 export function renderNewKey(key: Answer): string {
   const { id, secret, oldSecretUntil, sealed, auth } = key;
   const lines = [
@@ -33,11 +33,12 @@ export function renderNewKey(key: Answer): string {
   return `${lines.join("\n")}\n`;
 }
 
+/** Returns the rights of an access key. */
 export function rightsOf({ allow }: Answer): readonly string[] {
   return Array.isArray(allow) ? allow.map(String) : [];
 }
 
-/** Such as "50 calls/s, 20 queues". */
+/** Formats the limits of an access key, such as "50 calls/s, 20 queues". */
 export function limitsOf({ limits }: Answer): string {
   const known = Object.entries(Object(limits)).map(
     ([name, most]) => `${String(most)} ${LIMITS[name] ?? name}`,

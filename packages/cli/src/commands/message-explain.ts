@@ -1,4 +1,4 @@
-/** `kqueuey message explain` */
+/** `kqueuey message explain`: explains why a message is not being delivered. */
 import type { Explanation } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
@@ -27,7 +27,7 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
   });
 }
 
-/** What whoever asks can do. */
+/** Returns the command that the user can run next, if any. */
 function nextStep(queue: string, why: Explanation): string | undefined {
   switch (why.reason) {
     case "paused":

@@ -1,4 +1,4 @@
-/** `kqueuey message peek` */
+/** `kqueuey message peek`: lists messages without receiving them. */
 import type { Client, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
 import { type Command, Option } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
@@ -14,7 +14,7 @@ interface Options extends ClusterOptions {
   readonly bytes?: number;
 }
 
-/** As they are written on the command line. */
+/** Maps the values of `--state` to the API's states. */
 const STATES: Readonly<Record<string, PeekState>> = {
   next: "next",
   ready: "ready",
@@ -24,9 +24,9 @@ const STATES: Readonly<Record<string, PeekState>> = {
   all: "all",
 };
 const LIMIT_MAX = 1_000;
-/** Of one answer. */
+/** The maximum number of messages in one response. */
 const PAGE_MAX = 100;
-/** What of a body fits into a line. */
+/** How many characters of a body the table shows. */
 const SHOWN_LENGTH = 60;
 
 export function addMessagePeek(parent: Command, context: CliContext): void {
@@ -81,7 +81,7 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
   print(context, options, { json, text: renderPage(page, options) });
 }
 
-/** One answer may be short without being the last. */
+/** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */
 export async function peekMany(
   client: Client,
   queue: string,
@@ -125,7 +125,7 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
       bodyLine(message),
     ]),
   );
-  // What comes next is told in one answer.
+  // The state "next" has no paging, so its result ends after one response.
   const isCut =
     options.state === "next" && messages.length === PAGE_MAX && options.limit > PAGE_MAX;
   const last = isCut ? "\nnext shows 100 at most: --state ready shows up to 1000\n" : "";
@@ -139,7 +139,7 @@ function stateText({ state, remainingMs }: PeekedMessage): string {
   return remainingMs === undefined ? name : `${name}, ${formatRemaining(remainingMs)} left`;
 }
 
-/** The begin of the body, in one line. */
+/** Returns the beginning of the body for a table cell. */
 export function bodyLine({ isLost, text, body, bodyLength }: PeekedMessage): string {
   if (isLost) return "(lost: see `kqueuey cluster lost`)";
   const shown = text ?? `${Buffer.from(body).toString("base64")} (base64)`;
@@ -147,7 +147,7 @@ export function bodyLine({ isLost, text, body, bodyLength }: PeekedMessage): str
   return isWhole ? shown : `${shown.slice(0, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
 }
 
-/** As `poll --json` has it, without what only a receive gives. */
+/** Converts a peeked message to the JSON of `receive --json`, without the fields of a delivery. */
 export function messageToJson(message: PeekedMessage): Record<string, unknown> {
   const { id, text, body, attributes, ...others } = message;
   const values = Object.entries(attributes).map(([name, value]) => [

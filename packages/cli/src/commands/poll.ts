@@ -1,4 +1,4 @@
-/** `kqueuey poll` */
+/** `kqueuey receive` (also `kqueuey poll`): receives messages and prints them. */
 import type { Client, Message } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -23,7 +23,7 @@ interface Options extends ClusterOptions {
   readonly failIfEmpty?: boolean;
 }
 
-/** How long one poll of `--follow` waits unless `--wait` says otherwise: the longest possible. */
+/** The default wait time of `--follow`, which is the longest that a long poll allows. */
 const FOLLOW_WAIT_MS = 20_000;
 
 export function addPoll(parent: Command, context: CliContext): void {
@@ -62,7 +62,7 @@ async function poll(context: CliContext, queue: string, options: Options): Promi
       const messages = await receive(context, client, { queue, options });
       if (messages.length > 0) isEmpty = false;
       for (const message of messages) printMessage(context, options, message);
-      // Nobody else has them once they are deleted.
+      // Flush the output before acknowledging: afterwards it holds the only copy of the messages.
       if ((await context.outTaken?.()) === false) throw new Finished(EXIT_CODE.interrupted);
       if (options.ack === true) await acknowledge(context, client, { queue, messages });
       if (messages.length === 0 && !follow && options.json !== true) context.err("no messages\n");
@@ -84,7 +84,7 @@ async function receive(
       .queue(call.queue)
       .receive({ maxMessages: max, waitMs, visibilityTimeoutMs: visibilityTimeout, signal });
   } catch (error) {
-    // Ctrl-C is how --follow ends.
+    // Ctrl-C is the normal way to end --follow.
     if (follow === true && signal.aborted && KQueueyError.is(error)) return [];
     throw error;
   }
@@ -117,7 +117,7 @@ function groupOf(message: Message): readonly (readonly [string, string])[] {
     ["  group", groupId],
     ["  sequence number", sequenceNumber],
     ["  deduplication id", deduplicationId],
-    // A declared dead letter says it among its attributes.
+    // A message that a handler dead-lettered already shows the error among its attributes.
     ["  last error", lastError === attributes["DeadLetterReason"] ? undefined : lastError],
   ] as const;
   return shown.flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));

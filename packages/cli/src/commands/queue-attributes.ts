@@ -1,4 +1,4 @@
-/** The attributes of a queue as options of `queue create` and `queue set`, and as text. */
+/** Queue attributes as options of `queue create` and `queue set`, and their text and JSON output. */
 import type {
   DeadLetterPolicy,
   Fairness,
@@ -11,7 +11,7 @@ import { formatBytes, formatDuration } from "../render/table.ts";
 import { UsageError } from "../usage-error.ts";
 import { countParser, parseDuration, parseSize } from "../values.ts";
 
-/** What the options give. */
+/** The parsed attribute options. */
 export interface AttributeOptions {
   readonly visibilityTimeout?: number;
   readonly delay?: number;
@@ -24,7 +24,7 @@ export interface AttributeOptions {
   readonly noisyPercent?: number;
 }
 
-/** Adds the options of the attributes. */
+/** Adds the attribute options to a command. */
 export function addAttributeOptions(command: Command): Command {
   return command
     .option("--visibility-timeout <time>", "how long a delivery is leased: 0 to 12h", parseDuration)
@@ -54,7 +54,7 @@ export function addAttributeOptions(command: Command): Command {
     );
 }
 
-/** The dead-letter policy that the options name; undefined for none. Throws when it is only half there. */
+/** Returns the dead-letter policy of the options, if any. Throws if only one of its two options is given. */
 function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
   const { deadLetterQueue: queue, maximumReceives } = options;
   if (queue === undefined && maximumReceives === undefined) return undefined;
@@ -67,7 +67,7 @@ function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
   return { queue, maximumReceives };
 }
 
-/** When groups are noisy, as the options say; undefined when they do not. */
+/** Returns the noisy-group thresholds of the options, if any. Throws if only one of the two is given. */
 function fairnessOf(options: AttributeOptions): Fairness | undefined {
   const { noisyInFlight: inFlightMin, noisyPercent: inFlightPercent } = options;
   if (inFlightMin === undefined && inFlightPercent === undefined) return undefined;
@@ -77,7 +77,7 @@ function fairnessOf(options: AttributeOptions): Fairness | undefined {
   return { inFlightMin, inFlightPercent };
 }
 
-/** The attributes that the options name. */
+/** Converts the options to queue attributes, leaving out those that were not given. */
 export function attributesOf(options: AttributeOptions): NewQueueAttributes {
   const { visibilityTimeout, delay, retention, maximumMessageSize, receiveWait } = options;
   const deadLetter = deadLetterOf(options);
@@ -93,7 +93,7 @@ export function attributesOf(options: AttributeOptions): NewQueueAttributes {
   };
 }
 
-/** Names and values of attributes, for people. */
+/** Returns the attributes as labels and formatted values. */
 export function attributePairs(
   attributes: QueueAttributes,
 ): readonly (readonly [name: string, value: string])[] {
@@ -127,7 +127,7 @@ function fairnessPairs({ fairness }: QueueAttributes): readonly (readonly [strin
   return [["a group is noisy with", inFlightPercent === 100 ? "nothing" : rule]];
 }
 
-/** A description as JSON has it. */
+/** Converts a queue description to its `--json` form. */
 export function descriptionToJson(description: QueueDescription): Record<string, unknown> {
   const { deadLetter, fifo, fairness, ...attributes } = description.attributes;
   const fair = fairness === undefined ? {} : { fairness };

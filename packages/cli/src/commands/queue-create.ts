@@ -1,4 +1,4 @@
-/** `kqueuey queue create` */
+/** `kqueuey queue create`: creates a standard or FIFO queue. */
 import type { FifoAttributes } from "@kqueuey/client";
 import { type Command, Option } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";

@@ -1,4 +1,4 @@
-/** `kqueuey queue delete` */
+/** `kqueuey queue delete`: deletes a queue after confirmation. */
 import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

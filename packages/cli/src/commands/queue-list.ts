@@ -1,4 +1,4 @@
-/** `kqueuey queue list` */
+/** `kqueuey queue list`: lists queues with their message counts. */
 import type { Client, QueueDescription } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -12,7 +12,7 @@ interface Options extends ClusterOptions {
   readonly names?: boolean;
 }
 
-/** Descriptions that are asked for at a time. */
+/** How many queues are described concurrently. */
 const DESCRIPTIONS_IN_FLIGHT = 32;
 
 export function addQueueList(parent: Command, context: CliContext): void {
@@ -73,7 +73,7 @@ async function describeAll(
   return queues;
 }
 
-/** A queue may be deleted between the listing and its description. */
+/** Ignores a queue that was deleted between being listed and being described. */
 function unlessDeleted(error: unknown): undefined {
   if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
   throw error;

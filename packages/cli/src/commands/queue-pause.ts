@@ -1,4 +1,4 @@
-/** `kqueuey queue pause` and `kqueuey queue resume` */
+/** `kqueuey queue pause` and `kqueuey queue resume`: stop and restart delivery from a queue. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

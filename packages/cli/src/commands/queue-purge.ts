@@ -1,4 +1,4 @@
-/** `kqueuey queue purge` */
+/** `kqueuey queue purge`: deletes all messages of a queue after confirmation. */
 import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

@@ -1,4 +1,4 @@
-/** `kqueuey queue redrive` */
+/** `kqueuey queue redrive`: starts, lists and cancels the tasks that move messages between queues. */
 import type { MoveTask } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
@@ -11,6 +11,7 @@ import { followTask } from "./redrive-progress.ts";
 
 const RATE_MAX = 100_000;
 
+/** The options of `queue redrive` and `dlq redrive`. */
 export interface RedriveOptions extends ClusterOptions {
   readonly to?: string;
   readonly rate?: number;
@@ -40,7 +41,7 @@ export function addQueueRedrive(parent: Command, context: CliContext): void {
   ]).action((name: string, options: RedriveOptions) => redrive(context, name, options));
 }
 
-/** How messages are moved, and who watches it. */
+/** Adds the options for the destination, the rate and progress reporting. */
 export function addMoveOptions(command: Command): Command {
   return command
     .option("--to <queue>", "move all messages to this queue")
@@ -49,6 +50,7 @@ export function addMoveOptions(command: Command): Command {
     .option("--no-follow", "only begin the task");
 }
 
+/** Starts, lists or cancels a move task, depending on the options. */
 export async function redrive(
   context: CliContext,
   name: string,

@@ -1,4 +1,4 @@
-/** `kqueuey queue set` */
+/** `kqueuey queue set`: changes a queue's attributes. */
 import type { QueueAttributeChanges } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";

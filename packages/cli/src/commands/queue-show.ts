@@ -1,4 +1,4 @@
-/** `kqueuey queue show` */
+/** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
 import type { QueueDescription } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";

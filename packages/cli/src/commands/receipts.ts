@@ -1,21 +1,21 @@
-/** What `ack`, `extend` and `release` have in common: receipts in, an outcome for each out. */
+/** Prints the per-receipt outcomes of `ack`, `extend` and `release`. */
 import type { ReceiptOutcome } from "@kqueuey/client";
 import { type ClusterOptions, Finished, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { formatMessages, renderTable } from "../render/table.ts";
 
-/** Characters of a receipt that tell it from others well enough. */
+/** How many characters of a receipt the table shows, which is enough to tell receipts apart. */
 const RECEIPT_SHOWN_MAX = 24;
 
-/** Prints what became of each receipt; ends with "refused" unless all had effect. */
+/** Prints the outcome of each receipt, and exits with code 5 unless all of them took effect. */
 export function printOutcomes(
   context: CliContext,
   options: ClusterOptions,
   result: {
     readonly receipts: readonly string[];
     readonly outcomes: readonly ReceiptOutcome[];
-    /** "deleted", "extended", "released" */
+    /** The verb for success: "deleted", "extended" or "released". */
     readonly done: string;
   },
 ): void {

@@ -1,4 +1,4 @@
-/** Follows a task that moves messages until it has ended. It runs in the cluster: who stops looking doesn't stop it. */
+/** Shows the progress of a move task. The task runs in the cluster, so it continues if this process stops. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
@@ -10,6 +10,7 @@ import { formatMessages } from "../render/table.ts";
 
 const LOOK_EVERY_MS = 500;
 
+/** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
 export async function followTask(
   context: CliContext,
   client: Client,

@@ -1,4 +1,4 @@
-/** `kqueuey release` */
+/** `kqueuey release`: ends the leases of received messages early. */
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";

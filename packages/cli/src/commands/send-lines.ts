@@ -1,6 +1,6 @@
 /**
- * Sends the lines of standard input. What one line gets wrong is its own: it is named and the others are sent. What the
- * cluster can't do ends the command, which then says from which line to go on.
+ * Sends each line of standard input as a message. An invalid line is reported and the other lines are still sent. A
+ * cluster error stops the command, which then prints the line to resume from.
  */
 import type { Client, NewMessage, SendFailure } from "@kqueuey/client";
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
@@ -10,29 +10,30 @@ import { EXIT_CODE, exitCodeOf } from "../exit-code.ts";
 import { Progress } from "../render/progress.ts";
 import { formatMessages } from "../render/table.ts";
 
+/** The input and options of `sendLines`. */
 export interface LinesCall {
   readonly queue: string;
   readonly lines: AsyncIterable<string | Uint8Array>;
-  /** The first line to send, from 1. */
+  /** The first line to send, counting from 1. */
   readonly fromLine: number;
   readonly options: ClusterOptions;
-  /** Throws a KQueueyError for a line that is no message. */
+  /** Parses a line. Throws a KQueueyError if it is not a valid message. */
   readonly read: (line: string | Uint8Array) => NewMessage;
 }
 
 interface LineFailure {
   readonly line: number;
-  /** Its place among the messages of the input, from 0. */
+  /** The zero-based index among the input's messages, which excludes empty lines. */
   readonly index: number;
   readonly error: KQueueyError;
 }
 
-/** Lines after which, or time, it is looked whether to go on. */
+/** A batch ends after this many lines or this much time; failures are checked and progress is shown between batches. */
 const PART_LINES = 50_000;
 const PART_MS = 1_000;
-/** Failures that are shown one by one. */
+/** How many failures are printed individually. */
 const FAILURES_SHOWN_MAX = 10;
-/** Whoever gets so many lines wrong wants to know it now. */
+/** The command stops after this many failures, because the whole input is then probably wrong. */
 const FAILURES_MAX = 10_000;
 
 const OF_ONE_MESSAGE: ReadonlySet<ErrorCode> = new Set([
@@ -41,6 +42,7 @@ const OF_ONE_MESSAGE: ReadonlySet<ErrorCode> = new Set([
   "MESSAGE_TOO_LARGE",
 ]);
 
+/** Sends the lines in batches, then prints the totals and any failures. */
 export async function sendLines(
   context: CliContext,
   client: Client,
@@ -133,17 +135,17 @@ function failureToJson({ line, index, error }: LineFailure): Record<string, unkn
   return { line, index, code: error.code, message: error.message };
 }
 
-/** The input, a part at a time. */
+/** Reads the input one batch at a time and tracks the line number of each message. */
 class Parts {
   readonly #call: LinesCall;
   readonly #nowMs: () => number;
   readonly #input: AsyncIterator<string | Uint8Array>;
   #refused: LineFailure[] = [];
-  /** Of each message of this part. */
+  /** The position of each message of the current batch. */
   places: { readonly line: number; readonly index: number }[] = [];
-  /** The last line that was read, from 1. */
+  /** The number of the last line read, counting from 1. */
   line = 0;
-  /** Messages so far, refused ones too. */
+  /** The number of messages read so far, including invalid ones. */
   index = 0;
   hasEnded = false;
 

@@ -1,4 +1,4 @@
-/** `kqueuey send` */
+/** `kqueuey send`: sends an argument, a file or the lines of standard input. */
 import type { NewMessage } from "@kqueuey/client";
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -19,9 +19,9 @@ interface Options extends ClusterOptions {
   readonly fromLine?: number;
 }
 
-/** A message or a file with this name is standard input. */
+/** As a message or a file name, this stands for standard input. */
 const STANDARD_INPUT = "-";
-/** No message is larger, whatever the limits are set to. */
+/** The largest message size that any configuration allows. */
 const BODY_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
 export function addSend(parent: Command, context: CliContext): void {
@@ -118,7 +118,7 @@ async function readWhole(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> 
   return Buffer.concat(pieces);
 }
 
-/** What a line of JSON says itself goes before what the options say for all. */
+/** Applies the options as defaults. The fields of a JSON line take precedence. */
 function withDefaults(message: ReturnType<typeof messageOfJson>, options: Options): NewMessage {
   const { delay, attribute, group, dedupId } = options;
   return {

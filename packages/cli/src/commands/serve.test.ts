@@ -1,3 +1,4 @@
+/** Tests the signal handling of `kqueuey serve` while it joins a cluster. */
 import fs from "node:fs";
 import { createServer } from "node:http";
 import os from "node:os";
@@ -9,7 +10,7 @@ test("a node that joins takes SIGHUP for new files, and SIGTERM without waiting 
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-join-"));
   const steps: string[] = [];
   const t = setUp({ becomeService: () => steps.push("is a service") });
-  // It is asked, and never answers.
+  // This server accepts the join request and never responds.
   const cluster = createServer(() => {
     steps.push("asks to join");
     t.stop.abort("SIGTERM");

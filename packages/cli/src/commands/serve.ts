@@ -1,4 +1,4 @@
-/** `kqueuey serve`: one node of a cluster, until it is told to stop. */
+/** `kqueuey serve`: runs one node of a cluster until it receives a signal to stop. */
 import {
   CONFIG_FIELDS,
   type ConfigField,
@@ -68,10 +68,10 @@ async function serve(
     return;
   }
   let server: RunningServer | undefined;
-  // SIGHUP means new files from the start: a node that joins is not there for half a minute.
+  // Treat SIGHUP as "reload" from the start, because joining a cluster can take half a minute.
   context.becomeService(() => server?.reload());
   const told = whenAborted(context.signal);
-  // A cluster that doesn't answer is asked for half a minute, which is no reason to go on when told to stop.
+  // Joining retries an unreachable cluster for half a minute, but a stop signal must not wait for that.
   const place = await Promise.race([joinCluster(loaded.config), told.then(() => undefined)]);
   if (context.signal.aborted) return;
   const config = place ?? loaded.config;
@@ -101,7 +101,7 @@ async function serve(
   }
 }
 
-/** The reason, once the signal is aborted. */
+/** Resolves with the abort reason once the signal is aborted. */
 export function whenAborted(signal: AbortSignal): Promise<string> {
   return new Promise((resolve) => {
     const onAbort = (): void => resolve(String(signal.reason));

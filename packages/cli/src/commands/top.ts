@@ -1,4 +1,4 @@
-/** `kqueuey top` */
+/** `kqueuey top`: a live terminal view of the nodes and the busiest queues. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, QueueFigureSort } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
@@ -16,11 +16,11 @@ interface Options extends ClusterOptions {
 
 const INTERVAL_MS = 2_000;
 const INTERVAL_MS_MIN = 200;
-/** More than a terminal shows, and what a script may want at once. */
+/** How many queues are fetched: more than a terminal shows, and enough for a script. */
 const QUEUES_MAX = 1_000;
-/** A new leader is there by then. */
+/** The default call timeout of the live view, which is long enough for a failover. */
 const PATIENCE_MS = 5_000;
-/** The alternate screen, so that what was there before comes back. */
+/** Switches to the terminal's alternate screen, so that the previous contents return on exit. */
 const ENTER = "\u001b[?1049h\u001b[?25l";
 const LEAVE = "\u001b[?25h\u001b[?1049l";
 const HOME = "\u001b[H";
@@ -28,7 +28,7 @@ const CLEAR_TO_LINE_END = "\u001b[K";
 const CLEAR_BELOW = "\u001b[J";
 
 const ESCAPE = "\u001b";
-/** A slow terminal hands over several at once; those that are no letters begin with an escape. */
+/** Splits input into key presses. A slow terminal delivers several at once, and special keys are escape sequences. */
 const KEYS = new RegExp(`${ESCAPE}(?:[[O][\\d;]*)?[A-Za-z~]?|[^${ESCAPE}]`, "g");
 
 export function addTop(parent: Command, context: CliContext): void {
@@ -56,7 +56,7 @@ async function top(context: CliContext, options: Options): Promise<void> {
   const { keys, screen } = context;
   const isLive = options.json !== true && context.outIsTerminal && keys !== undefined;
   const timeout = options.timeout ?? (isLive ? PATIENCE_MS : undefined);
-  // What waits is told on the picture itself.
+  // The live view shows connection problems itself, so standard error is silenced.
   const quiet = isLive ? { ...context, err: () => undefined } : context;
   await withClient(quiet, { ...options, timeout }, async (client) => {
     const search = options.search ?? "";
@@ -103,7 +103,7 @@ interface LiveOptions {
   readonly screen: NonNullable<CliContext["screen"]>;
 }
 
-/** Looks, draws and waits, until a key ends it. */
+/** The interactive view: fetches, draws and sleeps in a loop until the user quits. */
 class Live {
   readonly #context: CliContext;
   readonly #client: Client;
@@ -112,7 +112,7 @@ class Live {
   #sort: QueueFigureSort;
   #view: TopView | undefined;
   #seenMs: number;
-  /** Ends a pause early: an order was chosen. */
+  /** Aborted to end the current sleep early, when the user changes the sort order or quits. */
   #hurry = new AbortController();
 
   constructor(context: CliContext, client: Client, options: LiveOptions) {
@@ -132,7 +132,7 @@ class Live {
     out(ENTER);
     try {
       while (!this.#end.signal.aborted) {
-        // A key that is pressed during the look counts, too.
+        // Created before the fetch, so that a key pressed during the fetch also skips the sleep.
         this.#hurry = new AbortController();
         await this.#look();
         await this.#pause();
@@ -144,7 +144,7 @@ class Live {
   }
 
   #press(key: string): void {
-    // Ctrl-C is a key like others while keys are read one by one.
+    // In raw mode Ctrl-C arrives as a key press, not as a signal.
     if (key === "q" || key === "\u0003" || key === ESCAPE) this.#stop();
     const sort = SORT_KEYS[key];
     if (sort === undefined) return;
@@ -166,7 +166,7 @@ class Live {
     } catch (error) {
       if (this.#end.signal.aborted) return;
       const known = KQueueyError.from(error);
-      // It would fail again and again.
+      // Keep going only if there is an earlier view to show and the error is temporary.
       if (this.#view === undefined || !known.retryable) throw error;
       const forMs = this.#context.nowMs() - this.#seenMs;
       this.#view = { ...this.#view, stale: { forMs, why: known.message } };
@@ -174,7 +174,7 @@ class Live {
     this.#draw();
   }
 
-  /** Over what is there: a cleared screen would flicker. */
+  /** Draws over the previous frame, because clearing the screen first would flicker. */
   #draw(): void {
     if (this.#view === undefined) return;
     const text = renderTop(this.#view, this.#options.screen());

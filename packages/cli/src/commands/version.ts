@@ -1,4 +1,4 @@
-/** `kqueuey version` */
+/** `kqueuey version`: prints the program's version. */
 import type { Command } from "commander";
 import { exampleText, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
