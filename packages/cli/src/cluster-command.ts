@@ -23,11 +23,11 @@ export function addClusterOptions(command: Command, examples: readonly string[])
     .addOption(
       new Option(
         "-e, --endpoint <addresses>",
-        `client addresses of the cluster, with commas between (KQUEUEY_ENDPOINT; ${DEFAULT_ENDPOINTS} by default)`,
+        `comma-separated client addresses of the cluster (KQUEUEY_ENDPOINT; default: ${DEFAULT_ENDPOINTS})`,
       ).argParser(parseEndpoints),
     )
-    .option("--context <context>", "a cluster that `kqueuey context add` named (KQUEUEY_CONTEXT)")
-    .option("--timeout <time>", "how long the call may take, retries included", parseTimeout)
+    .option("--context <context>", "a cluster saved with `kqueuey context add` (KQUEUEY_CONTEXT)")
+    .option("--timeout <time>", "time limit for the call, including retries", parseTimeout)
     .option("--json", "print JSON")
     .addHelpText("after", exampleText(examples));
 }
@@ -39,7 +39,7 @@ export function exampleText(examples: readonly string[]): string {
 
 /** Thrown by a command that has already printed its outcome, to exit with the given code. */
 export class Finished extends Error {
-  override readonly name = "Finished";
+  override readonly name = "CommandExit";
   readonly exitCode: number;
 
   constructor(exitCode: number) {

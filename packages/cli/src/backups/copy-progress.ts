@@ -15,7 +15,7 @@ export class CopyProgress {
   readonly #verb: string;
   readonly #isPlain: boolean;
   readonly #line: Progress;
-  #saidAtMs: number;
+  #reportedAtMs: number;
 
   /** With `json`, plain lines are suppressed, because standard error must hold at most one JSON document. */
   constructor(context: CliContext, verb: string, json: boolean | undefined) {
@@ -23,15 +23,15 @@ export class CopyProgress {
     this.#verb = verb;
     this.#isPlain = context.errIsTerminal !== true && json !== true;
     this.#line = new Progress(context, verb, "MiB");
-    this.#saidAtMs = context.nowMs();
+    this.#reportedAtMs = context.nowMs();
   }
 
-  show(bytes: number, all: number): void {
-    this.#line.show({ done: bytes / MIB, part: bytes / all });
+  show(bytes: number, totalBytes: number): void {
+    this.#line.show({ done: bytes / MIB, part: bytes / totalBytes });
     const nowMs = this.#context.nowMs();
-    if (!this.#isPlain || nowMs - this.#saidAtMs < PLAIN_EVERY_MS) return;
-    this.#saidAtMs = nowMs;
-    const [done, total] = [bytes, all].map((each) => formatCount(each / MIB));
+    if (!this.#isPlain || nowMs - this.#reportedAtMs < PLAIN_EVERY_MS) return;
+    this.#reportedAtMs = nowMs;
+    const [done, total] = [bytes, totalBytes].map((each) => formatCount(each / MIB));
     this.#context.err(`${this.#verb} ${done} of ${total} MiB\n`);
   }
 

@@ -24,14 +24,14 @@ export async function readDirectory(
 ): ReturnType<typeof checkDirectory> {
   const { signal } = context;
   const progress = new Progress(context, verb, "%");
-  const found = checkDirectory(path, (part) => {
+  const result = checkDirectory(path, (part) => {
     // The check cannot be cancelled. After Ctrl-C it keeps reading until the process exits, which is soon.
     if (!signal.aborted) progress.show({ done: part * 100, part });
   });
   const interrupted = whenAborted(signal).then(() => {
     throw new KQueueyError("CANCELLED", "interrupted");
   });
-  return Promise.race([found, interrupted]).finally(() => progress.end());
+  return Promise.race([result, interrupted]).finally(() => progress.end());
 }
 
 /** Prints the result of verifying a data directory, and exits with code 2 if it is corrupt or unusable. */
@@ -40,47 +40,49 @@ export async function verifyDirectory(
   path: string,
   options: { readonly json: boolean | undefined },
 ): Promise<void> {
-  const found = await readDirectory(context, path, "checked");
-  if (found.kind === "read") {
-    const damaged = found.queues.filter((queue) => queue.damaged > 0);
-    const lines = damaged.length === 0 ? [wholeLine(path, found)] : damagedLines(path, damaged);
-    const { node, queues } = found;
+  const result = await readDirectory(context, path, "checked");
+  if (result.kind === "read") {
+    const damaged = result.queues.filter((queue) => queue.damaged > 0);
+    const lines =
+      damaged.length === 0 ? [intactLine(path, result)] : corruptionLines(path, damaged);
+    const { node, queues } = result;
     const json = { directory: path, node, isWhole: damaged.length === 0, queues };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
     if (damaged.length === 0) return;
   } else {
-    const problem = found.kind === "refused" ? refusalText(found.refusal) : found.failure.message;
-    const isNewer = found.kind === "failed" && found.failure.code === "newer-format";
-    const advice = found.kind === "refused" || isNewer ? [] : LOST_STATE;
-    const lines = [`${path} can't be used as it is: ${problem}`, ...advice];
+    const problem =
+      result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
+    const isNewer = result.kind === "failed" && result.failure.code === "newer-format";
+    const advice = result.kind === "refused" || isNewer ? [] : LOST_STATE_ADVICE;
+    const lines = [`${path} cannot be used: ${problem}`, ...advice];
     const json = { directory: path, isWhole: false, problem };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
   }
   throw new Finished(EXIT_CODE.usage);
 }
 
-function wholeLine(
+function intactLine(
   path: string,
   { node, queues }: { readonly node: number; readonly queues: readonly InspectedQueue[] },
 ): string {
   const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
-  const held = `${formatMessages(messages)} in ${countOf(queues.length, "queue")}`;
-  return `${path} is whole: node ${node} has ${held}, as far as its log goes`;
+  const contents = `${formatMessages(messages)} in ${countOf(queues.length, "queue")}`;
+  return `${path} is intact: node ${node} has ${contents} as of its last log entry`;
 }
 
-function damagedLines(path: string, queues: readonly InspectedQueue[]): readonly string[] {
+function corruptionLines(path: string, queues: readonly InspectedQueue[]): readonly string[] {
   return [
-    `${path} has lost bodies of messages:`,
+    `${path} has corrupt message bodies:`,
     ...queues.map(
       ({ name, messages, damaged }) =>
         `  queue ${name}: ${formatCount(damaged)} of ${formatMessages(messages)}`,
     ),
-    "Start the node while the others run: it fetches them from there. `kqueuey cluster lost` then names what no",
-    "node has. If there are no others, these messages are in a backup alone.",
+    "Start the node while the others are running: it repairs the bodies from its peers. `kqueuey cluster lost` then",
+    "lists the messages that no node has. Without other nodes, these messages can only be restored from a backup.",
   ];
 }
 
-const LOST_STATE = [
-  "Leave the directory as it is, and start the node while a majority of the others runs: it says that it lost its",
-  "memory, and gets everything anew from them. If there is no majority any more, restore the newest backup.",
+const LOST_STATE_ADVICE = [
+  "Leave the directory as it is and start the node while a quorum of the others is running: it reports that it lost",
+  "its state and copies all data from them. If there is no quorum any more, restore the latest backup.",
 ];

@@ -30,20 +30,20 @@ function fillDisk(): void {
   syncBuiltinESMExports();
 }
 
-test("a disk that was just formatted is an empty place", async () => {
+test("a freshly formatted disk with only lost+found counts as an empty repository", async () => {
   fs.mkdirSync(path.join(folder, "lost+found"));
   expect(await store.isEmpty()).toBe(true);
   await store.write("pieces/1", Buffer.from("one"));
   expect(await store.isEmpty()).toBe(false);
 });
 
-test("a place is still empty after its first file found no room", async () => {
+test("a repository is still empty after its first write fails on a full disk", async () => {
   fillDisk();
   await expect(store.write("first.json", Buffer.from("{}"))).rejects.toThrow("no space left");
   expect(await store.isEmpty()).toBe(true);
 });
 
-test("a piece is whole though another backup that wrote the same one broke off", async () => {
+test("a chunk stays intact when a concurrent backup fails while writing the same chunk", async () => {
   const bytes = Buffer.from("the same in both");
   vi.spyOn(promises, "rename").mockImplementationOnce(async (...args) => {
     fillDisk();
@@ -55,8 +55,8 @@ test("a piece is whole though another backup that wrote the same one broke off",
   expect(Buffer.from((await store.read("pieces/1")) ?? "").toString()).toBe(bytes.toString());
 });
 
-test("what could not be written is never taken for written", async () => {
+test("a write through a dangling symlink fails instead of reporting success", async () => {
   fs.symlinkSync(path.join(folder, "not mounted"), path.join(folder, "link"));
   const elsewhere = new FolderStore(path.join(folder, "link"));
-  await expect(elsewhere.write("first.json", Buffer.from("{}"))).rejects.toThrow("can't be used");
+  await expect(elsewhere.write("first.json", Buffer.from("{}"))).rejects.toThrow("cannot be used");
 });

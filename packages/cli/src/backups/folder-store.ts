@@ -7,7 +7,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, LOST_AND_FOUND, type StoredFile } from "@kqueuey/server";
 
 /** Suffix of a file that is still being written. */
-const UNFINISHED = ".part";
+const TEMPORARY_SUFFIX = ".part";
 
 /** Stores each file atomically: it is written under a temporary name, fsynced and then renamed. */
 export class FolderStore implements BackupStore {
@@ -19,13 +19,13 @@ export class FolderStore implements BackupStore {
 
   async isEmpty(): Promise<boolean> {
     const names = await this.#names("");
-    return names.every((name) => name === LOST_AND_FOUND || name.endsWith(UNFINISHED));
+    return names.every((name) => name === LOST_AND_FOUND || name.endsWith(TEMPORARY_SUFFIX));
   }
 
   async list(folder: string): Promise<readonly StoredFile[]> {
     const files: StoredFile[] = [];
     for (const name of await this.#names(folder)) {
-      const found = await this.#try(() => stat(join(this.where, folder, name)));
+      const found = await this.#ignoreMissing(() => stat(join(this.where, folder, name)));
       if (found?.isFile() !== true) continue;
       files.push({ name, bytes: found.size, changedAtMs: found.mtimeMs });
     }
@@ -33,45 +33,45 @@ export class FolderStore implements BackupStore {
   }
 
   read(name: string): Promise<Uint8Array | undefined> {
-    return this.#try(() => readFile(join(this.where, name)));
+    return this.#ignoreMissing(() => readFile(join(this.where, name)));
   }
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     const path = join(this.where, name);
     // The temporary name is unique, because a concurrent backup may write the same chunk and fail halfway.
-    const unfinished = `${path}.${randomBytes(4).toString("hex")}${UNFINISHED}`;
+    const temporaryPath = `${path}.${randomBytes(4).toString("hex")}${TEMPORARY_SUFFIX}`;
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      await writeDurably(unfinished, bytes);
-      await rename(unfinished, path);
+      await writeDurably(temporaryPath, bytes);
+      await rename(temporaryPath, path);
       await syncFolder(dirname(path));
     } catch (error) {
-      await rm(unfinished, { force: true }).catch(() => undefined);
-      throw this.#unusable(error);
+      await rm(temporaryPath, { force: true }).catch(() => undefined);
+      throw this.#toError(error);
     }
   }
 
   async remove(name: string): Promise<void> {
-    await this.#try(() => rm(join(this.where, name), { force: true }));
+    await this.#ignoreMissing(() => rm(join(this.where, name), { force: true }));
   }
 
   async #names(folder: string): Promise<readonly string[]> {
-    return (await this.#try(() => readdir(join(this.where, folder)))) ?? [];
+    return (await this.#ignoreMissing(() => readdir(join(this.where, folder)))) ?? [];
   }
 
   /** Runs a file operation. Returns undefined if the file does not exist. */
-  async #try<T>(run: () => Promise<T>): Promise<T | undefined> {
+  async #ignoreMissing<T>(run: () => Promise<T>): Promise<T | undefined> {
     try {
       return await run();
     } catch (error) {
       if (codeOf(error) === "ENOENT") return undefined;
-      throw this.#unusable(error);
+      throw this.#toError(error);
     }
   }
 
-  #unusable(error: unknown): KQueueyError {
+  #toError(error: unknown): KQueueyError {
     const text = error instanceof Error ? error.message : String(error);
-    return new KQueueyError("INVALID_ARGUMENT", `${this.where} can't be used: ${text}`);
+    return new KQueueyError("INVALID_ARGUMENT", `${this.where} cannot be used: ${text}`);
   }
 }
 

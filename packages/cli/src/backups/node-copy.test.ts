@@ -6,7 +6,7 @@ import { cliContext } from "../testing/command-line.ts";
 import { FakeCluster, fakeClient } from "../testing/fake-client.ts";
 import { CopiedCluster } from "./node-copy.ts";
 
-test("a backup whose place failed half-way begins anew at once, though one node alone can give it", async () => {
+test("after a repository failure the stream is closed, so that the only node can serve the retry at once", async () => {
   let isBusy = false;
   const node = createServer((_request, response) => {
     response.statusCode = isBusy ? 429 : 200;
@@ -28,17 +28,17 @@ test("a backup whose place failed half-way begins anew at once, though one node 
   const cluster = new FakeCluster();
   const about = { role: "leader", peerAddress: "", appliedIndex: 1, conditions: [] } as const;
   cluster.status = { ...cluster.status, nodes: [{ id: 1, clientUrl, healthy: true, ...about }] };
-  const said: string[] = [];
+  const warnings: string[] = [];
   const context = cliContext({
     connect: () => fakeClient(cluster),
-    err: (text) => said.push(text),
+    err: (text) => warnings.push(text),
   });
   const options = { endpoint: undefined, context: undefined, timeout: undefined, json: undefined };
-  let tries = 0;
+  let attempts = 0;
   await new CopiedCluster(context, options).copy(async ({ source }) => {
     await source[Symbol.asyncIterator]().next();
-    tries += 1;
-    if (tries === 1) throw new KQueueyError("UNAVAILABLE", "the store can't be used now");
+    attempts += 1;
+    if (attempts === 1) throw new KQueueyError("UNAVAILABLE", "the store can't be used now");
   });
-  expect(said).toEqual(["kqueuey: the store can't be used now; trying again\n"]);
+  expect(warnings).toEqual(["kqueuey: the store can't be used now; trying again\n"]);
 });

@@ -6,14 +6,14 @@ import { type ClusterOptions, identityFor, withClient } from "../cluster-command
 import type { CliContext } from "../context.ts";
 
 /** How many streams are started before the backup fails. */
-const TRIES = 6;
-const PAUSE_MS = 2_000;
+const ATTEMPTS_MAX = 6;
+const RETRY_DELAY_MS = 2_000;
 /** How long to wait while the nodes are busy serving other backups. */
 const BUSY_MS_MAX = 3_600_000;
 /** The HTTP status of a node that is already serving a backup. */
-const BUSY = 429;
+const BUSY_STATUS = 429;
 /** Timeout for recording a finished backup. A cluster that misses this one records the next. */
-const REMEMBER_MS = 10_000;
+const RECORD_TIMEOUT_MS = 10_000;
 
 /** A backup stream and the node that serves it. */
 export interface NodeCopy {
@@ -42,25 +42,25 @@ export class CopiedCluster {
    * Calls `run` with a backup stream that includes every write acknowledged before the call, and retries with a new
    * stream if the node breaks it off. Followers are tried before the leader, and `preferred` before other followers.
    */
-  async copy<T>(run: (copy: NodeCopy) => Promise<T>, preferred?: number): Promise<T> {
-    for (let tries = 1; ; tries++) {
+  async copy<T>(run: (withStream: NodeCopy) => Promise<T>, preferred?: number): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
       let failure: KQueueyError | undefined;
       const reading = new AbortController();
       try {
         const { node, body } = await this.#open(preferred, reading.signal);
-        const source = watched(body, (error) => {
+        const source = reportingFailure(body, (error) => {
           this.#failures.set(node, (this.#failures.get(node) ?? 0) + 1);
-          failure = lost(`node ${node} ended the copy: ${reasonOf(error)}`);
+          failure = unavailable(`node ${node} aborted the backup stream: ${reasonOf(error)}`);
         });
         return await run({ node, source });
       } catch (error) {
-        this.#checkWanted();
+        this.#throwIfCancelled();
         const why = failure ?? error;
         // Close the stream: a node waits for minutes on an unread stream and serves no other backup meanwhile.
         reading.abort();
-        const isOver = failure === undefined && !isUnavailable(error);
-        if (isOver || tries === TRIES) throw why;
-        this.#say(`${reasonOf(why)}; trying again`);
+        const isFatal = failure === undefined && !isUnavailable(error);
+        if (isFatal || attempt === ATTEMPTS_MAX) throw why;
+        this.#warn(`${reasonOf(why)}; trying again`);
         await this.#pause();
       }
     }
@@ -69,14 +69,14 @@ export class CopiedCluster {
   /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
   async remember(place: string, madeAtMs: number): Promise<void> {
     const headers = identityFor(this.#context, this.#options);
-    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(REMEMBER_MS)]);
+    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
     try {
       const [node] = this.#candidates(await this.#status(), undefined);
-      const said = new URLSearchParams({ place, madeAtMs: String(madeAtMs) });
-      const url = new URL(`/backup?${said}`, node?.clientUrl);
+      const query = new URLSearchParams({ place, madeAtMs: String(madeAtMs) });
+      const url = new URL(`/backup?${query}`, node?.clientUrl);
       await (await fetch(url, { method: "POST", headers, signal })).arrayBuffer();
     } catch {
-      this.#checkWanted();
+      this.#throwIfCancelled();
     }
   }
 
@@ -91,26 +91,27 @@ export class CopiedCluster {
     reading: AbortSignal,
   ): Promise<{ readonly node: number; readonly body: AsyncIterable<Uint8Array> }> {
     const signal = AbortSignal.any([this.#context.signal, reading]);
-    for (let waitedMs = 0; ; waitedMs += PAUSE_MS) {
+    for (let waitedMs = 0; ; waitedMs += RETRY_DELAY_MS) {
       const status = await this.#status();
       const from = Math.max(...status.nodes.map(({ appliedIndex }) => appliedIndex));
       for (const { id, clientUrl } of this.#candidates(status, preferred)) {
         const url = new URL(`/backup?from=${from}&keys=1`, clientUrl);
         const headers = identityFor(this.#context, this.#options);
         const response = await fetch(url, { headers, signal }).catch((error: unknown) => {
-          this.#checkWanted();
+          this.#throwIfCancelled();
           this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
-          throw lost(`${url.origin} can't be reached: ${reasonOf(error)}`);
+          throw unavailable(`${url.origin} is unreachable: ${reasonOf(error)}`);
         });
         if (response.ok && response.body !== null) return { node: id, body: response.body };
         const why = (await response.text()).trim();
-        if (response.status === BUSY) continue;
+        if (response.status === BUSY_STATUS) continue;
         this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
         const code = response.status === 401 ? "UNAUTHENTICATED" : "UNAVAILABLE";
-        throw new KQueueyError(code, `${url.origin} answered ${response.status}: ${why}`);
+        throw new KQueueyError(code, `${url.origin} returned HTTP ${response.status}: ${why}`);
       }
-      if (waitedMs >= BUSY_MS_MAX) throw lost("other backups are being made all the time");
-      if (waitedMs === 0) this.#say("another backup is being made: waiting for its end");
+      if (waitedMs >= BUSY_MS_MAX)
+        throw unavailable("timed out waiting for other backups to finish");
+      if (waitedMs === 0) this.#warn("another backup is in progress: waiting for it to finish");
       await this.#pause();
     }
   }
@@ -121,30 +122,30 @@ export class CopiedCluster {
     preferred: number | undefined,
   ): ClusterStatus["nodes"] {
     const healthy = nodes.filter((node) => node.healthy);
-    if (healthy.length === 0) throw lost("no node answers");
+    if (healthy.length === 0) throw unavailable("no node is reachable");
     const followers = healthy.filter(({ id }) => id !== leader);
     const rank = (id: number): number =>
       (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
     return (followers.length === 0 ? healthy : followers).sort((a, b) => rank(a.id) - rank(b.id));
   }
 
-  #checkWanted(): void {
+  #throwIfCancelled(): void {
     if (this.#context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
   }
 
-  #say(text: string): void {
+  #warn(text: string): void {
     // With --json, standard error must hold at most one JSON document.
     if (this.#options.json !== true) this.#context.err(`kqueuey: ${text}\n`);
   }
 
   async #pause(): Promise<void> {
     const { signal } = this.#context;
-    await sleep(PAUSE_MS, undefined, { signal }).catch(() => this.#checkWanted());
+    await sleep(RETRY_DELAY_MS, undefined, { signal }).catch(() => this.#throwIfCancelled());
   }
 }
 
 /** Passes a stream through and reports its failure, which the reader could otherwise mistake for corruption. */
-async function* watched(
+async function* reportingFailure(
   source: AsyncIterable<Uint8Array>,
   failed: (error: unknown) => void,
 ): AsyncGenerator<Uint8Array, void> {
@@ -160,7 +161,7 @@ function isUnavailable(error: unknown): boolean {
   return KQueueyError.is(error) && error.code === "UNAVAILABLE";
 }
 
-function lost(text: string): KQueueyError {
+function unavailable(text: string): KQueueyError {
   return new KQueueyError("UNAVAILABLE", text);
 }
 

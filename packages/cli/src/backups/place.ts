@@ -15,7 +15,7 @@ export interface PlaceOptions {
 export function addPlaceOptions(command: Command): Command {
   return command.option(
     "--s3-endpoint <url>",
-    "of s3://bucket/prefix: a store elsewhere than at Amazon (AWS_ENDPOINT_URL_S3)",
+    "endpoint of an S3-compatible store, for s3://bucket/prefix (AWS_ENDPOINT_URL_S3)",
   );
 }
 
@@ -37,7 +37,7 @@ export async function placeOf(
     return S3Store.open({ url: path, endpoint: s3Endpoint, signal: context.signal });
   }
   if (s3Endpoint !== undefined) {
-    const text = `--s3-endpoint is for a place such as s3://bucket/prefix, not for ${path}`;
+    const text = `--s3-endpoint requires a location such as s3://bucket/prefix, not ${path}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const found = statSync(path, { throwIfNoEntry: false });

@@ -11,36 +11,36 @@ beforeEach(() => {
   return () => vi.unstubAllEnvs();
 });
 
-const PIECE = Buffer.from("a piece of a backup");
+const CHUNK = Buffer.from("a piece of a backup");
 
 test.each<[string, RequestListener]>([
-  ["never comes", () => undefined],
+  ["never arrives", () => undefined],
   [
-    "stops half-way",
+    "stalls halfway",
     (_, response) => {
-      response.writeHead(200, { "content-length": PIECE.length });
-      response.write(PIECE.subarray(0, 5));
+      response.writeHead(200, { "content-length": CHUNK.length });
+      response.write(CHUNK.subarray(0, 5));
     },
   ],
   [
-    "breaks off",
+    "is cut off",
     (_, response) => {
-      response.writeHead(200, { "content-length": PIECE.length });
-      response.write(PIECE.subarray(0, 5), () => response.destroy());
+      response.writeHead(200, { "content-length": CHUNK.length });
+      response.write(CHUNK.subarray(0, 5), () => response.destroy());
     },
   ],
-])("a piece is asked for again when the store's answer %s", async (_, fail) => {
-  let asked = 0;
+])("a chunk download is retried when the response %s", async (_, fail) => {
+  let requests = 0;
   const bucket = await startHttpNode((request, response) => {
-    asked += 1;
-    if (asked === 1) fail(request, response);
-    else response.end(PIECE);
+    requests += 1;
+    if (requests === 1) fail(request, response);
+    else response.end(CHUNK);
   });
   onTestFinished(bucket.close);
   const { signal } = new AbortController();
   const options = { url: "s3://backups/orders", endpoint: bucket.url, signal, silenceMsMax: 300 };
   const store = await S3Store.open(options);
-  expect(Buffer.from((await store.read("piece")) ?? [])).toEqual(PIECE);
+  expect(Buffer.from((await store.read("piece")) ?? [])).toEqual(CHUNK);
   // On a busy machine the second response may time out too.
-  expect(asked).toBeGreaterThan(1);
+  expect(requests).toBeGreaterThan(1);
 });

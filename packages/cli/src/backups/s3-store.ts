@@ -13,12 +13,12 @@ import {
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { BackupStore, StoredFile } from "@kqueuey/server";
 
-const TRIES = 6;
+const ATTEMPTS_MAX = 6;
 const CONNECTION_TIMEOUT_MS = 5_000;
 /** A connection that is idle for this long is closed. */
-const SILENCE_MS_MAX = 60_000;
+const IDLE_TIMEOUT_MS = 60_000;
 /** The default region, for stores without regions and for S3 until the bucket's region is known. */
-const REGION = "us-east-1";
+const DEFAULT_REGION = "us-east-1";
 
 /** The location of the bucket and the limits of requests to it. */
 export interface S3Options {
@@ -42,7 +42,7 @@ export class S3Store implements BackupStore {
   private constructor(client: S3Client, { url, signal }: S3Options) {
     const [, bucket = "", prefix = ""] = S3_URL.exec(url) ?? [];
     if (bucket === "") {
-      const text = `${url} must be s3://bucket or s3://bucket/prefix, the bucket in small letters`;
+      const text = `${url} must be s3://bucket or s3://bucket/prefix, with a lower-case bucket name`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     this.where = url;
@@ -56,15 +56,15 @@ export class S3Store implements BackupStore {
     // The SDK's warning about old Node versions concerns those who upgrade the SDK, not our users.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const endpoint = options.endpoint ?? process.env["AWS_ENDPOINT_URL_S3"];
-    const region = await new S3Client({}).config.region().catch(() => REGION);
+    const region = await new S3Client({}).config.region().catch(() => DEFAULT_REGION);
     const client = new S3Client({
       region,
       followRegionRedirects: true,
-      maxAttempts: TRIES,
+      maxAttempts: ATTEMPTS_MAX,
       requestHandler: {
         connectionTimeout: CONNECTION_TIMEOUT_MS,
         // `requestTimeout` would only log a warning instead of failing the request.
-        socketTimeout: options.silenceMsMax ?? SILENCE_MS_MAX,
+        socketTimeout: options.silenceMsMax ?? IDLE_TIMEOUT_MS,
       },
       // Chunks carry their own digests, and other S3 implementations support fewer checksum algorithms.
       requestChecksumCalculation: "WHEN_REQUIRED",
@@ -77,7 +77,7 @@ export class S3Store implements BackupStore {
 
   async isEmpty(): Promise<boolean> {
     const input = { Bucket: this.#bucket, Prefix: this.#prefix, MaxKeys: 1 };
-    const found = await this.#try((options) =>
+    const found = await this.#request((options) =>
       this.#client.send(new ListObjectsV2Command(input), options),
     );
     return (found?.Contents ?? []).length === 0;
@@ -89,7 +89,7 @@ export class S3Store implements BackupStore {
     let from: string | undefined;
     do {
       const input = { Bucket: this.#bucket, Prefix: prefix, ContinuationToken: from };
-      const page = await this.#try((options) =>
+      const page = await this.#request((options) =>
         this.#client.send(new ListObjectsV2Command(input), options),
       );
       for (const { Key = "", Size = 0, LastModified } of page?.Contents ?? []) {
@@ -103,14 +103,14 @@ export class S3Store implements BackupStore {
 
   read(name: string): Promise<Uint8Array | undefined> {
     const command = new GetObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + name });
-    return this.#try(async (options) => {
-      for (let tries = 1; ; tries++) {
+    return this.#request(async (options) => {
+      for (let attempt = 1; ; attempt++) {
         const { Body } = await this.#client.send(command, options);
         try {
           return await Body?.transformToByteArray();
         } catch (error) {
           // The SDK retries only until the response begins, so a broken body must be retried here.
-          if (tries === TRIES || options.abortSignal.aborted) throw error;
+          if (attempt === ATTEMPTS_MAX || options.abortSignal.aborted) throw error;
         }
       }
     });
@@ -118,17 +118,17 @@ export class S3Store implements BackupStore {
 
   async write(name: string, bytes: Uint8Array): Promise<void> {
     const input = { Bucket: this.#bucket, Key: this.#prefix + name, Body: bytes };
-    await this.#try((options) => this.#client.send(new PutObjectCommand(input), options));
+    await this.#request((options) => this.#client.send(new PutObjectCommand(input), options));
   }
 
   async remove(name: string): Promise<void> {
     const command = new DeleteObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + name });
     // No abort signal: the repository lock must be removed even after Ctrl-C.
-    await this.#try(() => this.#client.send(command));
+    await this.#request(() => this.#client.send(command));
   }
 
   /** Runs a request and translates its errors. Returns undefined if the object does not exist. */
-  async #try<T>(
+  async #request<T>(
     run: (options: { readonly abortSignal: AbortSignal }) => Promise<T>,
   ): Promise<T | undefined> {
     try {
@@ -153,23 +153,24 @@ export class S3Store implements BackupStore {
       case "NoSuchBucket":
         return [
           "INVALID_ARGUMENT",
-          `there is no bucket ${this.#bucket}: make it, or correct its name`,
+          `bucket ${this.#bucket} does not exist: create it or correct its name`,
         ];
       case "CredentialsProviderError":
         return ["UNAUTHENTICATED", NO_CREDENTIALS];
       case "RequestTimeTooSkewed":
         return [
           "INVALID_ARGUMENT",
-          "this machine's clock is wrong by more than 15 minutes: set it",
+          "this machine's clock is off by more than 15 minutes: correct it",
         ];
       case "AccessDenied":
       case "Forbidden":
         return ["ACCESS_DENIED", DENIED];
       default:
-        if (isRefusal(error)) return ["UNAUTHENTICATED", "the store refuses the credentials:"];
+        if (isCredentialsError(error))
+          return ["UNAUTHENTICATED", "the store rejected the credentials:"];
         return error instanceof S3ServiceException && error.$fault === "client"
-          ? ["INVALID_ARGUMENT", "the store refuses it:"]
-          : ["UNAVAILABLE", "the store can't be used now:"];
+          ? ["INVALID_ARGUMENT", "the store rejected the request:"]
+          : ["UNAVAILABLE", "the store is unavailable:"];
     }
   }
 }
@@ -177,12 +178,12 @@ export class S3Store implements BackupStore {
 /** Bucket names follow the rules of host names. */
 const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/+(.*?))?\/*$/;
 const NO_CREDENTIALS =
-  "there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
+  "no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE";
 const DENIED =
-  "the credentials don't allow it: they need s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject there:";
+  "access denied; the credentials need s3:ListBucket, s3:GetObject, s3:PutObject and s3:DeleteObject:";
 
 /** Whether the error means unknown, expired or wrong credentials. Stores name such errors in many ways. */
-function isRefusal(error: unknown): boolean {
+function isCredentialsError(error: unknown): boolean {
   if (!(error instanceof S3ServiceException)) return false;
   const { httpStatusCode = 0 } = error.$metadata;
   return (

@@ -7,12 +7,12 @@ import { cliContext } from "../testing/command-line.ts";
 import { CopyProgress } from "./copy-progress.ts";
 import { openFile, readWhole, saveCopy, saving } from "./whole-file.ts";
 
-const COPY = fs.readFileSync(
+const BACKUP = fs.readFileSync(
   new URL("../../../server/testdata/backup-version-1.kq", import.meta.url),
 );
 const progress = new CopyProgress(cliContext(), "copied", true);
 
-test("every byte of a copy is written, though the disk takes a few at a time", async () => {
+test("every byte of a backup is written when the disk accepts only partial writes", async () => {
   const written: number[] = [];
   const target = {
     async write(bytes: Uint8Array, from: number) {
@@ -33,18 +33,18 @@ test("every byte of a copy is written, though the disk takes a few at a time", a
   ]);
 });
 
-test("a backup is whole though an earlier one into the same file was still being written", async () => {
+test("a backup stays intact when an earlier backup to the same file is still being written", async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-file-"));
   onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }));
   const file = path.join(folder, "orders.kq");
   async function* all(): AsyncGenerator<Uint8Array> {
-    yield COPY;
+    yield BACKUP;
   }
   async function* slow(): AsyncGenerator<Uint8Array> {
-    yield COPY.subarray(0, 5_000);
+    yield BACKUP.subarray(0, 5_000);
     await saveCopy(all(), file, progress);
     // Bytes of a different backup.
-    yield Buffer.alloc(COPY.length, 1);
+    yield Buffer.alloc(BACKUP.length, 1);
   }
   await expect(saveCopy(slow(), file, progress)).rejects.toThrow();
   expect(fs.readdirSync(folder)).toEqual(["orders.kq"]);

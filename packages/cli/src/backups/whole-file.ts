@@ -10,7 +10,7 @@ import { syncFolder } from "./folder-store.ts";
 /** Opens a backup file as a byte stream. */
 export function openFile(path: string): AsyncIterable<Uint8Array> {
   if (existsSync(path)) return createReadStream(path);
-  throw new KQueueyError("INVALID_ARGUMENT", `there is no ${path}`);
+  throw new KQueueyError("INVALID_ARGUMENT", `${path} does not exist`);
 }
 
 /** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */
@@ -19,31 +19,31 @@ export async function saveCopy(
   file: string,
   progress: CopyProgress,
 ): Promise<BackupHead> {
-  const unfinished = `${file}.part`;
+  const temporaryPath = `${file}.part`;
   // Remove what a killed backup left behind. A backup that is still writing there detects the replacement at its end.
-  await rm(unfinished, { force: true });
-  const target = await open(unfinished, "wx", 0o600);
+  await rm(temporaryPath, { force: true });
+  const target = await open(temporaryPath, "wx", 0o600);
   try {
     const head = await readWhole(saving(source, target), progress);
     await target.sync();
-    if (!(await isNamed(target, unfinished))) {
-      const text = `another backup into ${file} was begun meanwhile: give each a file of its own`;
+    if (!(await isSameFile(target, temporaryPath))) {
+      const text = `another backup to ${file} was started concurrently: use a separate file for each backup`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     await target.close();
-    await rename(unfinished, file);
+    await rename(temporaryPath, file);
     await syncFolder(dirname(file));
     return head;
   } catch (error) {
-    const isOwn = await isNamed(target, unfinished).catch(() => false);
+    const isOwn = await isSameFile(target, temporaryPath).catch(() => false);
     await target.close().catch(() => undefined);
-    if (isOwn) await rm(unfinished, { force: true });
+    if (isOwn) await rm(temporaryPath, { force: true });
     throw error;
   }
 }
 
 /** Whether `name` still refers to the open file. */
-async function isNamed(file: FileHandle, name: string): Promise<boolean> {
+async function isSameFile(file: FileHandle, name: string): Promise<boolean> {
   const [own, there] = await Promise.all([file.stat(), stat(name).catch(() => undefined)]);
   return own.ino === there?.ino;
 }
@@ -70,8 +70,8 @@ export async function readWhole(
   const reader = new BackupReader(source);
   const head = await reader.head();
   let bytes = 0;
-  for await (const piece of reader.pieces(head)) {
-    bytes += piece.bytes.length;
+  for await (const chunk of reader.pieces(head)) {
+    bytes += chunk.bytes.length;
     progress.show(bytes, head.bytes);
   }
   const keys = reader.keys();

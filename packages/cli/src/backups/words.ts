@@ -17,8 +17,8 @@ export function describeHead({ madeAtMs, bytes }: BackupHead): string {
 
 /** The contents and size of a backup in a repository, as a phrase. */
 export function describeSummary({ messages, queues, bytes, addedBytes }: BackupSummary): string {
-  const held = `${formatMessages(messages)} in ${countOf(queues, "queue")}`;
-  return `${held}, ${toMib(bytes)}, of which ${toMib(addedBytes)} are new`;
+  const contents = `${formatMessages(messages)} in ${countOf(queues, "queue")}`;
+  return `${contents}, ${toMib(bytes)}, of which ${toMib(addedBytes)} are new`;
 }
 
 /** Formats a size in MiB, or in KiB if it is below 1 MiB. */
@@ -28,6 +28,6 @@ export function toMib(bytes: number): string {
 }
 
 /** Formats a count with its noun: "1 queue", "2 queues". */
-export function countOf(count: number, what: string): string {
-  return `${formatCount(count)} ${what}${count === 1 ? "" : "s"}`;
+export function countOf(count: number, noun: string): string {
+  return `${formatCount(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

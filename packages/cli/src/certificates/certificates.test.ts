@@ -26,7 +26,7 @@ function certificateOf(node: number): X509Certificate {
   return new X509Certificate(readFileSync(join(folder, `node-${node}`, "tls.crt")));
 }
 
-test("each node gets one for its name and its hosts, signed by one authority", async () => {
+test("each node gets a certificate for its name and hosts, signed by one CA", async () => {
   const { code } = await setUp().run("certs", "--out", folder, "1=10.0.0.1,kq1.example.org", "2");
   expect(code).toBe(0);
   const authority = new X509Certificate(readFileSync(join(folder, "ca.crt")));
@@ -39,7 +39,7 @@ test("each node gets one for its name and its hosts, signed by one authority", a
   expect(statSync(join(folder, "node-1", "tls.key")).mode & 0o777).toBe(0o600);
 });
 
-test("a later call renews them under the same authority", async () => {
+test("a second run renews the certificates with the same CA", async () => {
   await setUp().run("certs", "--out", folder, "1");
   const before = readFileSync(join(folder, "ca.crt"), "utf8");
   const serial = certificateOf(1).serialNumber;
@@ -49,7 +49,7 @@ test("a later call renews them under the same authority", async () => {
   expect(existsSync(join(folder, "node-4", "tls.key"))).toBe(true);
 });
 
-test("none outlasts its authority, whose end no node would warn of", async () => {
+test("a node certificate never expires later than its CA", async () => {
   const nowMs = Date.now();
   const yearMs = 365 * 86_400_000;
   const authority = await makeAuthority("KQueuey", nowMs - 9 * yearMs);
@@ -58,14 +58,14 @@ test("none outlasts its authority, whose end no node would warn of", async () =>
   expect(ends[0]).toBe(ends[1]);
 });
 
-test("half an authority is not taken for none", async () => {
+test("a CA certificate without its key is an error, and no new CA is created", async () => {
   writeFileSync(join(folder, "ca.crt"), "x");
   const { code, err } = await setUp().run("certs", "--out", folder);
   expect([code, existsSync(join(folder, "node-1"))]).toEqual([2, false]);
   expect(err).toContain("ca.key is missing");
 });
 
-test("another authority's key signs nothing", async () => {
+test("a CA key that does not match the CA certificate signs nothing", async () => {
   await setUp().run("certs", "--out", folder, "1");
   const { serialNumber } = certificateOf(1);
   const other = join(folder, "other");
@@ -73,11 +73,11 @@ test("another authority's key signs nothing", async () => {
   copyFileSync(join(other, "ca.key"), join(folder, "ca.key"));
   const { code, err } = await setUp().run("certs", "--out", folder, "1");
   expect(code).toBe(2);
-  expect(err).toContain("ca.crt and ca.key are no pair");
+  expect(err).toContain("ca.crt and ca.key are not a matching pair");
   expect(certificateOf(1).serialNumber).toBe(serialNumber);
 });
 
-test("nodes and hosts are read as people write them", () => {
+test("node arguments accept spaces and bracketed IPv6 addresses, and reject malformed values", () => {
   expect(parseNodeNames(["3= [::1], db.example.org"])).toEqual([
     { id: 3, hosts: ["::1", "db.example.org"] },
   ]);

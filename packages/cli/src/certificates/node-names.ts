@@ -20,13 +20,15 @@ export function parseNodeNames(texts: readonly string[]): readonly NodeNames[] {
     const isId = /^\d{1,5}$/.test(id) && Number(id) >= 1 && Number(id) <= 65_535;
     const wrong = named.find((host) => isIP(host) === 0 && !HOST.test(host));
     if (!isId || wrong !== undefined) {
-      const what = isId ? `"${wrong}" is no host name or address` : `"${id}" is no node id`;
+      const what = isId
+        ? `"${wrong}" is not a host name or IP address`
+        : `"${id}" is not a node id`;
       throw new UsageError(`${what}: write 1=10.0.0.1,kq1.example.org, without ports`);
     }
     return { id: Number(id), hosts: named };
   });
   const ids = nodes.map(({ id }) => id);
   const twice = ids.find((id, at) => ids.indexOf(id) !== at);
-  if (twice !== undefined) throw new UsageError(`node ${twice} is named twice`);
+  if (twice !== undefined) throw new UsageError(`node ${twice} is listed twice`);
   return nodes;
 }

@@ -7,8 +7,10 @@ import { printOutcomes } from "./receipts.ts";
 export function addAck(parent: Command, context: CliContext): void {
   const command = parent
     .command("ack")
-    .summary("delete received messages: their work is done")
-    .description("Deletes received messages for good, by the receipts that `poll` printed.")
+    .summary("acknowledge received messages, which deletes them")
+    .description(
+      "Acknowledges messages by the receipts that `receive` printed. They are deleted permanently.",
+    )
     .argument("<queue>", "the queue")
     .argument("<receipts...>", "receipts");
   addClusterOptions(command, [

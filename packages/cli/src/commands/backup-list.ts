@@ -11,23 +11,23 @@ import { formatCount, renderTable } from "../render/table.ts";
 export function addBackups(program: Command, context: CliContext): void {
   const command = program
     .command("backups")
-    .summary("list the backups in a folder or a bucket")
+    .summary("list the backups in a folder or an S3 bucket")
     .description(
-      "Lists backups, oldest first: when each was made and of which cluster, how many messages it has, how " +
-        "large they are, and how much of that was new in the place.",
+      "Lists backups, oldest first, with their time, cluster, message count and size, and the " +
+        "amount of new data that each added to the repository.",
     )
-    .argument("<place>", "a folder or s3://bucket/prefix that `kqueuey backup` writes to")
+    .argument("<location>", "a backup repository: a folder or s3://bucket/prefix")
     .option("--json", "print JSON")
     .addHelpText("after", exampleText(["kqueuey backups /mnt/backups/"]));
   addPlaceOptions(command).action(
     async (path: string, options: PlaceOptions & { readonly json: boolean | undefined }) => {
-      const place = await placeOf(context, path, options);
-      if (place === undefined) {
-        const text = `${path} is no folder of backups; kqueuey verify checks a single file`;
+      const repository = await placeOf(context, path, options);
+      if (repository === undefined) {
+        const text = `${path} is not a backup repository; to check a single backup file, run kqueuey verify`;
         throw new KQueueyError("INVALID_ARGUMENT", text);
       }
-      const backups = await listBackups(place);
-      const text = backups.length === 0 ? `${path} holds no backup yet\n` : renderBackups(backups);
+      const backups = await listBackups(repository);
+      const text = backups.length === 0 ? `${path} contains no backups\n` : renderBackups(backups);
       print(context, options, { json: { backups }, text });
     },
   );
@@ -37,7 +37,7 @@ function renderBackups(backups: readonly BackupSummary[]): string {
   return renderTable(
     [
       { title: "backup" },
-      { title: "made" },
+      { title: "created" },
       { title: "cluster" },
       { title: "queues", align: "right" },
       { title: "messages", align: "right" },

@@ -18,14 +18,15 @@ interface Options {
 export function addRecover(program: Command, context: CliContext): void {
   program
     .command("recover")
-    .summary("save what a stopped node has when most others are lost for good")
+    .summary("export a stopped node's data after a permanent loss of quorum")
     .description(
-      "For a cluster whose majority will never come back. Without --to it says how far the node's log goes:\n" +
-        "run it on every node that is left, and take the one with the highest term, then entry. With --to it\n" +
-        "writes all that this node has into a copy, for `kqueuey restore`. The directory is not changed.",
+      "Disaster recovery for a cluster that has permanently lost its quorum. Without --to, prints " +
+        "the node's last log position: run it on every surviving node and choose the one with the " +
+        "highest term, then the highest entry. With --to, writes all of the node's data to a backup " +
+        "file for `kqueuey restore`. The data directory is not modified.",
     )
     .argument("<directory>", "the data directory of a stopped node")
-    .option("--to <file>", "write a copy there")
+    .option("--to <file>", "write a backup to this file")
     .option("--json", "print JSON")
     .addHelpText(
       "after",
@@ -49,14 +50,15 @@ async function recover(context: CliContext, directory: string, options: Options)
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
     `${formatMessages(messages)} in ${countOf(queues.length, "queue")}`,
   ];
-  if (damaged > 0) lines.push(`${formatMessages(damaged)} of them can't be read any more`);
+  if (damaged > 0)
+    lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);
   const { to, json } = options;
-  if (to === undefined) lines.push(...COMPARE);
+  if (to === undefined) lines.push(...COMPARE_ADVICE);
   else {
     const progress = new CopyProgress(context, "copied", json);
     const source = whileWanted(salvageCopy(salvage), context.signal);
     const head = await saveCopy(source, to, progress).finally(() => progress.end());
-    lines.push(`copied ${describeHead(head)} to ${to}`, ...AFTERWARDS);
+    lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
   }
   const about = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
   const file = to === undefined ? {} : { file: to };
@@ -65,20 +67,20 @@ async function recover(context: CliContext, directory: string, options: Options)
 
 async function inspect(context: CliContext, directory: string) {
   if (!isDataDirectory(directory)) {
-    const text = `${directory} is no data directory of a node: give its --storage-directory`;
+    const text = `${directory} is not a data directory: pass the node's --storage-directory`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  const found = await readDirectory(context, directory, "read");
-  if (found.kind === "read") return found;
-  const problem = found.kind === "refused" ? refusalText(found.refusal) : found.failure.message;
-  const text = `${directory} can't be read: ${problem}; take another node's, or the newest backup`;
+  const result = await readDirectory(context, directory, "read");
+  if (result.kind === "read") return result;
+  const problem = result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
+  const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;
   throw new KQueueyError("CONFIG_INVALID", text);
 }
 
-const COMPARE = [
-  "Look at every node that is left, and take the one with the highest term, then entry: `--to FILE` saves what it has.",
+const COMPARE_ADVICE = [
+  "Run this on every surviving node and choose the one with the highest term, then entry. `--to FILE` exports its data.",
 ];
 
-const AFTERWARDS = [
-  "Messages that only the lost nodes had are not in it. Make a new cluster of it: kqueuey restore --help",
+const RESTORE_ADVICE = [
+  "Messages that only the lost nodes had are not included. To create a new cluster from it: kqueuey restore --help",
 ];

@@ -23,19 +23,22 @@ interface RestoreOptions extends PlaceOptions {
 export function addRestore(program: Command, context: CliContext): void {
   const command = program
     .command("restore")
-    .summary("make a node of a new cluster from a copy")
+    .summary("restore a backup into a node of a new cluster")
     .description(
-      "Fills the empty directory of one node. Do so for every node of the new cluster, from the same " +
-        "copy and with the configuration that the node will have, then start them all. There may be more " +
-        "or fewer nodes than in the cluster that was copied. Fencing tokens go on above those given so far.",
+      "Restores a backup into one node's empty data directory. Run it for every node of the new " +
+        "cluster, with the same backup and that node's configuration, then start all nodes. The new " +
+        "cluster may have a different number of nodes than the original. Fencing tokens continue " +
+        "above those issued before.",
     )
-    .argument("<place>", "a copy, or a folder or s3://bucket/prefix of backups")
-    .option("--at <id>", "which of many backups, by the beginning of its id; the newest by default")
-    .addOption(new Option("-c, --config <path>", "the node's YAML file (KQUEUEY_CONFIG)"))
-    .option("--cluster-id <text>", "names the new cluster")
-    .option("--node-id <number>", "this node's number")
+    .argument("<location>", "a backup file, or a repository: a folder or s3://bucket/prefix")
+    .option("--at <id>", "the backup to restore, by a prefix of its id (default: the latest)")
+    .addOption(
+      new Option("-c, --config <path>", "the node's YAML configuration file (KQUEUEY_CONFIG)"),
+    )
+    .option("--cluster-id <text>", "id of the new cluster")
+    .option("--node-id <number>", "id of this node")
     .option("--peers <list>", "all nodes of the new cluster")
-    .option("--storage-directory <path>", "the node's directory")
+    .option("--storage-directory <path>", "the node's data directory")
     .option("--json", "print JSON")
     .addHelpText(
       "after",
@@ -48,34 +51,34 @@ export function addRestore(program: Command, context: CliContext): void {
   addPlaceOptions(command).action(async (path: string, options: RestoreOptions) => {
     const { json, at, s3Endpoint: _, ...flags } = options;
     const { config } = loadConfig({ flags, env: context.env, readFile: readText });
-    const { source, id } = await openCopy(context, path, options);
+    const { source, id } = await openBackup(context, path, options);
     const progress = new CopyProgress(context, "restored", json);
-    const wanted = whileWanted(source, context.signal);
-    const head = await restoreBackup(wanted, config, (bytes, { bytes: all }) =>
+    const stream = whileWanted(source, context.signal);
+    const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
       progress.show(bytes, all),
     ).finally(() => progress.end());
     const where = config.storageDirectory;
     const from = id === undefined ? "" : `backup ${id}, `;
-    const text = `made ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;
+    const text = `restored ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;
     const about = { ...headToJson(head), directory: where, ...(id === undefined ? {} : { id }) };
     print(context, { json }, { json: about, text });
   });
 }
 
-async function openCopy(
+async function openBackup(
   context: CliContext,
   path: string,
   options: RestoreOptions,
 ): Promise<{ readonly source: AsyncIterable<Uint8Array>; readonly id?: string }> {
   const { at } = options;
-  const place = await placeOf(context, path, options);
-  if (place !== undefined) {
-    const { id } = await findBackup(place, at);
-    return { source: readBackup(place, id), id };
+  const repository = await placeOf(context, path, options);
+  if (repository !== undefined) {
+    const { id } = await findBackup(repository, at);
+    return { source: readBackup(repository, id), id };
   }
   if (at === undefined) return { source: openFile(path) };
   throw new KQueueyError(
     "INVALID_ARGUMENT",
-    `${path} is a single copy: --at is for a place of many`,
+    `${path} is a single backup file: --at requires a backup repository`,
   );
 }

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { FolderStore } from "../backups/folder-store.ts";
 import { setUp } from "../testing/command-line.ts";
 
-const COPY = fileURLToPath(
+const BACKUP_FILE = fileURLToPath(
   new URL("../../../server/testdata/backup-version-1.kq", import.meta.url),
 );
 
@@ -18,11 +18,11 @@ function newFolder(): string {
   return folder;
 }
 
-async function newPlace(): Promise<string> {
+async function newRepository(): Promise<string> {
   const folder = newFolder();
   await backUpTo(new FolderStore(folder), {
     clusterId: "dev",
-    copy: (run) => run({ node: 1, source: fs.createReadStream(COPY) }),
+    copy: (run) => run({ node: 1, source: fs.createReadStream(BACKUP_FILE) }),
     signal: new AbortController().signal,
     progress: () => undefined,
   });
@@ -36,13 +36,13 @@ async function newDirectory(): Promise<string> {
 }
 
 test.each([
-  ["verify", "a copy", async () => COPY],
-  ["verify", "a place of many", newPlace],
+  ["verify", "a backup file", async () => BACKUP_FILE],
+  ["verify", "a repository", newRepository],
   ["verify", "a data directory", newDirectory],
   ["recover", "a data directory", newDirectory],
-])("%s of %s ends at Ctrl-C, however much there is to read", async (command, _, make) => {
+])("%s of %s exits with 130 on Ctrl-C", async (command, _, make) => {
   const t = setUp();
-  const place = await make();
+  const location = await make();
   t.stop.abort("SIGINT");
-  expect(await t.run(command, place)).toEqual({ code: 130, out: "", err: "" });
+  expect(await t.run(command, location)).toEqual({ code: 130, out: "", err: "" });
 });

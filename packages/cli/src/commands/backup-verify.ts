@@ -18,12 +18,15 @@ interface Options extends PlaceOptions {
 export function addVerify(program: Command, context: CliContext): void {
   const command = program
     .command("verify")
-    .summary("check copies, or the data directory of a stopped node")
+    .summary("check backups or a stopped node's data directory for corruption")
     .description(
-      "Reads everything and says what is wrong: the pieces of copies that `kqueuey backup` made, or the log, the " +
-        "queues and every message of a node that does not run. Changes nothing.",
+      "Reads all data and reports any corruption: the chunks of backups, or the write-ahead log, " +
+        "queues and messages of a stopped node. Nothing is modified.",
     )
-    .argument("<place>", "a copy, a folder or s3://bucket/prefix of backups, or a data directory")
+    .argument(
+      "<location>",
+      "a backup file, a repository (a folder or s3://bucket/prefix), or a data directory",
+    )
     .option("--json", "print JSON")
     .addHelpText(
       "after",
@@ -38,36 +41,36 @@ export function addVerify(program: Command, context: CliContext): void {
       await verifyDirectory(context, path, options);
       return;
     }
-    const place = await placeOf(context, path, options);
-    if (place !== undefined) {
-      await verifyPlace(context, place, options);
+    const repository = await placeOf(context, path, options);
+    if (repository !== undefined) {
+      await verifyPlace(context, repository, options);
       return;
     }
     const progress = new CopyProgress(context, "checked", options.json);
     const source = whileWanted(openFile(path), context.signal);
     const head = await readWhole(source, progress).finally(() => progress.end());
-    const text = `${path} is whole: ${describeHead(head)}\n`;
+    const text = `${path} is intact: ${describeHead(head)}\n`;
     print(context, options, { json: headToJson(head), text });
   });
 }
 
 async function verifyPlace(
   context: CliContext,
-  place: BackupStore,
+  repository: BackupStore,
   options: Options,
 ): Promise<void> {
   const progress = new CopyProgress(context, "checked", options.json);
-  const { whole, damaged, pieces } = await checkPlace(place, (bytes, all) => {
+  const { whole, damaged, pieces } = await checkPlace(repository, (bytes, all) => {
     if (context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     progress.show(bytes, all);
   }).finally(() => progress.end());
   const ids = whole.map(({ id }) => id);
-  const lines = [`${place.where}: ${countOf(whole.length, "backup")} whole`];
+  const lines = [`${repository.where}: ${countOf(whole.length, "backup")} intact`];
   if (damaged.length > 0) {
-    lines.push(`${countOf(damaged.length, "backup")} can't be restored: ${damaged.join(", ")}`);
-    for (const piece of pieces) lines.push(`  damaged or missing: pieces/${piece}`);
+    lines.push(`${countOf(damaged.length, "backup")} cannot be restored: ${damaged.join(", ")}`);
+    for (const chunk of pieces) lines.push(`  corrupt or missing: pieces/${chunk}`);
     lines.push(
-      "Remove the damaged files, and the next `kqueuey backup` writes anew what it needs of them.",
+      "Delete the corrupt files. The next `kqueuey backup` rewrites those that it still needs.",
     );
   }
   print(context, options, {

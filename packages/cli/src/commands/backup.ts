@@ -27,19 +27,20 @@ interface Options extends ClusterOptions, PlaceOptions {
 export function addBackup(program: Command, context: CliContext): void {
   const command = program
     .command("backup")
-    .summary("copy a running cluster into a file, a folder or a bucket")
+    .summary("back up a running cluster to a file, a folder or an S3 bucket")
     .description(
-      "Copies everything that the cluster holds at one moment: queues, messages, leases, delays. A node " +
-        "that doesn't lead makes the copy, if there is one. What was acknowledged before is in it. A folder, or " +
-        "a bucket of an S3 store, keeps many backups: each later one writes only what is new.",
+      "Takes a consistent point-in-time backup of queues, messages, leases and delays. It includes " +
+        "every write acknowledged before the command started. A follower serves the backup if one is " +
+        "available. A folder or an S3 bucket is a repository of incremental backups: each one stores " +
+        "only new data.",
     )
     .argument(
-      "<place>",
-      "a file, which is replaced once the copy is whole; a folder: backups/; or s3://bucket/prefix",
+      "<location>",
+      "a file, replaced once the backup is complete; a folder, such as backups/; or s3://bucket/prefix",
     )
     .option(
       "--retain <rule>",
-      "with many backups: remove this cluster's older backups, but for so many (24) or so long (30d)",
+      "in a repository, keep only this many backups of the cluster (24) or those of this period (30d)",
       parseRetain,
     );
   addPlaceOptions(command);
@@ -48,19 +49,19 @@ export function addBackup(program: Command, context: CliContext): void {
     "kqueuey backup s3://company-backups/queues --retain 30d",
     "kqueuey backup orders-$(date +%F).kq --endpoint https://10.0.0.1:9324",
   ]).action(async (path: string, options: Options) => {
-    stepBack();
-    const place = await placeOf(context, path, options);
-    if (place !== undefined) await backUpToPlace(context, place, options);
+    lowerPriority();
+    const repository = await placeOf(context, path, options);
+    if (repository !== undefined) await backUpToRepository(context, repository, options);
     else if (options.retain === undefined) await backUpToFile(context, path, options);
     else {
-      const text = `--retain is for a place of many backups: ${path}/ would be one`;
+      const text = `--retain requires a backup repository, such as the folder ${path}/`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
   });
 }
 
 /** Lowers this process's CPU priority, so that a node on the same machine is not slowed down. */
-function stepBack(): void {
+function lowerPriority(): void {
   try {
     setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
@@ -72,7 +73,9 @@ function stepBack(): void {
 function parseRetain(text: string): KeepRule {
   if (/^[1-9]\d{0,5}$/.test(text)) return { count: Number(text) };
   if (/^\d/.test(text) && /[a-z]$/.test(text)) return { ageMs: parseDuration(text) };
-  throw new InvalidArgumentError("It must be a number of backups, such as 24, or an age: 30d.");
+  throw new InvalidArgumentError(
+    "It must be a number of backups, such as 24, or an age, such as 30d.",
+  );
 }
 
 async function backUpToFile(context: CliContext, file: string, options: Options): Promise<void> {
@@ -86,32 +89,38 @@ async function backUpToFile(context: CliContext, file: string, options: Options)
   print(context, options, { json, text: `copied ${describeHead(head)} to ${file}\n` });
 }
 
-async function backUpToPlace(
+async function backUpToRepository(
   context: CliContext,
-  place: BackupStore,
+  repository: BackupStore,
   options: Options,
 ): Promise<void> {
   const cluster = new CopiedCluster(context, options);
   const clusterId = await cluster.name();
   const progress = new CopyProgress(context, "copied", options.json);
-  const summary = await backUpTo(place, {
+  const summary = await backUpTo(repository, {
     clusterId,
     copy: (run, preferred) => cluster.copy(run, preferred),
     signal: context.signal,
     progress: (bytes, all) => progress.show(bytes, all),
   }).finally(() => progress.end());
-  await cluster.remember(place.where, Date.parse(summary.madeAt));
+  await cluster.remember(repository.where, Date.parse(summary.madeAt));
   const { retain } = options;
-  const removed = retain === undefined ? undefined : await removeOld(place, retain, summary);
-  const said = `backup ${summary.id}: ${describeSummary(summary)}\n`;
-  const text = `${said}${removed === undefined ? "" : describeRemoval(removed)}`;
-  const json = { ...summary, place: place.where, ...(removed === undefined ? {} : { removed }) };
+  const removed = retain === undefined ? undefined : await removeOld(repository, retain, summary);
+  const summaryLine = `backup ${summary.id}: ${describeSummary(summary)}\n`;
+  const text = `${summaryLine}${removed === undefined ? "" : describeRemoval(removed)}`;
+  const json = {
+    ...summary,
+    place: repository.where,
+    ...(removed === undefined ? {} : { removed }),
+  };
   print(context, options, { json, text });
 }
 
 function describeRemoval({ backups, pieces, bytes, isPartial }: Removal): string {
   if (backups.length === 0 && pieces === 0) return "";
-  const later = isPartial ? "; another backup runs, so their space comes free after it" : "";
-  const freed = isPartial ? "" : `, ${toMib(bytes)} came free`;
+  const later = isPartial
+    ? "; their space will be freed later because another backup is running"
+    : "";
+  const freed = isPartial ? "" : `, freed ${toMib(bytes)}`;
   return `removed ${countOf(backups.length, "older backup")}${freed}${later}\n`;
 }

@@ -35,18 +35,19 @@ const EMPTY_RECEIVES_MAX = 15;
 export function addBench(parent: Command, context: CliContext): void {
   const command = parent
     .command("bench")
-    .summary("send, receive and delete messages as fast as the cluster does")
+    .summary("measure send, receive and acknowledge throughput")
     .description(
-      "Sends messages of random bytes, receives and deletes them at the same time, and prints rates " +
-        "and latencies of the calls. The queue is created, and deleted afterwards. One that exists is kept; it has " +
-        `to be empty, unless it is ${DEFAULT_QUEUE}, since its messages would be deleted.`,
+      "Sends messages of random bytes while receiving and acknowledging them, then prints " +
+        "throughput and latency. The queue is created and deleted afterwards. An existing queue is " +
+        `kept, but it must be empty, unless it is ${DEFAULT_QUEUE}, because its messages would be ` +
+        "deleted.",
     )
-    .option("--messages <count>", "how many", countParser(1, 1_000_000_000), 100_000)
-    .option("--size <bytes>", "bytes of a body: 1 to 1MiB", parseSize, 128)
-    .option("--batch <count>", "messages a call: 1 to 1000", countParser(1, 1_000), 100)
-    .option("--in-flight <count>", "calls of each kind at a time", countParser(1, 256), 16)
-    .option("--queue <queue>", "the queue: a new or an empty one", DEFAULT_QUEUE)
-    .option("--keep", "keep the queue");
+    .option("--messages <count>", "number of messages", countParser(1, 1_000_000_000), 100_000)
+    .option("--size <bytes>", "message body size: 1 to 1MiB", parseSize, 128)
+    .option("--batch <count>", "messages per call: 1 to 1000", countParser(1, 1_000), 100)
+    .option("--in-flight <count>", "concurrent calls of each kind", countParser(1, 256), 16)
+    .option("--queue <queue>", "the queue to use; it must be new or empty", DEFAULT_QUEUE)
+    .option("--keep", "do not delete the queue afterwards");
   addClusterOptions(command, [
     "kqueuey bench",
     "kqueuey bench --messages 1000000 --size 1KiB --batch 10",
@@ -75,7 +76,7 @@ interface Run {
 async function bench(context: CliContext, client: Client, options: Options): Promise<void> {
   const { created } = await client.createQueue(options.queue, { signal: context.signal });
   if (!created && options.queue !== DEFAULT_QUEUE) {
-    await refuseMessages(client, options.queue, context.signal);
+    await requireEmptyQueue(client, options.queue, context.signal);
   }
   const run: Run = {
     queue: client.queue(options.queue),
@@ -103,12 +104,16 @@ async function bench(context: CliContext, client: Client, options: Options): Pro
 }
 
 /** Throws unless the queue is empty, because the benchmark acknowledges every message that it receives. */
-async function refuseMessages(client: Client, queue: string, signal: AbortSignal): Promise<void> {
+async function requireEmptyQueue(
+  client: Client,
+  queue: string,
+  signal: AbortSignal,
+): Promise<void> {
   const { available, inFlight, delayed } = await client.describeQueue(queue, { signal });
   const count = available + inFlight + delayed;
   if (count === 0) return;
   const why = `queue ${queue} has ${formatMessages(count)}, which bench would delete`;
-  throw new KQueueyError("UNSAFE", `${why}: name a new or an empty queue, or leave out --queue`);
+  throw new KQueueyError("UNSAFE", `${why}: use a new or empty queue, or omit --queue`);
 }
 
 interface Times {
@@ -212,7 +217,7 @@ function report(context: CliContext, run: Run, times: Times): void {
       { title: "max ms", align: "right" },
     ],
     rows.map((row) => [
-      row.what,
+      row.what === "tombstone" ? "ack" : row.what,
       formatCount(row.messages),
       formatCount(row.messagesPerSecond),
       row.p50Ms.toFixed(1),
@@ -221,10 +226,12 @@ function report(context: CliContext, run: Run, times: Times): void {
     ]),
   );
   const seconds = times.totalSeconds.toFixed(1);
-  const head = `${formatCount(messages)} messages of ${size} bytes, ${batch} a call, in ${seconds} s\n\n`;
+  const head = `${formatCount(messages)} messages of ${size} bytes, ${batch} per call, in ${seconds} s\n\n`;
   const json = { messages, size, batch, seconds: times.totalSeconds, calls: rows };
   print(context, run.options, { json, text: `${head}${text}` });
   if (run.tombstoned >= messages) return;
-  context.err(`kqueuey: ${formatMessages(messages - run.tombstoned)} did not come back\n`);
+  context.err(
+    `kqueuey: ${formatMessages(messages - run.tombstoned)} sent but not received and acknowledged\n`,
+  );
   throw new Finished(EXIT_CODE.refused);
 }

@@ -16,25 +16,25 @@ interface Options {
 
 const DAYS_MAX = 3_650;
 const NO_PAIR =
-  "ca.crt and ca.key are no pair that `kqueuey certs` made: put the right ones back, or choose an empty directory " +
-  "with --out";
+  "ca.crt and ca.key are not a matching pair from `kqueuey certs`: restore the original files, " +
+  "or choose an empty directory with --out";
 
 export function addCerts(program: Command, context: CliContext): void {
   program
     .command("certs")
-    .summary("make certificates for a cluster's nodes")
+    .summary("create TLS certificates for a cluster's nodes")
     .description(
-      "Makes a directory for each node with the certificate that it shows to clients and to the other\n" +
-        "nodes. They are signed by an authority of the cluster's own, ca.crt, which is made at the first\n" +
-        "call: a later one renews certificates, or makes those of more nodes. Keep ca.key to yourself.",
+      "Creates one directory per node with the certificate that it presents to clients and peers. " +
+        "The first run also creates a private CA, ca.crt, which signs them. Later runs reuse that CA " +
+        "to renew certificates or to add nodes. Keep ca.key secret.",
     )
-    .argument("[nodes...]", "each node's id, with the hosts by which it is reached", [
+    .argument("[nodes...]", "node ids, each optionally with its host names and addresses", [
       "1",
       "2",
       "3",
     ])
-    .option("--out <path>", "where the directories go", "certs")
-    .option("--days <count>", "how long they are good for", daysOf, 730)
+    .option("--out <path>", "output directory", "certs")
+    .option("--days <count>", "validity period in days", parseDays, 730)
     .option("--json", "print JSON")
     .addHelpText(
       "after",
@@ -54,7 +54,7 @@ export function addCerts(program: Command, context: CliContext): void {
       const authority = readAuthority(out) ?? (await makeAuthority("KQueuey", nowMs));
       if (!isAuthority(authority)) throw new UsageError(`${out}: ${NO_PAIR}`);
       writePair(out, { certificate: "ca.crt", key: "ca.key" }, authority);
-      const made: {
+      const created: {
         readonly node: number;
         readonly directory: string;
         readonly names: string[];
@@ -66,14 +66,16 @@ export function addCerts(program: Command, context: CliContext): void {
         const pair = await certify(authority, names, { nowMs, days });
         write(join(directory, "ca.crt"), authority.certificate);
         writePair(directory, { certificate: "tls.crt", key: "tls.key" }, pair);
-        made.push({ node: id, directory, names });
+        created.push({ node: id, directory, names });
       }
-      const lines = made.map(({ directory, names }) => `made ${directory} for ${names.join(", ")}`);
-      print(context, options, { json: made, text: `${lines.join("\n")}\n` });
+      const lines = created.map(
+        ({ directory, names }) => `created ${directory} for ${names.join(", ")}`,
+      );
+      print(context, options, { json: created, text: `${lines.join("\n")}\n` });
     });
 }
 
-function daysOf(text: string): number {
+function parseDays(text: string): number {
   const days = /^\d{1,4}$/.test(text) ? Number(text) : 0;
   if (days >= 1 && days <= DAYS_MAX) return days;
   throw new InvalidArgumentError(`It must be a whole number from 1 to ${DAYS_MAX}.`);
@@ -86,7 +88,7 @@ function readAuthority(out: string): KeyPair | undefined {
   if (!existsSync(certificate) || !existsSync(key)) {
     const missing = existsSync(key) ? certificate : key;
     throw new UsageError(
-      `${missing} is missing: put it back, or choose an empty directory with --out`,
+      `${missing} is missing: restore it, or choose an empty directory with --out`,
     );
   }
   return { certificate: readFileSync(certificate, "utf8"), key: readFileSync(key, "utf8") };

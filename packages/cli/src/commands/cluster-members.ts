@@ -19,20 +19,20 @@ interface InviteOptions extends ClusterOptions {
   readonly follow?: boolean;
 }
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 /** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
-const LATE_MS = 10_000;
+const JOIN_GRACE_MS = 10_000;
 
 export function addClusterInvite(parent: Command, context: CliContext): void {
   const command = parent
     .command("invite")
-    .summary("add a node: prints what to run on its machine")
+    .summary("add a node: prints the command to run on its machine")
     .description(
-      "Makes a token with which one new node may join. It copies the data, then becomes a voter by itself; " +
-        "nothing has to be restarted, and clients go on.",
+      "Creates a token that lets one new node join. The node copies the data and is then promoted " +
+        "to a voter automatically. No restart is needed, and clients are not interrupted.",
     )
     .addOption(expiry())
-    .option("--follow", "stay until the new node votes, and show how it catches up");
+    .option("--follow", "wait until the new node is a voter, and show its progress");
   addClusterOptions(command, [
     "kqueuey cluster invite",
     "kqueuey cluster invite --expires 1d",
@@ -42,14 +42,14 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
 export function addClusterReplace(parent: Command, context: CliContext): void {
   const command = parent
     .command("replace")
-    .summary("put a new node in the place of one that is dead or to go")
+    .summary("replace a failed or retiring node")
     .description(
-      "Prints what to run on the new machine. When it joins, the old node is removed for good; until then nothing " +
-        "changes. The old node may be dead already.",
+      "Prints the command to run on the new machine. When the new node joins, the old node is " +
+        "removed permanently; until then nothing changes. The old node may already be down.",
     )
-    .argument("<node>", "the number of the node to replace: see kqueuey cluster nodes", node)
+    .argument("<node>", "id of the node to replace (see kqueuey cluster nodes)", node)
     .addOption(expiry())
-    .option("--follow", "stay until the new node votes, and show how it catches up");
+    .option("--follow", "wait until the new node is a voter, and show its progress");
   addClusterOptions(command, ["kqueuey cluster replace 3"]).action(
     (replaced: number, options: InviteOptions) => invite(context, options, replaced),
   );
@@ -58,13 +58,13 @@ export function addClusterReplace(parent: Command, context: CliContext): void {
 export function addClusterRemove(parent: Command, context: CliContext): void {
   const command = parent
     .command("remove")
-    .summary("take a node out of the cluster for good")
+    .summary("remove a node from the cluster permanently")
     .description(
-      "Removes a node that runs or is dead. It is refused where the nodes that are left and answer would be " +
-        "no majority. The node stops by itself, and its number is given to nobody again.",
+      "Removes a running or failed node. The request is rejected if the remaining reachable nodes " +
+        "would not form a quorum. The node shuts itself down, and its id is never reused.",
     )
-    .argument("<node>", "its number: see kqueuey cluster nodes", node)
-    .option("--dry-run", "say what would come of it, and change nothing");
+    .argument("<node>", "node id (see kqueuey cluster nodes)", node)
+    .option("--dry-run", "show the effect without changing anything");
   addClusterOptions(command, [
     "kqueuey cluster remove 5 --dry-run",
     "kqueuey cluster remove 5",
@@ -76,20 +76,21 @@ export function addClusterRemove(parent: Command, context: CliContext): void {
 export function addClusterDrain(parent: Command, context: CliContext): void {
   const command = parent
     .command("drain")
-    .summary("keep clients and leadership away from a node, before work on its machine")
+    .summary("move clients and leadership off a node before maintenance")
     .description(
-      "Another node leads, and load balancers hear by /readyz to send clients elsewhere. The node goes on " +
-        "holding data and voting until it is stopped.",
+      "Transfers leadership away from the node and makes its /readyz return 503, so that load " +
+        "balancers route clients elsewhere. The node keeps replicating and voting until it is " +
+        "stopped.",
     )
-    .argument("<node>", "its number: see kqueuey cluster nodes", node)
-    .option("--undo", "let it serve and lead again");
+    .argument("<node>", "node id (see kqueuey cluster nodes)", node)
+    .option("--undo", "return the node to service");
   addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
     async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
       const undo = options.undo === true;
       await askMembers(context, options, { action: "drain", node: drained, undo });
       const next = undo
-        ? `node ${drained} serves again`
-        : `node ${drained} is drained: stop it when you like, and end this with --undo`;
+        ? `node ${drained} is back in service`
+        : `node ${drained} is drained and can be stopped; --undo returns it to service`;
       print(context, options, { json: { node: drained, drained: !undo }, text: `${next}\n` });
     },
   );
@@ -98,13 +99,15 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
 export function addClusterTransfer(parent: Command, context: CliContext): void {
   const command = parent
     .command("transfer")
-    .summary("have another node lead")
-    .description("Hands leadership to a voter that has caught up. Clients follow by themselves.")
-    .argument("<node>", "the number of the node that is to lead: see kqueuey cluster nodes", node);
+    .summary("transfer leadership to another node")
+    .description(
+      "Transfers leadership to a voter that has caught up. Clients follow automatically.",
+    )
+    .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
   addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(
     async (to: number, options: ClusterOptions) => {
       await askMembers(context, options, { action: "transfer", node: to });
-      print(context, options, { json: { leader: to }, text: `node ${to} leads\n` });
+      print(context, options, { json: { leader: to }, text: `node ${to} is the leader\n` });
     },
   );
 }
@@ -112,24 +115,25 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
 export function addClusterUpgrade(parent: Command, context: CliContext): void {
   const command = parent
     .command("upgrade")
-    .summary("let all nodes use what their new version has, once every node runs it")
+    .summary("raise the feature level after all nodes are upgraded")
     .description(
-      "Raises the cluster's level of features. Until then every node can go back to the program of before; " +
-        "afterwards those that don't know the level refuse to start, and say so.",
+      "Raises the cluster's feature level, which completes a rolling upgrade. Until then, every " +
+        "node can be rolled back to the previous version. Afterwards, a version that does not support " +
+        "the level refuses to start.",
     );
   addClusterOptions(command, ["kqueuey cluster upgrade"]).action(
     async (options: ClusterOptions) => {
       const { level } = await askMembers(context, options, { action: "upgrade" });
       print(context, options, {
         json: { level },
-        text: `the cluster has level ${String(level)}\n`,
+        text: `the cluster is at feature level ${String(level)}\n`,
       });
     },
   );
 }
 
 function expiry(): Option {
-  return new Option("--expires <time>", "how long the token is good")
+  return new Option("--expires <time>", "how long the token is valid")
     .argParser(parseDuration)
     .default(3_600_000, "1h");
 }
@@ -140,16 +144,16 @@ async function invite(
   replaces: number | undefined,
 ): Promise<void> {
   const { nodes } = await listNodes(context, options);
-  const order = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
-  const { token, nodeId, endsMs } = await askMembers(context, options, order);
+  const request = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
+  const { token, nodeId, endsMs } = await askMembers(context, options, request);
   const ends = formatTime(Number(endsMs));
   // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
   const newcomer = { program, token: String(token), id: Number(nodeId), replaces };
   const { command, notes } = joinCommand(nodes, newcomer);
-  const place = replaces === undefined ? "" : ` in the place of node ${replaces}`;
-  const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${place}:`;
-  const last = `Then see it catch up: ${program} cluster nodes`;
+  const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
+  const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${replacement}:`;
+  const last = `Then watch it catch up: ${program} cluster nodes`;
   const text = `${[first, command, ...notes, last].join("\n\n")}\n`;
   const json = {
     node: nodeId,
@@ -174,31 +178,31 @@ async function waitForVoter(
   id: number,
 ): Promise<void> {
   const isTerminal = context.errIsTerminal === true;
-  const lateMs = context.nowMs() + options.expires + LATE_MS;
-  let told = "";
-  const tell = (step: string, rest = ""): void => {
+  const deadlineMs = context.nowMs() + options.expires + JOIN_GRACE_MS;
+  let lastStep = "";
+  const report = (step: string, rest = ""): void => {
     // A terminal gets one line that is updated on every poll; a log gets each step once.
     if (isTerminal) context.err(`${CLEAR_LINE}${cutToScreen(context, step + rest)}`);
-    else if (step !== told) context.err(`${step}\n`);
-    told = step;
+    else if (step !== lastStep) context.err(`${step}\n`);
+    lastStep = step;
   };
   for (;;) {
     const { nodes } = await listNodes(context, options);
     const node = nodes.find((each) => each.id === id);
-    if (node === undefined && context.nowMs() > lateMs) {
-      const next = "make another with kqueuey cluster invite";
-      const text = `the invitation has run out, and node ${id} did not join: ${next}`;
+    if (node === undefined && context.nowMs() > deadlineMs) {
+      const next = "create another with kqueuey cluster invite";
+      const text = `the invitation expired before node ${id} joined: ${next}`;
       throw new KQueueyError("ACCESS_DENIED", text);
     }
-    if (node === undefined) tell(`waiting for node ${id} to join`);
+    if (node === undefined) report(`waiting for node ${id} to join`);
     else if (node.role === "joining") {
-      tell(`node ${id} copies the data`, `: ${formatCount(node.behind)} entries to go`);
+      report(`node ${id} is catching up`, `: ${formatCount(node.behind)} entries behind`);
     } else {
-      tell(`node ${id} votes`);
+      report(`node ${id} is a voter`);
       if (isTerminal) context.err("\n");
       return;
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     context.signal.throwIfAborted();
   }
 }
@@ -233,11 +237,13 @@ function joinCommand(
   ];
   const notes = isLocal
     ? []
-    : ["HOST is the new machine's address, as the other nodes and the clients reach it."];
+    : ["Replace HOST with the address at which peers and clients reach the new machine."];
   const zone = emptiestZone(nodes, replaces);
   if (zone !== undefined) {
     lines.push(`--zone ${zone}`);
-    notes.push(`Zone ${zone} has the fewest nodes; say another one if the machine stands there.`);
+    notes.push(
+      `Zone ${zone} has the fewest nodes. Change --zone if the machine is in another zone.`,
+    );
   }
   return { command: `  ${lines.join(" \\\n    ")}`, notes };
 }
@@ -265,8 +271,8 @@ async function remove(
   removed: number,
 ): Promise<void> {
   const dryRun = options.dryRun === true;
-  const answer = await askMembers(context, options, { action: "remove", node: removed, dryRun });
-  const { votersAfter, mayFailAfter, risk } = answer;
+  const response = await askMembers(context, options, { action: "remove", node: removed, dryRun });
+  const { votersAfter, mayFailAfter, risk } = response;
   const voters = votersAfter === 1 ? "one voter is" : `${String(votersAfter)} voters are`;
   const tolerance =
     mayFailAfter === 0 ? "none of them may fail" : `${String(mayFailAfter)} of them may fail`;

@@ -8,10 +8,10 @@ import { formatCount, renderTable } from "../render/table.ts";
 export function addClusterNodes(parent: Command, context: CliContext): void {
   const command = parent
     .command("nodes")
-    .summary("show the nodes as the leader sees them")
+    .summary("list the members with their roles and replication lag")
     .description(
-      "Shows who belongs to the cluster, who votes, and how many entries of the log each lacks. A joining node " +
-        "becomes a voter by itself as soon as it has caught up.",
+      "Lists the members as the leader sees them: which ones vote, and how many log entries each is " +
+        "behind. A joining node is promoted to a voter automatically once it has caught up.",
     );
   addClusterOptions(command, [
     "kqueuey cluster nodes",
@@ -27,7 +27,7 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
 
 /** The hint that all nodes support a higher feature level than the cluster uses. */
 export function adviceOnLevel(level: number, next: number): string {
-  return `\nlevel ${level} of ${next}: every node's version has more, kqueuey cluster upgrade lets them use it\n`;
+  return `\nfeature level ${level}; all nodes support level ${next}: run kqueuey cluster upgrade to enable it\n`;
 }
 
 /** Renders the members as a table. */

@@ -14,13 +14,13 @@ interface Options extends ClusterOptions {
 export function addClusterSecure(parent: Command, context: CliContext): void {
   const command = parent
     .command("secure")
-    .summary("ask everybody for an access key from now on")
+    .summary("enable authentication with access keys")
     .description(
-      "Closes an open cluster: makes the administrator's access key, shows its secret once, and from then on no node\n" +
-        "answers whoever shows no key. Nothing has to be restarted. Give clients keys before (`kqueuey key create`):\n" +
-        "a key that is shown without need does no harm.",
+      "Creates the administrator's access key, prints its secret once, and makes every node reject " +
+        "requests without a valid access key. No restart is needed. Roll out keys to clients first " +
+        "(`kqueuey key create`): credentials are ignored until authentication is enabled.",
     )
-    .option("--key <name>", "the administrator's key", "admin");
+    .option("--key <name>", "name of the administrator's access key", "admin");
   addClusterOptions(command, [
     "kqueuey cluster secure",
     "kqueuey cluster secure --key ops --json",
@@ -29,26 +29,27 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     // the operator would be locked out.
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
     const body = { id: options.key, secret };
-    const ifLost = ifLostFor(options.key, secret);
-    const order = { method: "POST", path: "secure", body, ifLost } as const;
-    const key = await askAccess(context, options, order);
-    const isClear = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
-    const text = `This cluster asks everybody for an access key now, on every node.\n\n${renderNewKey(key)}\n${NEXT}${isClear ? IN_CLEAR : ""}`;
+    const ifLost = lostResponseAdvice(options.key, secret);
+    const request = { method: "POST", path: "secure", body, ifLost } as const;
+    const key = await askAccess(context, options, request);
+    const isPlaintext = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
+    const text = `Authentication is now required on every node.\n\n${renderNewKey(key)}\n${NEXT_STEP}${isPlaintext ? PLAINTEXT_WARNING : ""}`;
     print(context, options, { json: key, text });
   });
 }
 
 const SECRET_BYTES = 30;
 
-function ifLostFor(id: string, secret: string): string {
+function lostResponseAdvice(id: string, secret: string): string {
   return (
-    `if the cluster asks for keys now, this is its administrator's: KQUEUEY_ACCESS_KEY=${id}:${secret}. Should it be ` +
-    "refused, the node is older than this command: add a key to its accessKeysFile, with auth: all, and start it again"
+    "if authentication is now enabled, the administrator's access key is " +
+    `KQUEUEY_ACCESS_KEY=${id}:${secret}. If that key is rejected, the node is older than this ` +
+    "command: add a key to its accessKeysFile, set auth: all, and restart it"
   );
 }
 
-const NEXT = `Applications should have keys of their own, which may do less:
+const NEXT_STEP = `Give each application its own access key with limited rights:
   kqueuey key create shop --allow "send:orders-*"
 `;
-const IN_CLEAR = `Keys come in clear text unless the nodes have certificates: see \`kqueuey certs\`.
+const PLAINTEXT_WARNING = `Access keys are sent in plaintext unless the nodes use TLS: see \`kqueuey certs\`.
 `;

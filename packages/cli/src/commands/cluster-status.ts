@@ -21,12 +21,15 @@ interface Options extends ClusterOptions {
 export function addClusterStatus(parent: Command, context: CliContext): void {
   const command = parent
     .command("status")
-    .summary("show who is there and who leads")
+    .summary("show the leader and the health of each node")
     .description(
-      "Shows the cluster's nodes, who leads and how far each is. A table on a terminal; JSON with " +
-        "--json, and wherever the output is no terminal.",
+      "Shows the cluster's nodes, the leader and each node's applied index. Prints a table on a " +
+        "terminal, and JSON with --json or when the output is redirected.",
     )
-    .option("--check", `end with ${EXIT_CODE.unavailable} unless one leads and all are healthy`);
+    .option(
+      "--check",
+      `exit with ${EXIT_CODE.unavailable} unless there is a leader and all nodes are healthy`,
+    );
   addClusterOptions(command, [
     "kqueuey cluster status",
     "kqueuey cluster status --json | jq .leader",
@@ -41,16 +44,16 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
   const json = options.json === true || !context.outIsTerminal;
   const advice = json ? "" : await levelAdvice(context, options);
   print(context, { json }, { json: statusToJson(status), text: renderStatus(status) + advice });
-  const isWell = status.leader !== undefined && status.nodes.every(({ healthy }) => healthy);
-  if (options.check === true && !isWell) throw new Finished(EXIT_CODE.unavailable);
+  const isHealthy = status.leader !== undefined && status.nodes.every(({ healthy }) => healthy);
+  if (options.check === true && !isHealthy) throw new Finished(EXIT_CODE.unavailable);
 }
 
 /**
  * Returns the upgrade hint if one applies. Errors are ignored, because the caller may lack the right to list members.
  */
 async function levelAdvice(context: CliContext, options: Options): Promise<string> {
-  const known = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
-  return known?.next === undefined ? "" : adviceOnLevel(known.level, known.next);
+  const members = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
+  return members?.next === undefined ? "" : adviceOnLevel(members.level, members.next);
 }
 
 function statusToJson(status: ClusterStatus): Record<string, unknown> {
@@ -73,7 +76,8 @@ function statusToJson(status: ClusterStatus): Record<string, unknown> {
 }
 
 function renderStatus(status: ClusterStatus): string {
-  const leads = status.leader === undefined ? "nobody leads" : `node ${status.leader} leads`;
+  const leaderText =
+    status.leader === undefined ? "no leader" : `node ${status.leader} is the leader`;
   const table = renderTable(
     [
       { title: "node", align: "right" },
@@ -95,6 +99,6 @@ function renderStatus(status: ClusterStatus): string {
     ]),
   );
   const paused = status.pausedQueues.map((name) => `paused queue: ${name}\n`).join("");
-  const head = `cluster ${status.clusterId}, term ${status.term}, ${leads}`;
+  const head = `cluster ${status.clusterId}, term ${status.term}, ${leaderText}`;
   return `${head}\n\n${table}${paused === "" ? "" : `\n${paused}`}`;
 }

@@ -29,10 +29,10 @@ export function addCompletion(
   const shell = (): Argument => new Argument("<shell>", "the shell").choices(SHELLS);
   program
     .command("completion")
-    .summary("print what makes a shell complete commands and queues")
+    .summary("print a shell completion script")
     .description(
-      "Prints a script that has the shell complete commands, options, contexts, and the names of queues when a cluster " +
-        "answers quickly. Load it where the shell starts, such as in ~/.bashrc.",
+      "Prints a script that completes commands, options, contexts and, if the cluster responds " +
+        "quickly, queue names. Load it from your shell's startup file, such as ~/.bashrc.",
     )
     .addArgument(shell())
     .addHelpText(
@@ -56,13 +56,16 @@ export function addCompletion(
         context.out(`${FILES}\n`);
         return;
       }
-      const candidates = [...completion.candidates, ...(await named(context, completion, words))];
+      const candidates = [
+        ...completion.candidates,
+        ...(await nameCandidates(context, completion, words)),
+      ];
       const current = words.at(-1) ?? "";
       context.out(candidates.map((each) => `${renderCandidate(name, each, current)}\n`).join(""));
     });
 }
 
-async function named(
+async function nameCandidates(
   context: CliContext,
   { names, before, begin }: Completion,
   words: readonly string[],

@@ -14,7 +14,10 @@ export interface ConfirmOptions extends ClusterOptions {
 
 /** Adds `--yes` to a command. */
 export function addYesOption(command: Command): Command {
-  return command.option("-y, --yes", "don't ask; nobody is asked in a script or a pipe either");
+  return command.option(
+    "-y, --yes",
+    "skip the confirmation prompt; scripts and pipes are never prompted",
+  );
 }
 
 /** Prompts an interactive user, and exits with code 130 unless the user answers yes. */

@@ -18,7 +18,7 @@ interface JsonOption {
 export function addContext(program: Command, context: CliContext): void {
   const parent = program
     .command("context")
-    .summary("name clusters, and say which one commands go to")
+    .summary("manage named clusters and select the default")
     .addHelpText(
       "after",
       exampleText([
@@ -33,19 +33,24 @@ export function addContext(program: Command, context: CliContext): void {
   addRemove(parent, context);
 }
 
-function finish(command: Command, examples: readonly string[]): Command {
+function addJsonAndExamples(command: Command, examples: readonly string[]): Command {
   return command.option("--json", "print JSON").addHelpText("after", exampleText(examples));
 }
 
 function addList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")
-    .summary("list the contexts, and say where commands go from here")
-    .description("Lists the contexts, and says to which cluster commands go from here, and why.");
-  finish(command, ["kqueuey context list", "kqueuey context list --json | jq -r .here.because"]);
+    .summary("list the contexts and show which cluster is targeted")
+    .description(
+      "Lists the contexts, and shows which cluster commands target from this directory and why.",
+    );
+  addJsonAndExamples(command, [
+    "kqueuey context list",
+    "kqueuey context list --json | jq -r .here.because",
+  ]);
   command.action((options: JsonOption) => {
     const { current, contexts } = readContexts(context);
-    const here = targetHere(context);
+    const here = currentTarget(context);
     const file = contextsPath(context) ?? null;
     const list = [...contexts].map(([name, endpoints]) => ({ name, endpoints }));
     const rows = list.map(({ name, endpoints }) => [
@@ -66,7 +71,7 @@ function addList(parent: Command, context: CliContext): void {
  * Resolves the current target. A usage error is returned as a value, because the user may be listing contexts to debug
  * it.
  */
-function targetHere(context: CliContext): Target | { readonly error: string } {
+function currentTarget(context: CliContext): Target | { readonly error: string } {
   try {
     return targetOf(context, { endpoint: undefined, context: undefined });
   } catch (error) {
@@ -75,7 +80,7 @@ function targetHere(context: CliContext): Target | { readonly error: string } {
   }
 }
 
-function describe(target: ReturnType<typeof targetHere>): string {
+function describe(target: ReturnType<typeof currentTarget>): string {
   if ("error" in target) return `commands from here fail: ${target.error}`;
   const { endpoints, context, because } = target;
   const where = context === undefined ? endpoints.join(",") : `context ${context}`;
@@ -95,7 +100,7 @@ function readAccessKey(context: CliContext, file: string): AccessKey {
     text = decodeText(context.readFile(file));
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`${file} can't be read: ${why}`);
+    throw new UsageError(`${file} cannot be read: ${why}`);
   }
   return parseAccessKey(file, text);
 }
@@ -103,24 +108,23 @@ function readAccessKey(context: CliContext, file: string): AccessKey {
 function addAdd(parent: Command, context: CliContext): void {
   const command = parent
     .command("add")
-    .summary("name a cluster, or change what a name means")
-    .description("Gives a cluster a name. A name that was there gets the new addresses.")
-    .argument("<name>", "letters, digits, points, hyphens and underscores", parseName)
+    .summary("add a context or change its addresses")
+    .description(
+      "Saves a cluster's addresses under a name. An existing context gets the new addresses.",
+    )
+    .argument("<name>", "letters, digits, dots, hyphens and underscores", parseName)
     .addOption(
-      new Option("-e, --endpoint <addresses>", "client addresses, with commas between")
+      new Option("-e, --endpoint <addresses>", "comma-separated client addresses")
         .argParser(parseEndpoints)
         .makeOptionMandatory(),
     )
     .option(
       "--access-key-file <file>",
-      "a file with the cluster's access key, ID:SECRET, which is kept with the name",
+      "a file with the cluster's access key as ID:SECRET, which is saved in the context",
     )
-    .option(
-      "--keep-access-key",
-      "all addresses are new, and still of the cluster that the key is for",
-    )
-    .option("--use", "have commands go there from now on");
-  finish(command, [
+    .option("--keep-access-key", "keep the saved access key although all addresses are new")
+    .option("--use", "make it the default context");
+  addJsonAndExamples(command, [
     "kqueuey context add prod --endpoint 10.0.0.1:9324,10.0.0.2:9324",
     "kqueuey context add local --endpoint 127.0.0.1:9324 --use",
   ]);
@@ -131,15 +135,15 @@ function addAdd(parent: Command, context: CliContext): void {
     const accessKeys = new Map(saved.accessKeys);
     if (file !== undefined) accessKeys.set(name, readAccessKey(context, file));
     else if (accessKeys.has(name) && options.keepAccessKey !== true) {
-      refuseStrangers(name, before, options.endpoint);
+      requireKnownAddress(name, before, options.endpoint);
     }
     const contexts = new Map(saved.contexts).set(name, options.endpoint);
     const current = options.use === true ? name : saved.current;
     writeContexts(context, { current, contexts, accessKeys });
-    const was = before === undefined ? "" : `, which was ${before.join(",")}`;
+    const was = before === undefined ? "" : ` (previously ${before.join(",")})`;
     const text = `${before === undefined ? "added" : "changed"} context ${name}${was}\n`;
     print(context, options, { json: { context: name, endpoints: options.endpoint }, text });
-    if (options.use === true) warnIfElsewhere(context, name);
+    if (options.use === true) warnIfOverridden(context, name);
   });
 }
 
@@ -147,7 +151,7 @@ function addAdd(parent: Command, context: CliContext): void {
  * Throws if all addresses are new, so that a saved secret is never sent to a different cluster by accident. A cluster
  * that merely grew keeps at least one known address.
  */
-function refuseStrangers(
+function requireKnownAddress(
   name: string,
   before: readonly string[] = [],
   after: readonly string[],
@@ -155,9 +159,9 @@ function refuseStrangers(
   const known = new Set(before.map(plainAddress));
   if (after.some((address) => known.has(plainAddress(address)))) return;
   throw new UsageError(
-    `${name} has an access key, and none of these addresses was its own: say --keep-access-key if they are of the ` +
-      "same cluster, or give the key of the other one with --access-key-file " +
-      `(if it has none: \`kqueuey context remove ${name}\` first)`,
+    `context ${name} has an access key, and all of these addresses are new: pass ` +
+      "--keep-access-key if it is the same cluster, or pass the other cluster's key with " +
+      `--access-key-file (if it has none, run \`kqueuey context remove ${name}\` first)`,
   );
 }
 
@@ -169,11 +173,13 @@ function plainAddress(address: string): string {
 function addUse(parent: Command, context: CliContext): void {
   const command = parent
     .command("use")
-    .summary("have commands go to a context's cluster")
-    .description("Has commands go to this context's cluster unless something nearer names another.")
-    .argument("[name]", "the context")
-    .option("--none", "use none any more");
-  finish(command, ["kqueuey context use prod", "kqueuey context use --none"]);
+    .summary("set the default context")
+    .description(
+      "Sets the default context. Flags, environment variables and a `kqueuey dev` running in the current folder take precedence.",
+    )
+    .argument("[name]", "context name")
+    .option("--none", "clear the default context");
+  addJsonAndExamples(command, ["kqueuey context use prod", "kqueuey context use --none"]);
   command.action((name: string | undefined, options: JsonOption & { readonly none?: boolean }) => {
     if ((name === undefined) !== (options.none === true)) {
       throw new UsageError("give the name of a context, or --none");
@@ -183,23 +189,23 @@ function addUse(parent: Command, context: CliContext): void {
     writeContexts(context, { ...saved, current: name });
     const text = name === undefined ? "no context is in use\n" : `using context ${name}\n`;
     print(context, options, { json: { current: name ?? null }, text });
-    if (name !== undefined) warnIfElsewhere(context, name);
+    if (name !== undefined) warnIfOverridden(context, name);
   });
 }
 
 /** Warns if a setting with higher precedence overrides the context that the user just selected. */
-function warnIfElsewhere(context: CliContext, name: string): void {
-  const here = targetHere(context);
+function warnIfOverridden(context: CliContext, name: string): void {
+  const here = currentTarget(context);
   if ("error" in here || here.context !== name) context.err(`kqueuey: but ${describe(here)}\n`);
 }
 
 function addRemove(parent: Command, context: CliContext): void {
   const command = parent
     .command("remove")
-    .summary("forget a context; its cluster stays as it is")
-    .description("Forgets a context. Its cluster stays as it is.")
-    .argument("<name>", "the context");
-  finish(command, ["kqueuey context remove prod"]);
+    .summary("remove a context")
+    .description("Removes a context. The cluster itself is not affected.")
+    .argument("<name>", "context name");
+  addJsonAndExamples(command, ["kqueuey context remove prod"]);
   command.action((name: string, options: JsonOption) => {
     const saved = readContexts(context);
     savedEndpoints(saved, name);
@@ -216,6 +222,6 @@ function addRemove(parent: Command, context: CliContext): void {
 function parseName(text: string): string {
   if (/^[\w][\w.-]{0,79}$/.test(text)) return text;
   throw new InvalidArgumentError(
-    "It must be 1 to 80 letters, digits, points, hyphens and underscores, such as prod.",
+    "It must be 1 to 80 letters, digits, dots, hyphens and underscores, such as prod.",
   );
 }

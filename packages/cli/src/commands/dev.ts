@@ -22,27 +22,38 @@ export function addDev(parent: Command, context: CliContext): void {
   const port = countParser(PORT_MIN, PORT_MAX);
   parent
     .command("dev")
-    .summary("run a cluster of three nodes on this machine, to try things")
+    .summary("run a local three-node cluster for development")
     .description(
-      "Runs a cluster on this machine: one process a node, data and logs under --data-dir, what runs " +
-        "in its dev.json. Ctrl-C stops all nodes; the next `kqueuey dev` finds the data again.",
+      "Runs a cluster on this machine, one process per node. Data, logs and dev.json, which lists " +
+        "the running nodes, are kept under --data-dir. Ctrl-C stops all nodes; the next `kqueuey dev` " +
+        "reuses the data.",
     )
-    .option("--fresh", "begin empty: delete the nodes' data first")
-    .option("--data-dir <path>", "where data, logs and dev.json go", DEV_FOLDER)
+    .option("--fresh", "delete the nodes' data before starting")
+    .option("--data-dir <path>", "directory for data, logs and dev.json", DEV_FOLDER)
     .addOption(
-      new Option("--port <port>", "the first port of all: node 1 takes it and the next one")
+      new Option("--port <port>", "client port of node 1; its peer port is the next one")
         .argParser(port)
         .conflicts(["clientPortBase", "peerPortBase"]),
     )
-    .option("--client-port-base <port>", "client port of node 1; the next has 10 more", port, 9_324)
-    .option("--peer-port-base <port>", "peer port of node 1; the next has 10 more", port, 9_325)
-    .option("--nodes <count>", "how many nodes: 1 to 9", countParser(1, 9), 3)
+    .option(
+      "--client-port-base <port>",
+      "client port of node 1; each further node adds 10",
+      port,
+      9_324,
+    )
+    .option(
+      "--peer-port-base <port>",
+      "peer port of node 1; each further node adds 10",
+      port,
+      9_325,
+    )
+    .option("--nodes <count>", "number of nodes: 1 to 9", countParser(1, 9), 3)
     .addOption(
-      new Option("--log-level <level>", "how much the nodes' logs say")
+      new Option("--log-level <level>", "log level of the nodes")
         .choices(["error", "warn", "info", "debug"])
         .default("info"),
     )
-    .option("--json", "print what runs as JSON, as dev.json has it")
+    .option("--json", "print the running nodes as JSON, as in dev.json")
     .addHelpText(
       "after",
       exampleText([
@@ -54,8 +65,8 @@ export function addDev(parent: Command, context: CliContext): void {
     .action((options: Options) => {
       const { dataDir, fresh, port: first, json } = options;
       const ports = first === undefined ? {} : { clientPortBase: first, peerPortBase: first + 1 };
-      const founders = planDev({ ...options, ...ports }, resolve(dataDir));
-      const plan = fresh === true ? founders : withChanges(founders, options.logLevel);
+      const initialPlan = planDev({ ...options, ...ports }, resolve(dataDir));
+      const plan = fresh === true ? initialPlan : withChanges(initialPlan, options.logLevel);
       return runDev(context, plan, { fresh: fresh === true, dataDir, json: json === true });
     });
 }

@@ -12,21 +12,27 @@ interface Options extends ClusterOptions {
   readonly limit: number;
 }
 
-type Figures = QueueFiguresPage["queues"][number];
+type QueueRow = QueueFiguresPage["queues"][number];
 
-const PAGE = 1_000;
+const PAGE_SIZE = 1_000;
 const REASON_LENGTH = 60;
 
 export function addDlqList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")
-    .summary("show dead letters, and why they failed")
+    .summary("list dead letters and their failure reasons")
     .description(
-      "Without a queue: which queues have dead letters, and how many. With one: its dead letters by reason, and the " +
-        "first of them. Nothing is taken.",
+      "Without a queue, lists the queues that have a dead-letter queue, with its message count. " +
+        "With a queue, lists its first dead letters and counts them by reason. No message is " +
+        "consumed.",
     )
     .argument("[queue]", "a queue that has a dead-letter queue")
-    .option("--limit <count>", "messages at most: 1 to 1000", countParser(1, PAGE), 100);
+    .option(
+      "--limit <count>",
+      "maximum number of messages: 1 to 1000",
+      countParser(1, PAGE_SIZE),
+      100,
+    );
   addClusterOptions(command, [
     "kqueuey dlq list",
     "kqueuey dlq list orders",
@@ -35,7 +41,7 @@ export function addDlqList(parent: Command, context: CliContext): void {
     await withClient(context, options, (client) =>
       queue === undefined
         ? listQueues(context, client, options)
-        : listLetters(context, client, { queue, options }),
+        : listDeadLetters(context, client, { queue, options }),
     );
   });
 }
@@ -55,11 +61,11 @@ async function listQueues(
   });
   const text =
     rows.length === 0
-      ? "no queue has a dead-letter queue: `kqueuey queue set QUEUE --dead-letter-queue …` gives it one\n"
+      ? "no queue has a dead-letter queue; set one with `kqueuey queue set QUEUE --dead-letter-queue …`\n"
       : renderTable(
           [
             { title: "queue" },
-            { title: "dead letters in" },
+            { title: "dead-letter queue" },
             { title: "messages", align: "right" },
             { title: "oldest", align: "right" },
           ],
@@ -74,16 +80,23 @@ async function listQueues(
 }
 
 /** Returns the statistics of every queue that the caller may see. */
-export async function allFigures(client: Client, signal: AbortSignal): Promise<readonly Figures[]> {
-  const all: Figures[] = [];
+export async function allFigures(
+  client: Client,
+  signal: AbortSignal,
+): Promise<readonly QueueRow[]> {
+  const all: QueueRow[] = [];
   for (;;) {
-    const { queues } = await client.listQueueFigures({ offset: all.length, limit: PAGE, signal });
+    const { queues } = await client.listQueueFigures({
+      offset: all.length,
+      limit: PAGE_SIZE,
+      signal,
+    });
     all.push(...queues);
-    if (queues.length < PAGE) return all;
+    if (queues.length < PAGE_SIZE) return all;
   }
 }
 
-async function listLetters(
+async function listDeadLetters(
   context: CliContext,
   client: Client,
   { queue, options }: { readonly queue: string; readonly options: Options },
@@ -95,11 +108,19 @@ async function listLetters(
     bodyBytes: undefined,
     signal: context.signal,
   });
-  const { messages, nextAfter, queue: place } = page;
+  const { messages, nextAfter, queue: deadLetterQueue } = page;
   const reasons = countReasons(messages);
-  const json = { queue: place, reasons, messages: messages.map(messageToJson), nextAfter };
+  const json = {
+    queue: deadLetterQueue,
+    reasons,
+    messages: messages.map(messageToJson),
+    nextAfter,
+  };
   const isAll = nextAfter === undefined;
-  print(context, options, { json, text: renderLetters(place, { messages, reasons, isAll }) });
+  print(context, options, {
+    json,
+    text: renderDeadLetters(deadLetterQueue, { messages, reasons, isAll }),
+  });
 }
 
 interface Reason {
@@ -125,7 +146,7 @@ function reasonOf({ lastFailure, attributes, receiveCount }: PeekedMessage): str
   return `received ${receiveCount === 1 ? "once" : `${receiveCount} times`} without success`;
 }
 
-function renderLetters(
+function renderDeadLetters(
   queue: string,
   letters: {
     readonly messages: readonly PeekedMessage[];
@@ -155,8 +176,8 @@ function renderLetters(
       bodyLine(message),
     ]),
   );
-  const more = isAll ? "" : "\nthere are more: --limit shows up to 1000\n";
-  return `${formatMessages(messages.length)} in ${queue}, none taken\n\n${summary}\n${table}${more}`;
+  const more = isAll ? "" : "\nthere are more messages: --limit shows up to 1000\n";
+  return `${formatMessages(messages.length)} in ${queue}, none consumed\n\n${summary}\n${table}${more}`;
 }
 
 function shortened(text: string): string {

@@ -10,25 +10,25 @@ import { addMoveOptions, type RedriveOptions, redrive } from "./queue-redrive.ts
 export function addDlqRedrive(parent: Command, context: CliContext): void {
   const command = parent
     .command("redrive")
-    .summary("give a queue's dead letters back to it")
+    .summary("move dead letters back to their source queue")
     .description(
-      "Moves the dead letters of a queue back to where they came from, in the background, and shows how far it is. " +
-        "What they failed at should be mended first: they are received anew.",
+      "Moves a queue's dead letters back to their source queue in the background and shows the " +
+        "progress. Fix the cause of the failures first, because the messages are redelivered.",
     )
-    .argument("<queue>", "the queue, or the dead-letter queue itself");
+    .argument("<queue>", "the source queue or its dead-letter queue");
   addClusterOptions(addMoveOptions(command), [
     "kqueuey dlq redrive orders",
     "kqueuey dlq redrive orders --rate 10 --follow",
   ]).action(async (queue: string, options: RedriveOptions) => {
-    const place = await withClient(context, options, (client) =>
-      lettersOf(client, queue, { ...options, signal: context.signal }),
+    const source = await withClient(context, options, (client) =>
+      deadLetterQueueOf(client, queue, { ...options, signal: context.signal }),
     );
-    await redrive(context, place, options);
+    await redrive(context, source, options);
   });
 }
 
 /** Returns the dead-letter queue to move messages from. */
-async function lettersOf(
+async function deadLetterQueueOf(
   client: Client,
   queue: string,
   { to, signal }: Pick<RedriveOptions, "to"> & { readonly signal: AbortSignal },
@@ -40,7 +40,7 @@ async function lettersOf(
   const all = await allFigures(client, signal);
   if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;
   throw new UsageError(
-    `queue ${queue} has no dead-letter queue and is none; to move all its messages: ` +
+    `queue ${queue} neither has nor is a dead-letter queue; to move all its messages, run ` +
       `\`kqueuey queue redrive ${queue} --to ${to}\``,
   );
 }

@@ -16,18 +16,18 @@ import { EXIT_CODE } from "../exit-code.ts";
 import { visible } from "../render/table.ts";
 
 /** Timeout for fetching the cluster status, and again for checking the nodes. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
-const CLOCKS_APART_MS = 2_500;
+const CLOCK_SKEW_MAX_MS = 2_500;
 
 export function addDoctor(parent: Command, context: CliContext): void {
   const command = parent
     .command("doctor")
-    .summary("find what is wrong with a cluster, and say what to do")
+    .summary("diagnose cluster problems and suggest fixes")
     .description(
-      "Looks at every node from here: who leads, what nodes say of themselves, how fast they answer, their clocks, " +
-        `disks, certificates and versions. Ends with ${EXIT_CODE.refused} when something should be mended, and with ` +
-        `${EXIT_CODE.unavailable} when something doesn't work.`,
+      "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
+        `and version. Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
+        `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
   addClusterOptions(command, [
     "kqueuey doctor",
@@ -38,11 +38,11 @@ export function addDoctor(parent: Command, context: CliContext): void {
 async function examine(context: CliContext, options: ClusterOptions): Promise<void> {
   const status = await withClient(
     context,
-    { ...options, timeout: options.timeout ?? PATIENCE_MS },
+    { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     (client) => client.clusterStatus({ signal: context.signal }),
   );
   const identity = identityFor(context, options);
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(PATIENCE_MS)]);
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
@@ -65,29 +65,34 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   const down = nodes.filter(({ healthy }) => !healthy).map(({ id }) => id);
   const findings: Finding[] = [];
   if (leader === undefined) {
-    const next = "start the nodes that are down: more than half of them must run";
-    findings.push({ level: "act", where, what: "no node leads, so nothing is stored", next });
-  } else findings.push({ level: "fine", where, what: `node ${leader} leads` });
+    const next = "start the nodes that are down: a quorum needs more than half of them";
+    findings.push({ level: "act", where, what: "no leader: writes are rejected", next });
+  } else findings.push({ level: "fine", where, what: `node ${leader} is the leader` });
   if (down.length > 0) {
-    const what = `no news from ${down.length === 1 ? "node" : "nodes"} ${down.join(", ")}`;
+    const what = `${down.length === 1 ? "node" : "nodes"} ${down.join(", ")} ${down.length === 1 ? "is" : "are"} unreachable`;
     const next = "start it, or see `kqueuey cluster replace --help` if its disk is gone";
     findings.push({ level: "act", where, what, next });
   }
   const clocks = checks.flatMap(({ clockMs }) => clockMs ?? []);
-  const apartMs = clocks.length === 0 ? 0 : Math.max(...clocks) - Math.min(...clocks);
-  if (apartMs > CLOCKS_APART_MS) {
-    const what = `the nodes' clocks are ${Math.round(apartMs / 1_000)} s apart`;
+  const skewMs = clocks.length === 0 ? 0 : Math.max(...clocks) - Math.min(...clocks);
+  if (skewMs > CLOCK_SKEW_MAX_MS) {
+    const what = `the nodes' clocks are ${Math.round(skewMs / 1_000)} s apart`;
     const next =
-      "have NTP (chrony, systemd-timesyncd) keep them: signatures and times shown depend on it";
+      "synchronise them with NTP (chrony, systemd-timesyncd): request signatures and timestamps depend on it";
     findings.push({ level: "look", where, what, next });
   }
   const versions = [...new Set(checks.flatMap(({ version }) => version ?? []))].sort();
   if (versions.length > 1) {
     const what = `nodes run different versions: ${versions.join(", ")}`;
-    findings.push({ level: "look", where, what, next: "bring the others up to date, one by one" });
+    findings.push({
+      level: "look",
+      where,
+      what,
+      next: "finish the rolling upgrade, one node at a time",
+    });
   }
   if (pausedQueues.length > 0) {
-    const what = `receives get nothing from paused queues: ${pausedQueues.join(", ")}`;
+    const what = `paused queues deliver no messages: ${pausedQueues.join(", ")}`;
     const next = `kqueuey queue resume ${pausedQueues[0] ?? ""}`;
     findings.push({ level: "look", where, what, next });
   }
@@ -106,7 +111,10 @@ function renderFindings(findings: readonly Finding[]): string {
     const line = `${MARKS[level]}  ${where.padEnd(width)}  ${visible(what)}\n`;
     return next === undefined ? line : `${line}${" ".repeat(width + 8)}next: ${visible(next)}\n`;
   });
-  const wrong = findings.filter(({ level }) => level !== "fine").length;
-  const end = wrong === 0 ? "all is well" : `${wrong} ${wrong === 1 ? "thing" : "things"} to mend`;
+  const problems = findings.filter(({ level }) => level !== "fine").length;
+  const end =
+    problems === 0
+      ? "no problems found"
+      : `${problems} ${problems === 1 ? "problem" : "problems"} found`;
   return `${lines.join("")}\n${end}\n`;
 }

@@ -12,11 +12,11 @@ interface Options extends ClusterOptions {
 export function addExtend(parent: Command, context: CliContext): void {
   const command = parent
     .command("extend")
-    .summary("keep received messages for longer")
-    .description("Moves the deadlines of received messages: their leases last this long from now.")
+    .summary("extend the leases of received messages")
+    .description("Sets the visibility timeout of received messages to the given time from now.")
     .argument("<queue>", "the queue")
     .argument("<receipts...>", "receipts")
-    .requiredOption("--for <time>", "how long from now: 0 to 12h", parseDuration);
+    .requiredOption("--for <time>", "new lease duration from now: 0 to 12h", parseDuration);
   addClusterOptions(command, ["kqueuey extend orders RECEIPT --for 10m"]).action(
     async (queue: string, receipts: readonly string[], options: Options) => {
       const { signal } = context;

@@ -5,43 +5,43 @@ import { setUp } from "../testing/command-line.ts";
 import { startHttpNode } from "../testing/http-node.ts";
 
 /** Runs a command against a stopped node and a stub node with this handler. Also returns the stub's requests. */
-async function run(answer: RequestListener, ...words: string[]) {
-  const asked: string[] = [];
+async function run(handler: RequestListener, ...words: string[]) {
+  const requests: string[] = [];
   const node = await startHttpNode((request, response) => {
-    asked.push(`${request.method} ${request.url}`);
-    request.resume().on("end", () => answer(request, response));
+    requests.push(`${request.method} ${request.url}`);
+    request.resume().on("end", () => handler(request, response));
   });
   onTestFinished(node.close);
   const stopped = await startHttpNode(() => undefined);
   stopped.close();
   const ended = await setUp().run(...words, "--endpoint", `${stopped.url},${node.url}`);
-  return { ...ended, asked };
+  return { ...ended, asked: requests };
 }
 
 /** The response of a proxy whose upstream node timed out. */
-const giveUp: RequestListener = (_, response) => void response.writeHead(504).end("<html>");
-const loseAnswer: RequestListener = (request) => void request.socket.destroy();
-const unknownToNode: RequestListener = (_, response) => {
+const gatewayTimeout: RequestListener = (_, response) => void response.writeHead(504).end("<html>");
+const loseResponse: RequestListener = (request) => void request.socket.destroy();
+const outcomeUnknown: RequestListener = (_, response) => {
   response.writeHead(503, { "content-type": "application/json" });
   response.end(JSON.stringify({ code: "OUTCOME_UNKNOWN", message: "the leader is gone" }));
 };
 
 test.each([
-  ["rotate", loseAnswer, ["key", "rotate", "shop"], "kqueuey key show shop"],
-  ["rotate", unknownToNode, ["key", "rotate", "shop"], "kqueuey key show shop"],
-  ["rotate", giveUp, ["key", "rotate", "shop"], "within a minute"],
-  ["create", loseAnswer, ["key", "create", "shop", "--allow", "all"], "kqueuey key show shop"],
-  ["secure", loseAnswer, ["cluster", "secure"], "accessKeysFile"],
-])("%s makes one secret at most, and says what to do when its answer is lost", async (...row) => {
-  const [, answer, words, advice] = row;
-  const { code, err, asked } = await run(answer, ...words);
-  expect(asked).toHaveLength(1);
+  ["rotate", loseResponse, ["key", "rotate", "shop"], "kqueuey key show shop"],
+  ["rotate", outcomeUnknown, ["key", "rotate", "shop"], "kqueuey key show shop"],
+  ["rotate", gatewayTimeout, ["key", "rotate", "shop"], "within a minute"],
+  ["create", loseResponse, ["key", "create", "shop", "--allow", "all"], "kqueuey key show shop"],
+  ["secure", loseResponse, ["cluster", "secure"], "accessKeysFile"],
+])("%s is not retried after a lost response, and prints recovery advice", async (...row) => {
+  const [, handler, words, advice] = row;
+  const { code, err, asked: requests } = await run(handler, ...words);
+  expect(requests).toHaveLength(1);
   expect(code).toBe(4);
   expect(err).toContain("kqueuey: OUTCOME_UNKNOWN: ");
   expect(err).toContain(advice);
 });
 
-test("who closes a cluster is told its key though the answer is lost, or he doesn't wait for it", async () => {
+test("cluster secure prints the administrator's key when the response is lost or the user presses Ctrl-C", async () => {
   const ends: (() => void)[] = [];
   const shown: unknown[] = [];
   const node = await startHttpNode((request, response) => {
@@ -63,32 +63,32 @@ test("who closes a cluster is told its key though the answer is lost, or he does
   expect(new Set(shown).size).toBe(2);
 });
 
-test("a key that can't be made now is asked for again", async () => {
-  let tries = 0;
+test("key rotate is retried when a node reports that it is unavailable", async () => {
+  let attempts = 0;
   const { code, out } = await run(
     (_, response) => {
-      tries += 1;
-      response.writeHead(tries === 1 ? 503 : 201, { "content-type": "application/json" });
-      const refusal = { code: "UNAVAILABLE", message: "no node leads" };
+      attempts += 1;
+      response.writeHead(attempts === 1 ? 503 : 201, { "content-type": "application/json" });
+      const rejection = { code: "UNAVAILABLE", message: "no node leads" };
       response.end(
-        JSON.stringify(tries === 1 ? refusal : { id: "shop", secret: "s", auth: "all" }),
+        JSON.stringify(attempts === 1 ? rejection : { id: "shop", secret: "s", auth: "all" }),
       );
     },
     ...["key", "rotate", "shop"],
   );
-  expect({ code, tries }).toEqual({ code: 0, tries: 2 });
+  expect([code, attempts]).toEqual([0, 2]);
   expect(out).toContain("secret      s\n");
 });
 
-test("an order that nobody could take in time is known not to be carried out", async () => {
+test("a request that every node rejected until the timeout fails with UNAVAILABLE, not OUTCOME_UNKNOWN", async () => {
   // fetch is stubbed: over a real connection the timeout could hit mid-response and leave the outcome unknown.
-  const refusal = JSON.stringify({ code: "UNAVAILABLE", message: "no node leads" });
-  const refuse = vi.fn(() => Promise.resolve(new Response(refusal, { status: 503 })));
-  vi.stubGlobal("fetch", refuse);
+  const rejection = JSON.stringify({ code: "UNAVAILABLE", message: "no node leads" });
+  const reject = vi.fn(() => Promise.resolve(new Response(rejection, { status: 503 })));
+  vi.stubGlobal("fetch", reject);
   onTestFinished(() => void vi.unstubAllGlobals());
   const words = ["key", "rotate", "shop", "--timeout", "400ms"];
   const { code, err } = await setUp().run(...words, "--endpoint", "http://127.0.0.1:1");
-  expect(refuse).toHaveBeenCalled();
+  expect(reject).toHaveBeenCalled();
   expect(code).toBe(4);
   expect(err).toContain("kqueuey: UNAVAILABLE: no node leads\n");
 });

@@ -9,12 +9,12 @@ import { causeOf } from "../fetch-failure.ts";
 import { errorToJson, renderJson } from "../render/json.ts";
 
 const TIMEOUT_MS = 15_000;
-const AGAIN_MS = 250;
+const RETRY_DELAY_MS = 250;
 
 /** A JSON object sent to or returned by the access key API. */
 export type Answer = Readonly<Record<string, unknown>>;
 
-interface Order {
+interface AccessRequest {
   readonly method: "GET" | "POST" | "DELETE";
   /** The path below `/access/`. */
   readonly path: string;
@@ -33,23 +33,23 @@ interface Order {
 export async function askAccess(
   context: CliContext,
   options: ClusterOptions,
-  order: Order,
+  request: AccessRequest,
 ): Promise<Answer> {
   const { endpoints } = targetOf(context, options);
   const headers = { "content-type": "application/json", ...identityFor(context, options) };
   const timeout = AbortSignal.timeout(options.timeout ?? TIMEOUT_MS);
   const signal = AbortSignal.any([context.signal, timeout]);
-  const { method, path, body, ifLost } = order;
+  const { method, path, body, ifLost } = request;
   const init = { method, headers, signal, ...(body && { body: JSON.stringify(body) }) };
-  let why: unknown;
+  let lastError: unknown;
   for (;;) {
     for (const endpoint of endpoints) {
       // Another attempt would only fail with a timeout, which says less than the last error.
-      if (timeout.aborted && why !== undefined) throw why;
+      if (timeout.aborted && lastError !== undefined) throw lastError;
       context.signal.throwIfAborted();
       const url = new URL(`/access/${path}`, withScheme(endpoint));
       try {
-        return await ask(url, init);
+        return await sendRequest(url, init);
       } catch (error) {
         if (KQueueyError.is(error) && !error.retryable) throw error;
         if (ifLost !== undefined && mayHaveHappened(error)) {
@@ -61,11 +61,11 @@ export async function askAccess(
         }
         context.signal.throwIfAborted();
         // Keep the last real error instead of replacing it with the timeout.
-        if (!timeout.aborted || why === undefined) why = error;
+        if (!timeout.aborted || lastError === undefined) lastError = error;
       }
     }
-    if (timeout.aborted) throw why;
-    await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+    if (timeout.aborted) throw lastError;
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
   }
 }
 
@@ -73,23 +73,24 @@ function withScheme(endpoint: string): string {
   return /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`;
 }
 
-async function ask(url: URL, init: RequestInit): Promise<Answer> {
+async function sendRequest(url: URL, init: RequestInit): Promise<Answer> {
   const response = await fetch(url, init).catch((error: unknown) => {
     const cause = causeOf(error);
     const mayHaveHappened = !isUnsent(cause);
-    const what = mayHaveHappened ? "gave no answer" : "cannot be reached";
+    const what = mayHaveHappened ? "did not respond" : "is unreachable";
     const text = `${url.origin} ${what}: ${String(cause)}`;
     throw new KQueueyError("UNAVAILABLE", text, { details: { mayHaveHappened } });
   });
   const text = await response.text();
-  const answer = parse(text);
-  if (response.ok && answer !== undefined) return answer;
+  const json = parse(text);
+  if (response.ok && json !== undefined) return json;
   if (response.status === 404) {
-    const why = "its program is older than this command: update all nodes first";
-    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not know ${url.pathname}: ${why}`);
+    const why = "the node is older than this command: upgrade all nodes first";
+    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
   }
-  const { code, message = text.trim() } = answer ?? {};
-  const details = code === undefined && isOfProxy(response.status) ? { mayHaveHappened: true } : {};
+  const { code, message = text.trim() } = json ?? {};
+  const details =
+    code === undefined && isProxyStatus(response.status) ? { mayHaveHappened: true } : {};
   throw new KQueueyError(codeOf(code, response.status), String(message), { details });
 }
 
@@ -97,7 +98,7 @@ async function ask(url: URL, init: RequestInit): Promise<Answer> {
  * Whether the status may come from a proxy that lost the node's response. A node itself rejects a request with 4xx or
  * 503.
  */
-function isOfProxy(status: number): boolean {
+function isProxyStatus(status: number): boolean {
   return status < 400 || (status >= 500 && status !== 503);
 }
 

@@ -17,25 +17,27 @@ interface Options extends ClusterOptions {
 export function addKeyCreate(parent: Command, context: CliContext): void {
   const command = parent
     .command("create")
-    .summary("make an access key, and show its secret once")
+    .summary("create an access key and print its secret once")
     .description(
-      "Makes an access key that is good on every node at once. Its rights are actions, each alone or with a\n" +
-        "queue's name or pattern:\n\n" +
-        "  send     put messages into a queue\n" +
-        "  receive  take them out, delete them, keep them longer\n" +
-        "  manage   create, change, purge, redrive and delete a queue\n" +
-        "  watch    see a queue and what it holds, without its messages; alone also /metrics\n" +
-        "  admin    nodes, access keys, backups, lost messages\n" +
-        "  all      everything",
+      "Creates an access key that is valid on every node immediately. Each right is an action, " +
+        "optionally\nfollowed by a colon and a queue name or pattern:\n\n  send     send messages\n  " +
+        "receive  receive, acknowledge and extend messages\n  manage   create, change, purge, redrive " +
+        "and delete queues\n  watch    read queue attributes and statistics, but no messages; without " +
+        "a queue, also /metrics\n  admin    manage nodes, access keys, backups and lost messages\n  " +
+        "all      everything",
     )
     .argument("<name>", "3 to 128 letters, digits and _")
-    .requiredOption("--allow <rights>", "what it may do, with commas between", collectRights)
-    .option("--calls-per-second <number>", "the most calls, on each node", countParser(1, 1e9))
-    .option("--bytes-per-second <size>", "the most bytes of messages sent, on each node", parseSize)
-    .option("--connections <number>", "the most open at once, on each node", countParser(1, 1e6))
+    .requiredOption("--allow <rights>", "comma-separated rights", collectRights)
+    .option("--calls-per-second <number>", "rate limit on calls, per node", countParser(1, 1e9))
+    .option("--bytes-per-second <size>", "rate limit on sent message bytes, per node", parseSize)
+    .option(
+      "--connections <number>",
+      "maximum number of open connections, per node",
+      countParser(1, 1e6),
+    )
     .option(
       "--queues <number>",
-      "it makes no more while there are as many that it may manage",
+      "maximum number of queues, counting all that the key may manage",
       countParser(1, 1e6),
     );
   addClusterOptions(command, [
@@ -50,9 +52,9 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
       ([, limit]) => limit !== undefined,
     );
     const body = { id, allow, ...(given.length > 0 ? { limits: Object.fromEntries(given) } : {}) };
-    const ifLost = `if \`kqueuey key show ${id}\` finds the key, \`kqueuey key rotate ${id}\` gives it a secret that you see`;
-    const order = { method: "POST", path: "keys", body, ifLost } as const;
-    const key = await askAccess(context, options, order);
+    const ifLost = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
+    const request = { method: "POST", path: "keys", body, ifLost } as const;
+    const key = await askAccess(context, options, request);
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }

@@ -11,26 +11,26 @@ export function addKeyList(parent: Command, context: CliContext): void {
     .command("list")
     .summary("list the cluster's access keys")
     .description(
-      "Lists the access keys that the cluster keeps, without their secrets. Those of the nodes' accessKeysFile are not among them.",
+      "Lists the access keys stored in the cluster, without their secrets. Keys from a node's accessKeysFile are not included.",
     );
   addClusterOptions(command, [
     "kqueuey key list",
     "kqueuey key list --json | jq -r '.keys[].id'",
   ]).action(async (options: ClusterOptions) => {
-    const answer = await askAccess(context, options, { method: "GET", path: "keys" });
-    const keys: readonly Answer[] = Array.isArray(answer["keys"]) ? answer["keys"] : [];
-    print(context, options, { json: answer, text: renderKeys(keys) });
+    const response = await askAccess(context, options, { method: "GET", path: "keys" });
+    const keys: readonly Answer[] = Array.isArray(response["keys"]) ? response["keys"] : [];
+    print(context, options, { json: response, text: renderKeys(keys) });
   });
 }
 
 export function addKeyShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
-    .summary("show what an access key may do")
+    .summary("show an access key's rights and limits")
     .description(
-      "Shows an access key's rights, and when its secret was made. The secret is not shown.",
+      "Shows an access key's rights and limits, and when its secret was created. The secret is not shown.",
     )
-    .argument("<name>", "the key");
+    .argument("<name>", "access key name");
   addClusterOptions(command, ["kqueuey key show shop"]).action(
     async (id: string, options: ClusterOptions) => {
       const path = `keys/${encodeURIComponent(id)}`;
@@ -41,15 +41,15 @@ export function addKeyShow(parent: Command, context: CliContext): void {
 }
 
 function renderKeys(keys: readonly Answer[]): string {
-  if (keys.length === 0) return "the cluster keeps no access keys\n";
+  if (keys.length === 0) return "no access keys\n";
   return renderTable(
     [
       { title: "key" },
-      { title: "may" },
-      { title: "at most" },
-      { title: "secret of" },
-      { title: "old secret until" },
-      { title: "made by" },
+      { title: "rights" },
+      { title: "limits" },
+      { title: "secret created" },
+      { title: "old secret expires" },
+      { title: "created by" },
     ],
     keys.map((key) => [
       String(key["id"]),

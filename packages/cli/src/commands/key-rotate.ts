@@ -13,14 +13,14 @@ interface RotateOptions extends ClusterOptions {
 export function addKeyRotate(parent: Command, context: CliContext): void {
   const command = parent
     .command("rotate")
-    .summary("give an access key a new secret")
+    .summary("rotate an access key's secret")
     .description(
-      "Gives an access key a new secret, and shows it once. The old one works beside it for a while, so that clients\ncan be changed one after the other.",
+      "Creates a new secret for an access key and prints it once. The old secret stays valid for a grace period, so that clients can be updated one at a time.",
     )
-    .argument("<name>", "the key")
+    .argument("<name>", "access key name")
     .option(
       "--keep-old <time>",
-      "how long the old secret still works; 0: not at all",
+      "how long the old secret stays valid; 0 revokes it immediately",
       parseDuration,
       DAY_MS,
     );
@@ -32,8 +32,9 @@ export function addKeyRotate(parent: Command, context: CliContext): void {
     const path = `keys/${encodeURIComponent(id)}/rotate`;
     const body = { keepOldMs: options.keepOld };
     const ifLost =
-      "rotate the key again within a minute: the secret that clients use goes on working, and the one that nobody saw " +
-      `does not. Later that ends theirs if \`kqueuey key show ${id}\` has a new one: first give them a key of another name`;
+      "rotate the key again within a minute: the secret that clients use then stays valid, and the " +
+      `lost one is dropped. After that minute, if \`kqueuey key show ${id}\` shows a new secret, ` +
+      "rotating again revokes the clients' secret: move them to another access key first";
     const key = await askAccess(context, options, { method: "POST", path, body, ifLost });
     print(context, options, { json: key, text: renderNewKey(key) });
   });
@@ -44,14 +45,14 @@ const DAY_MS = 86_400_000;
 export function addKeyRevoke(parent: Command, context: CliContext): void {
   const command = parent
     .command("revoke")
-    .summary("take an access key away")
-    .description("Takes an access key away: it is good for nothing on any node from now on.")
-    .argument("<name>", "the key");
+    .summary("revoke an access key")
+    .description("Revokes an access key on all nodes immediately.")
+    .argument("<name>", "access key name");
   addClusterOptions(command, ["kqueuey key revoke shop"]).action(
     async (id: string, options: ClusterOptions) => {
       const path = `keys/${encodeURIComponent(id)}`;
-      const answer = await askAccess(context, options, { method: "DELETE", path });
-      print(context, options, { json: answer, text: `${id} is revoked\n` });
+      const response = await askAccess(context, options, { method: "DELETE", path });
+      print(context, options, { json: response, text: `${id} is revoked\n` });
     },
   );
 }
@@ -59,13 +60,17 @@ export function addKeyRevoke(parent: Command, context: CliContext): void {
 export function addKeyReseal(parent: Command, context: CliContext): void {
   const command = parent
     .command("reseal")
-    .summary("seal all secrets with the first line of sealingKeyFile")
+    .summary("re-encrypt all secrets with the first key in sealingKeyFile")
     .description(
-      "Seals the secrets of all access keys anew with the first line of the node's sealingKeyFile. The other lines are then\nno longer needed. Clients notice nothing.",
+      "Re-encrypts the secrets of all access keys with the encryption key on the first line of the node's sealingKeyFile. The other lines can then be removed. Clients are not affected.",
     );
   addClusterOptions(command, ["kqueuey key reseal"]).action(async (options: ClusterOptions) => {
-    const answer = await askAccess(context, options, { method: "POST", path: "reseal", body: {} });
-    const text = `sealed the secrets of ${String(answer["resealed"])} access keys anew\n`;
-    print(context, options, { json: answer, text });
+    const response = await askAccess(context, options, {
+      method: "POST",
+      path: "reseal",
+      body: {},
+    });
+    const text = `re-encrypted the secrets of ${String(response["resealed"])} access keys\n`;
+    print(context, options, { json: response, text });
   });
 }

@@ -7,27 +7,27 @@ export function renderNewKey(key: Answer): string {
   const lines = [
     `access key  ${id}`,
     `secret      ${secret}`,
-    `may         ${rightsOf(key).join(", ")}`,
-    ...(key["limits"] === undefined ? [] : [`at most     ${limitsOf(key)}`]),
+    `rights      ${rightsOf(key).join(", ")}`,
+    ...(key["limits"] === undefined ? [] : [`limits      ${limitsOf(key)}`]),
     "",
-    "The secret is not shown again. Whoever uses the key sets",
+    "The secret will not be shown again. To use the key, set",
     `  AWS SDKs      AWS_ACCESS_KEY_ID=${id} AWS_SECRET_ACCESS_KEY=${secret}`,
     `  kqueuey       KQUEUEY_ACCESS_KEY=${id}:${secret}`,
     `  createClient  accessKey: { id: "${id}", secret: "${secret}" }`,
   ];
   if (oldSecretUntil !== undefined) {
-    lines.push("", `The old secret works until ${oldSecretUntil}.`);
+    lines.push("", `The old secret is valid until ${oldSecretUntil}.`);
   }
   if (sealed === false) {
     lines.push(
       "",
-      "No sealingKeyFile is set: who can read a node's disk or a backup can learn it.",
+      "No sealingKeyFile is set, so the secret is stored unencrypted on the nodes' disks and in backups.",
     );
   }
   if (auth !== "all") {
     lines.push(
       "",
-      "This cluster does not ask everybody for a key yet: see `kqueuey cluster secure`.",
+      "This cluster does not require authentication yet: see `kqueuey cluster secure`.",
     );
   }
   return `${lines.join("\n")}\n`;
@@ -41,12 +41,12 @@ export function rightsOf({ allow }: Answer): readonly string[] {
 /** Formats the limits of an access key, such as "50 calls/s, 20 queues". */
 export function limitsOf({ limits }: Answer): string {
   const known = Object.entries(Object(limits)).map(
-    ([name, most]) => `${String(most)} ${LIMITS[name] ?? name}`,
+    ([name, limit]) => `${String(limit)} ${LIMIT_UNITS[name] ?? name}`,
   );
   return known.length === 0 ? "-" : known.join(", ");
 }
 
-const LIMITS: Readonly<Record<string, string>> = {
+const LIMIT_UNITS: Readonly<Record<string, string>> = {
   callsPerSecond: "calls/s",
   bytesPerSecond: "bytes/s",
 };

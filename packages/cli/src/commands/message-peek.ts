@@ -32,33 +32,30 @@ const SHOWN_LENGTH = 60;
 export function addMessagePeek(parent: Command, context: CliContext): void {
   const command = parent
     .command("peek")
-    .summary("look at messages without taking them")
+    .summary("inspect messages without receiving them")
     .description(
-      "Shows messages as they lie in the queue: those that receives would get next, or all in one state. Nothing is " +
-        "taken and no receive is counted. With --json bodies are whole up to --bytes, and attributes are there.",
+      "Lists the messages that would be received next, or the messages in one state. No message is " +
+        "leased and no receive count changes. With --json, attributes and bodies of up to --bytes are " +
+        "included.",
     )
     .argument("<queue>", "the queue")
     .addOption(
-      new Option("--state <state>", "which messages; dead: those of its dead-letter queue")
+      new Option("--state <state>", "which messages to list; dead lists the queue's dead letters")
         .choices(Object.keys(STATES))
         .default("next"),
     )
     .option(
       "--limit <count>",
-      "messages at most: 1 to 1000, and 100 of next",
+      "maximum number of messages: 1 to 1000, or 100 with --state next",
       countParser(1, LIMIT_MAX),
       10,
     )
     .option(
       "--after <sequence>",
-      "go on after this message, for every state but next",
+      "continue after this sequence number; not with --state next",
       countParser(0, Number.MAX_SAFE_INTEGER),
     )
-    .option(
-      "--bytes <bytes>",
-      "how much of each body is read: 0 to 1MiB, 1KiB by default",
-      parseSize,
-    );
+    .option("--bytes <bytes>", "bytes to read of each body: 0 to 1MiB (default: 1KiB)", parseSize);
   addClusterOptions(command, [
     "kqueuey message peek orders",
     "kqueuey message peek orders --state in-flight --limit 100",
@@ -76,8 +73,8 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
       signal: context.signal,
     }),
   );
-  const { messages, nextAfter, queue: place } = page;
-  const json = { queue: place, messages: messages.map(messageToJson), nextAfter };
+  const { messages, nextAfter, queue: peekedQueue } = page;
+  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter };
   print(context, options, { json, text: renderPage(page, options) });
 }
 
@@ -85,7 +82,7 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
 export async function peekMany(
   client: Client,
   queue: string,
-  wanted: {
+  query: {
     readonly state: PeekState;
     readonly limit: number;
     readonly after: number;
@@ -93,10 +90,10 @@ export async function peekMany(
     readonly signal: AbortSignal;
   },
 ): Promise<PeekedPage> {
-  const { state, limit, bodyBytes, signal } = wanted;
+  const { state, limit, bodyBytes, signal } = query;
   const messages: PeekedMessage[] = [];
   const options = { state, signal, ...(bodyBytes === undefined ? {} : { bodyBytes }) };
-  let after = wanted.after;
+  let after = query.after;
   for (;;) {
     const left = Math.min(PAGE_MAX, limit - messages.length);
     const page = await client.peekMessages(queue, { ...options, after, limit: left });
@@ -126,12 +123,16 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
     ]),
   );
   // The state "next" has no paging, so its result ends after one response.
-  const isCut =
+  const isTruncated =
     options.state === "next" && messages.length === PAGE_MAX && options.limit > PAGE_MAX;
-  const last = isCut ? "\nnext shows 100 at most: --state ready shows up to 1000\n" : "";
+  const last = isTruncated
+    ? "\n--state next shows at most 100 messages; --state ready shows up to 1000\n"
+    : "";
   const more =
-    nextAfter === undefined ? last : `\nthere are more: go on with --after ${nextAfter}\n`;
-  return `${formatMessages(messages.length)} of ${queue}, none taken\n\n${table}${more}`;
+    nextAfter === undefined
+      ? last
+      : `\nthere are more messages: continue with --after ${nextAfter}\n`;
+  return `${formatMessages(messages.length)} in ${queue}, none consumed\n\n${table}${more}`;
 }
 
 function stateText({ state, remainingMs }: PeekedMessage): string {
@@ -143,8 +144,8 @@ function stateText({ state, remainingMs }: PeekedMessage): string {
 export function bodyLine({ isLost, text, body, bodyLength }: PeekedMessage): string {
   if (isLost) return "(lost: see `kqueuey cluster lost`)";
   const shown = text ?? `${Buffer.from(body).toString("base64")} (base64)`;
-  const isWhole = shown.length <= SHOWN_LENGTH && body.length === bodyLength;
-  return isWhole ? shown : `${shown.slice(0, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
+  const isComplete = shown.length <= SHOWN_LENGTH && body.length === bodyLength;
+  return isComplete ? shown : `${shown.slice(0, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
 }
 
 /** Converts a peeked message to the JSON of `receive --json`, without the fields of a delivery. */

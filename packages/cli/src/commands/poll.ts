@@ -28,33 +28,38 @@ const FOLLOW_WAIT_MS = 20_000;
 
 export function addPoll(parent: Command, context: CliContext): void {
   const command = parent
-    .command("poll")
+    .command("receive")
+    .alias("poll")
     .summary("receive messages")
     .description(
       "Receives messages and prints them with their receipts. They stay leased until their " +
-        "visibility timeout; --ack deletes them once they are printed. " +
-        "With --json each message is one object on one line.",
+        "visibility timeout expires; --ack acknowledges them once they are printed. With --json, each " +
+        "message is one object on one line.",
     )
     .argument("<queue>", "the queue")
-    .option("-m, --max <count>", "messages at most: 1 to 1000", countParser(1, 1_000), 1)
-    .option("-w, --wait <time>", "how long to wait for a first one: 0 to 20s", parseDuration)
+    .option("-m, --max <count>", "maximum number of messages: 1 to 1000", countParser(1, 1_000), 1)
+    .option("-w, --wait <time>", "how long to wait for the first message: 0 to 20s", parseDuration)
     .option(
       "--visibility-timeout <time>",
-      "how long they are leased; the queue's by default",
+      "lease duration (default: the queue's visibility timeout)",
       parseDuration,
     )
-    .option("--ack", "delete the messages once they are printed")
-    .option("--follow", "go on until Ctrl-C")
-    .option("--fail-if-empty", `end with ${EXIT_CODE.empty} when no message came`);
+    .option("--ack", "acknowledge the messages once they are printed")
+    .option("--follow", "keep receiving until Ctrl-C")
+    .option("--fail-if-empty", `exit with ${EXIT_CODE.empty} if no message was received`);
   addClusterOptions(command, [
     "kqueuey poll orders",
     "kqueuey poll orders --max 10 --wait 20s --ack",
     "kqueuey poll orders --follow --ack --json | jq -r .body",
     "while kqueuey poll orders --ack --fail-if-empty; do :; done",
-  ]).action((queue: string, options: Options) => poll(context, queue, options));
+  ]).action((queue: string, options: Options) => receiveAndPrint(context, queue, options));
 }
 
-async function poll(context: CliContext, queue: string, options: Options): Promise<void> {
+async function receiveAndPrint(
+  context: CliContext,
+  queue: string,
+  options: Options,
+): Promise<void> {
   await withClient(context, options, async (client) => {
     const follow = options.follow === true;
     let isEmpty = true;
@@ -107,11 +112,11 @@ function printMessage(context: CliContext, options: Options, message: Message): 
   const body = text ?? `${Buffer.from(message.body).toString("base64")} (base64)`;
   const head = `message ${message.id}, received ${times}, ${seconds} s left\n`;
   context.out(
-    `${head}${renderPairs([...groupOf(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${visible(body)}\n\n`,
+    `${head}${renderPairs([...optionalFields(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${visible(body)}\n\n`,
   );
 }
 
-function groupOf(message: Message): readonly (readonly [string, string])[] {
+function optionalFields(message: Message): readonly (readonly [string, string])[] {
   const { groupId, sequenceNumber, deduplicationId, lastError, attributes } = message;
   const shown = [
     ["  group", groupId],
@@ -131,8 +136,8 @@ async function acknowledge(
   const { messages } = call;
   if (messages.length === 0) return;
   const outcomes = await client.queue(call.queue).tombstone(messages);
-  const lost = outcomes.filter((outcome) => outcome.outcome !== "effective").length;
-  if (lost === 0) return;
-  context.err(`kqueuey: ${formatMessages(lost)} not deleted: the lease was over\n`);
+  const failed = outcomes.filter((outcome) => outcome.outcome !== "effective").length;
+  if (failed === 0) return;
+  context.err(`kqueuey: ${formatMessages(failed)} not acknowledged: the lease expired\n`);
   throw new Finished(EXIT_CODE.refused);
 }

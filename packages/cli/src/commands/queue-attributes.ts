@@ -27,29 +27,33 @@ export interface AttributeOptions {
 /** Adds the attribute options to a command. */
 export function addAttributeOptions(command: Command): Command {
   return command
-    .option("--visibility-timeout <time>", "how long a delivery is leased: 0 to 12h", parseDuration)
-    .option("--delay <time>", "how long a new message waits: 0 to 15m", parseDuration)
     .option(
-      "--retention <time>",
-      "how long a message is kept: 1m to 49d, by the SQS API to 14d",
+      "--visibility-timeout <time>",
+      "how long a received message is leased: 0 to 12h",
       parseDuration,
     )
-    .option("--maximum-message-size <bytes>", "1KiB to 1MiB, attributes included", parseSize)
-    .option("--receive-wait <time>", "how long a poll waits for a message: 0 to 20s", parseDuration)
-    .option("--dead-letter-queue <queue>", "where a message goes that is received too often")
+    .option("--delay <time>", "delivery delay of new messages: 0 to 15m", parseDuration)
+    .option(
+      "--retention <time>",
+      "how long a message is kept: 1m to 49d (the SQS API allows 14d)",
+      parseDuration,
+    )
+    .option("--maximum-message-size <bytes>", "1KiB to 1MiB, including attributes", parseSize)
+    .option("--receive-wait <time>", "default long-poll wait time: 0 to 20s", parseDuration)
+    .option("--dead-letter-queue <queue>", "queue for messages that exceed --maximum-receives")
     .option(
       "--maximum-receives <count>",
-      "how often is too often: 1 to 1000",
+      "receives before a message is dead-lettered: 1 to 1000",
       countParser(1, 1_000),
     )
     .option(
       "--noisy-in-flight <count>",
-      "with how many in flight a message group is noisy: 1 to 1000000",
+      "in-flight messages from which a message group can count as noisy: 1 to 1000000",
       countParser(1, 1_000_000),
     )
     .option(
       "--noisy-percent <percent>",
-      "with more than which part of all in flight: 1 to 100; 100: no group ever",
+      "share of all in-flight messages that a noisy group exceeds: 1 to 100; 100 disables fairness",
       countParser(1, 100),
     );
 }
@@ -59,10 +63,10 @@ function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
   const { deadLetterQueue: queue, maximumReceives } = options;
   if (queue === undefined && maximumReceives === undefined) return undefined;
   if (queue === undefined) {
-    throw new UsageError("--maximum-receives needs --dead-letter-queue: where such messages go");
+    throw new UsageError("--maximum-receives requires --dead-letter-queue");
   }
   if (maximumReceives === undefined) {
-    throw new UsageError("--dead-letter-queue needs --maximum-receives: after how many deliveries");
+    throw new UsageError("--dead-letter-queue requires --maximum-receives");
   }
   return { queue, maximumReceives };
 }
@@ -72,7 +76,7 @@ function fairnessOf(options: AttributeOptions): Fairness | undefined {
   const { noisyInFlight: inFlightMin, noisyPercent: inFlightPercent } = options;
   if (inFlightMin === undefined && inFlightPercent === undefined) return undefined;
   if (inFlightMin === undefined || inFlightPercent === undefined) {
-    throw new UsageError("--noisy-in-flight and --noisy-percent need each other: give both");
+    throw new UsageError("--noisy-in-flight and --noisy-percent must be given together");
   }
   return { inFlightMin, inFlightPercent };
 }
@@ -124,7 +128,7 @@ function fairnessPairs({ fairness }: QueueAttributes): readonly (readonly [strin
   if (fairness === undefined) return [];
   const { inFlightMin, inFlightPercent } = fairness;
   const rule = `${inFlightMin} in flight, and more than ${inFlightPercent} %`;
-  return [["a group is noisy with", inFlightPercent === 100 ? "nothing" : rule]];
+  return [["noisy group threshold", inFlightPercent === 100 ? "disabled" : rule]];
 }
 
 /** Converts a queue description to its `--json` form. */

@@ -20,19 +20,19 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
   const command = parent
     .command("create")
     .summary("create a queue")
-    .description("Creates a queue. One that exists with the same attributes is left as it is.")
+    .description("Creates a queue. If it already exists with the same attributes, nothing changes.")
     .argument(
       "<name>",
-      "1 to 80 letters, digits, hyphens and underscores; a FIFO queue's ends with .fifo",
+      "1 to 80 letters, digits, hyphens and underscores; the name of a FIFO queue ends with .fifo",
     )
-    .option("--fifo", "messages of one group come in order, and repeated ones are dropped")
+    .option("--fifo", "create a FIFO queue: ordered within each message group, and deduplicated")
     .addOption(
       new Option(
         "--deduplication-scope <scope>",
-        "what repeated messages are looked for in; needs --fifo",
+        "deduplicate across the queue or per message group; requires --fifo",
       ).choices(SCOPES),
     )
-    .option("--content-based-deduplication", "drop messages with equal bodies; needs --fifo");
+    .option("--content-based-deduplication", "deduplicate by message body; requires --fifo");
   addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
   addClusterOptions(command, [
     "kqueuey queue create orders",
@@ -49,7 +49,7 @@ async function createQueue(context: CliContext, name: string, options: Options):
   );
   print(context, options, {
     json: { queue: name, created },
-    text: created ? `created queue ${name}\n` : `queue ${name} was there already\n`,
+    text: created ? `created queue ${name}\n` : `queue ${name} already exists\n`,
   });
 }
 
@@ -57,7 +57,7 @@ function fifoOf(options: Options): { readonly fifo?: FifoAttributes } {
   const { fifo, deduplicationScope, contentBasedDeduplication } = options;
   if (fifo !== true) {
     if (deduplicationScope === undefined && contentBasedDeduplication !== true) return {};
-    throw new UsageError("deduplication is for FIFO queues: give --fifo, too");
+    throw new UsageError("the deduplication options require --fifo");
   }
   return {
     fifo: {

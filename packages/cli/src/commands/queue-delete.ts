@@ -8,7 +8,7 @@ export function addQueueDelete(parent: Command, context: CliContext): void {
   const command = parent
     .command("delete")
     .summary("delete a queue and its messages")
-    .description("Deletes a queue with all its messages, at once and for good.")
+    .description("Deletes a queue and all its messages, immediately and permanently.")
     .argument("<queue>", "the queue");
   addClusterOptions(addYesOption(command), [
     "kqueuey queue delete orders",

@@ -19,9 +19,11 @@ export function addQueueList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")
     .summary("list queues with their depths")
-    .description("Lists the queues with how many messages are available, in flight and delayed.")
-    .option("--prefix <text>", "only queues whose names begin with it")
-    .option("--names", "print names alone, one a line: faster with many queues");
+    .description(
+      "Lists the queues with their numbers of available, in-flight and delayed messages.",
+    )
+    .option("--prefix <text>", "list only queues whose names start with this prefix")
+    .option("--names", "print only the names, one per line; faster with many queues");
   addClusterOptions(command, [
     "kqueuey queue list",
     "kqueuey queue list --prefix orders- --json",
@@ -64,9 +66,9 @@ async function describeAll(
 ): Promise<readonly QueueDescription[]> {
   const queues: QueueDescription[] = [];
   for (let at = 0; at < names.length; at += DESCRIPTIONS_IN_FLIGHT) {
-    const some = names.slice(at, at + DESCRIPTIONS_IN_FLIGHT);
+    const batch = names.slice(at, at + DESCRIPTIONS_IN_FLIGHT);
     const described = await Promise.all(
-      some.map((name) => client.describeQueue(name, { signal }).catch(unlessDeleted)),
+      batch.map((name) => client.describeQueue(name, { signal }).catch(ignoreDeleted)),
     );
     for (const description of described) if (description !== undefined) queues.push(description);
   }
@@ -74,7 +76,7 @@ async function describeAll(
 }
 
 /** Ignores a queue that was deleted between being listed and being described. */
-function unlessDeleted(error: unknown): undefined {
+function ignoreDeleted(error: unknown): undefined {
   if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
   throw error;
 }

@@ -6,10 +6,10 @@ import type { CliContext } from "../context.ts";
 export function addQueuePause(parent: Command, context: CliContext): void {
   const command = parent
     .command("pause")
-    .summary("give workers nothing from a queue for now")
+    .summary("pause delivery from a queue")
     .description(
-      "Receives get nothing from the queue until it is resumed, as if it were empty. Sends go on, and workers finish " +
-        "what they have.",
+      "Pauses delivery: receives return nothing until the queue is resumed. Sends are still " +
+        "accepted, and workers can finish the messages that are in flight.",
     )
     .argument("<queue>", "the queue");
   addClusterOptions(command, ["kqueuey queue pause orders"]).action(
@@ -17,8 +17,8 @@ export function addQueuePause(parent: Command, context: CliContext): void {
       const { changed } = await withClient(context, options, (client) =>
         client.pauseQueue(queue, { signal: context.signal }),
       );
-      const what = changed ? `paused queue ${queue}` : `queue ${queue} was paused already`;
-      const text = `${what}; \`kqueuey queue resume ${queue}\` ends it\n`;
+      const what = changed ? `paused queue ${queue}` : `queue ${queue} was already paused`;
+      const text = `${what}; to resume it, run \`kqueuey queue resume ${queue}\`\n`;
       print(context, options, { json: { queue, paused: true, changed }, text });
     },
   );
@@ -27,8 +27,8 @@ export function addQueuePause(parent: Command, context: CliContext): void {
 export function addQueueResume(parent: Command, context: CliContext): void {
   const command = parent
     .command("resume")
-    .summary("end a queue's pause")
-    .description("Ends a pause: workers that wait have messages at once.")
+    .summary("resume delivery from a paused queue")
+    .description("Resumes delivery. Waiting workers receive messages immediately.")
     .argument("<queue>", "the queue");
   addClusterOptions(command, ["kqueuey queue resume orders"]).action(
     async (queue: string, options: ClusterOptions) => {

@@ -8,7 +8,7 @@ export function addQueuePurge(parent: Command, context: CliContext): void {
   const command = parent
     .command("purge")
     .summary("delete a queue's messages")
-    .description("Deletes every message that is in the queue now, leased ones included.")
+    .description("Deletes every message that is in the queue now, including those in flight.")
     .argument("<queue>", "the queue");
   addClusterOptions(addYesOption(command), [
     "kqueuey queue purge orders",

@@ -23,16 +23,17 @@ export interface RedriveOptions extends ClusterOptions {
 export function addQueueRedrive(parent: Command, context: CliContext): void {
   const command = parent
     .command("redrive")
-    .summary("move a queue's messages back, or to another queue")
+    .summary("move messages back to their source or to another queue")
     .description(
-      "Begins to move the messages that are in the queue now, in the background: each back to the queue that it came " +
-        "from as a dead letter, or all to one queue. What a worker holds stays. On a terminal it shows how far the task " +
-        "is; Ctrl-C ends only that. Lists such tasks, or cancels one.",
+      "Starts a background task that moves the queue's current messages: each dead letter back to " +
+        "its source queue, or all messages to the queue given by --to. Messages in flight are not " +
+        "moved. On a terminal the progress is shown; Ctrl-C stops the display but not the task. Also " +
+        "lists and cancels tasks.",
     )
-    .argument("<queue>", "the queue that is emptied");
+    .argument("<queue>", "the queue to move messages from");
   addMoveOptions(command)
-    .option("--list", "show the newest tasks of the queue instead")
-    .option("--cancel <task>", "end the running task instead; what it moved stays moved");
+    .option("--list", "list the queue's most recent tasks")
+    .option("--cancel <task>", "cancel a running task; messages already moved stay moved");
   addClusterOptions(command, [
     "kqueuey queue redrive orders-failed",
     "kqueuey queue redrive orders-failed --to orders --rate 100",
@@ -45,9 +46,9 @@ export function addQueueRedrive(parent: Command, context: CliContext): void {
 export function addMoveOptions(command: Command): Command {
   return command
     .option("--to <queue>", "move all messages to this queue")
-    .option("--rate <count>", "messages a second: 1 to 100000", countParser(1, RATE_MAX))
-    .option("--follow", "end when the task has ended, in scripts, too")
-    .option("--no-follow", "only begin the task");
+    .option("--rate <count>", "messages per second: 1 to 100000", countParser(1, RATE_MAX))
+    .option("--follow", "wait until the task ends, even in a script")
+    .option("--no-follow", "return as soon as the task has started");
 }
 
 /** Starts, lists or cancels a move task, depending on the options. */
@@ -59,7 +60,7 @@ export async function redrive(
   const { to, rate, list, cancel } = options;
   const starts = to !== undefined || rate !== undefined;
   if ((starts ? 1 : 0) + (list === true ? 1 : 0) + (cancel === undefined ? 0 : 1) > 1) {
-    throw new UsageError("--list, --cancel, and --to or --rate exclude each other");
+    throw new UsageError("--list, --cancel and --to/--rate are mutually exclusive");
   }
   if (list === true) await listTasks(context, name, options);
   else if (cancel === undefined) await start(context, name, options);
@@ -68,14 +69,14 @@ export async function redrive(
 
 async function start(context: CliContext, name: string, options: RedriveOptions): Promise<void> {
   const { to, rate, json } = options;
-  const isWatched = json !== true && context.outIsTerminal && context.isTyped?.() === true;
+  const isInteractiveRun = json !== true && context.outIsTerminal && context.isTyped?.() === true;
   await withClient(context, options, async (client) => {
     const { taskId } = await client.startMoveTask(name, {
       ...(to === undefined ? {} : { destination: to }),
       ...(rate === undefined ? {} : { messagesPerSecond: rate }),
       signal: context.signal,
     });
-    const follows = options.follow ?? isWatched;
+    const follows = options.follow ?? isInteractiveRun;
     if (json !== true) context.out(`started task ${taskId}\n`);
     else if (!follows) context.out(renderJson({ queue: name, taskId }));
     if (follows) await followTask(context, client, { queue: name, taskId, json });

@@ -14,9 +14,9 @@ export function addQueueSet(parent: Command, context: CliContext): void {
   const command = parent
     .command("set")
     .summary("change a queue's attributes")
-    .description("Changes the attributes that are given; the others stay.")
+    .description("Changes the given attributes and leaves the others unchanged.")
     .argument("<queue>", "the queue");
-  addAttributeOptions(command).option("--remove-dead-letter", "have no dead-letter queue any more");
+  addAttributeOptions(command).option("--remove-dead-letter", "remove the dead-letter policy");
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
     "kqueuey queue set orders --remove-dead-letter",
@@ -41,7 +41,7 @@ function changesOf(options: Options): QueueAttributeChanges {
     return deadLetter === undefined ? others : { ...others, deadLetter };
   }
   if (deadLetter !== undefined) {
-    throw new UsageError("--remove-dead-letter and --dead-letter-queue exclude each other");
+    throw new UsageError("--remove-dead-letter and --dead-letter-queue are mutually exclusive");
   }
   return { ...others, deadLetter: null };
 }

@@ -10,7 +10,7 @@ export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
     .summary("show a queue's attributes and depth")
-    .description("Shows a queue: how many messages it has, its attributes and tags.")
+    .description("Shows a queue's message counts, attributes and tags.")
     .argument("<queue>", "the queue");
   addClusterOptions(command, [
     "kqueuey queue show orders",
@@ -56,6 +56,6 @@ function noisyPairs(description: QueueDescription): readonly (readonly [string, 
   if (description.noisyGroups === 0) return [];
   return [
     ["noisy groups", formatCount(description.noisyGroups)],
-    ["available of others", formatCount(description.availableQuiet)],
+    ["available in quiet groups", formatCount(description.availableQuiet)],
   ];
 }

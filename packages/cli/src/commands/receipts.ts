@@ -53,9 +53,9 @@ function describe(outcome: ReceiptOutcome, done: string): string {
     case "effective":
       return done;
     case "gone":
-      return "gone: the message was deleted before";
+      return "gone: the message was already deleted";
     case "stale":
-      return "stale: the lease is over, another may have the message";
+      return "stale: the lease expired, and the message may have been redelivered";
     case "error":
       return `${outcome.error.code}: ${outcome.error.message}`;
   }

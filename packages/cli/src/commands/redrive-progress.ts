@@ -8,7 +8,7 @@ import { EXIT_CODE } from "../exit-code.ts";
 import { Progress } from "../render/progress.ts";
 import { formatMessages } from "../render/table.ts";
 
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 /** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
 export async function followTask(
@@ -41,7 +41,7 @@ export async function followTask(
     progress.end();
     if (!context.signal.aborted) throw error;
     context.err(
-      `the task goes on: \`kqueuey queue redrive ${queue} --list\` shows it, \`--cancel ${taskId}\` ends it\n`,
+      `the task is still running: \`kqueuey queue redrive ${queue} --list\` shows it, \`--cancel ${taskId}\` cancels it\n`,
     );
     throw new Finished(EXIT_CODE.interrupted);
   }
@@ -57,11 +57,11 @@ async function untilEnded(
     const tasks = await client.listMoveTasks(call.queue, { signal });
     const task = tasks.find(({ taskId }) => taskId === call.taskId);
     if (task === undefined) {
-      throw new KQueueyError("UNAVAILABLE", `nobody knows task ${call.taskId} any more`);
+      throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);
     }
     if (task.status !== "running") return task;
     const part = task.toMove === 0 ? undefined : Math.min(1, task.moved / task.toMove);
     call.progress.show({ done: task.moved, part });
-    await sleep(LOOK_EVERY_MS, undefined, { signal });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
   }
 }

@@ -12,11 +12,11 @@ interface Options extends ClusterOptions {
 export function addRelease(parent: Command, context: CliContext): void {
   const command = parent
     .command("release")
-    .summary("give received messages back")
-    .description("Gives received messages back before their deadlines, to be received again.")
+    .summary("release received messages for redelivery")
+    .description("Ends the leases of received messages early, so that they are redelivered.")
     .argument("<queue>", "the queue")
     .argument("<receipts...>", "receipts")
-    .option("--delay <time>", "when they can be received again: 0 to 15m from now", parseDuration);
+    .option("--delay <time>", "delay before redelivery: 0 to 15m", parseDuration);
   addClusterOptions(command, [
     "kqueuey release orders RECEIPT",
     "kqueuey release orders RECEIPT --delay 30s",

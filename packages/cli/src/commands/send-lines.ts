@@ -29,14 +29,14 @@ interface LineFailure {
 }
 
 /** A batch ends after this many lines or this much time; failures are checked and progress is shown between batches. */
-const PART_LINES = 50_000;
-const PART_MS = 1_000;
+const BATCH_LINES = 50_000;
+const BATCH_MS = 1_000;
 /** How many failures are printed individually. */
 const FAILURES_SHOWN_MAX = 10;
 /** The command stops after this many failures, because the whole input is then probably wrong. */
 const FAILURES_MAX = 10_000;
 
-const OF_ONE_MESSAGE: ReadonlySet<ErrorCode> = new Set([
+const PER_MESSAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
   "INVALID_ARGUMENT",
   "INVALID_MESSAGE",
   "MESSAGE_TOO_LARGE",
@@ -48,16 +48,16 @@ export async function sendLines(
   client: Client,
   call: LinesCall,
 ): Promise<void> {
-  const reader = new Parts(context, call);
+  const reader = new LineBatchReader(context, call);
   const progress = new Progress(context, "sent");
   const failures: LineFailure[] = [];
   let sent = 0;
   let stop: LineFailure | undefined;
   while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
-    const part = await sendPart(context, client, { queue: call.queue, reader });
+    const part = await sendBatch(context, client, { queue: call.queue, reader });
     sent += part.sent;
     failures.push(...part.failures);
-    stop = part.failures.find(({ error }) => !OF_ONE_MESSAGE.has(error.code));
+    stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
     progress.show({ done: sent, part: context.inputPart?.() });
   }
   progress.end();
@@ -66,16 +66,16 @@ export async function sendLines(
     text: `sent ${formatMessages(sent)}\n`,
   });
   if (reader.index === 0) {
-    const what = reader.line === 0 ? "was empty" : "had no line to send";
+    const what = reader.line === 0 ? "was empty" : "had no lines to send";
     context.err(`kqueuey: standard input ${what}\n`);
   }
   if (failures.length > 0) throw reportFailures(context, { failures, stop, reader });
 }
 
-async function sendPart(
+async function sendBatch(
   context: CliContext,
   client: Client,
-  call: { readonly queue: string; readonly reader: Parts },
+  call: { readonly queue: string; readonly reader: LineBatchReader },
 ): Promise<{ readonly sent: number; readonly failures: readonly LineFailure[] }> {
   const { reader } = call;
   const messages = reader.part();
@@ -102,33 +102,33 @@ function reportFailures(
   found: {
     readonly failures: readonly LineFailure[];
     readonly stop: LineFailure | undefined;
-    readonly reader: Parts;
+    readonly reader: LineBatchReader;
   },
 ): Finished {
   const { failures, stop, reader } = found;
   if (stop?.error.code === "CANCELLED") {
-    context.err(`kqueuey: interrupted\n${goOn(stop.line)}`);
+    context.err(`kqueuey: interrupted\n${resumeHint(stop.line)}`);
     return new Finished(EXIT_CODE.interrupted);
   }
-  const own = failures.filter(({ error }) => OF_ONE_MESSAGE.has(error.code));
-  for (const { line, error } of own.slice(0, FAILURES_SHOWN_MAX)) {
+  const invalid = failures.filter(({ error }) => PER_MESSAGE_ERRORS.has(error.code));
+  for (const { line, error } of invalid.slice(0, FAILURES_SHOWN_MAX)) {
     context.err(`kqueuey: line ${line}: ${error.code}: ${error.message}\n`);
   }
   const were = failures.length === 1 ? "was" : "were";
   context.err(`kqueuey: ${formatMessages(failures.length)} ${were} not sent\n`);
   if (stop === undefined) {
-    if (!reader.hasEnded) context.err(goOn(reader.line + 1));
+    if (!reader.hasEnded) context.err(resumeHint(reader.line + 1));
     return new Finished(EXIT_CODE.refused);
   }
   const { line, error } = stop;
   context.err(
-    `kqueuey: ended at line ${line}: ${error.code}: ${error.message}\n  ${ERRORS[error.code].doc}\n${goOn(line)}`,
+    `kqueuey: stopped at line ${line}: ${error.code}: ${error.message}\n  ${ERRORS[error.code].doc}\n${resumeHint(line)}`,
   );
   return new Finished(exitCodeOf(error.code));
 }
 
-function goOn(line: number): string {
-  return `  Go on with --from-line ${line}. Some lines after it may be stored already.\n`;
+function resumeHint(line: number): string {
+  return `  Resume with --from-line ${line}. Some later lines may already be stored.\n`;
 }
 
 function failureToJson({ line, index, error }: LineFailure): Record<string, unknown> {
@@ -136,11 +136,11 @@ function failureToJson({ line, index, error }: LineFailure): Record<string, unkn
 }
 
 /** Reads the input one batch at a time and tracks the line number of each message. */
-class Parts {
+class LineBatchReader {
   readonly #call: LinesCall;
   readonly #nowMs: () => number;
   readonly #input: AsyncIterator<string | Uint8Array>;
-  #refused: LineFailure[] = [];
+  #rejected: LineFailure[] = [];
   /** The position of each message of the current batch. */
   places: { readonly line: number; readonly index: number }[] = [];
   /** The number of the last line read, counting from 1. */
@@ -156,9 +156,9 @@ class Parts {
   }
 
   async *part(): AsyncGenerator<NewMessage> {
-    const untilMs = this.#nowMs() + PART_MS;
+    const untilMs = this.#nowMs() + BATCH_MS;
     this.places = [];
-    while (this.places.length < PART_LINES && this.#refused.length < FAILURES_MAX) {
+    while (this.places.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {
       const next = await this.#input.next();
       if (next.done === true) {
         this.hasEnded = true;
@@ -166,30 +166,30 @@ class Parts {
       }
       this.line += 1;
       if (next.value.length === 0 || this.line < this.#call.fromLine) continue;
-      const place = { line: this.line, index: this.index };
+      const position = { line: this.line, index: this.index };
       this.index += 1;
-      const message = this.#read(next.value, place);
+      const message = this.#read(next.value, position);
       if (message === undefined) continue;
-      this.places.push(place);
+      this.places.push(position);
       yield message;
       if (this.#nowMs() >= untilMs) return;
     }
   }
 
   takeRefused(): readonly LineFailure[] {
-    const refused = this.#refused;
-    this.#refused = [];
-    return refused;
+    const rejected = this.#rejected;
+    this.#rejected = [];
+    return rejected;
   }
 
   #read(
     line: string | Uint8Array,
-    place: { readonly line: number; readonly index: number },
+    position: { readonly line: number; readonly index: number },
   ): NewMessage | undefined {
     try {
       return this.#call.read(line);
     } catch (error) {
-      this.#refused.push({ ...place, error: KQueueyError.from(error) });
+      this.#rejected.push({ ...position, error: KQueueyError.from(error) });
       return undefined;
     }
   }

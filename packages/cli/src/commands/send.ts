@@ -29,23 +29,26 @@ export function addSend(parent: Command, context: CliContext): void {
     .command("send")
     .summary("send a message, a file, or one message per line of standard input")
     .description(
-      "Sends a message to a queue: the argument, a file's bytes, or each line of standard input " +
-        "(empty lines are passed over; other bytes than UTF-8 are sent as they are). It is on the disks of a majority when " +
-        "the command returns.",
+      "Sends the argument, the contents of a file, or each line of standard input. Empty lines are " +
+        "skipped, and bytes that are not UTF-8 are sent unchanged. When the command returns, a quorum " +
+        "has written the messages to disk.",
     )
     .argument("<queue>", "the queue")
-    .argument("[message]", "the message's body; - is standard input, line by line")
-    .option("-f, --file <path>", "send the bytes of a file as one message; - is standard input")
-    .option("--jsonl", "each line is a message in JSON, as `poll --json` prints it")
+    .argument("[message]", "the message body; - reads one message per line from standard input")
+    .option("-f, --file <path>", "send a file as one message; - reads standard input")
+    .option("--jsonl", "each line is a JSON message, as printed by `receive --json`")
     .option(
       "--from-line <number>",
-      "begin at this line of standard input",
+      "start at this line of standard input",
       countParser(1, Number.MAX_SAFE_INTEGER),
     )
-    .option("--delay <time>", "how long until it can be received: up to 49d", parseDuration)
+    .option("--delay <time>", "delivery delay: up to 49d", parseDuration)
     .option("--attribute <name=value>", "a message attribute; may be repeated", collectPair)
-    .option("--group <id>", "the message group; FIFO queues need it")
-    .option("--dedup-id <id>", "sent again under the same id within a day it is one message");
+    .option("--group <id>", "message group id; required for FIFO queues")
+    .option(
+      "--dedup-id <id>",
+      "deduplication id: repeats within a day (5 minutes on a FIFO queue) are dropped",
+    );
   addClusterOptions(command, [
     'kqueuey send orders "hello"',
     'kqueuey send orders.fifo "hello" --group customer-7 --dedup-id order-12',
@@ -68,7 +71,7 @@ async function send(
   const { queue, options } = call;
   const message = call.message === STANDARD_INPUT ? undefined : call.message;
   if (call.message !== undefined && options.file !== undefined) {
-    throw new UsageError("a message and --file are both given; give one of them");
+    throw new UsageError("give either a message or --file, not both");
   }
   if (message === undefined && options.file === undefined) {
     const { lines } = context;
@@ -86,7 +89,7 @@ async function send(
     return;
   }
   if (options.jsonl === true || options.fromLine !== undefined) {
-    throw new UsageError("--jsonl and --from-line are for lines on standard input");
+    throw new UsageError("--jsonl and --from-line apply only to lines on standard input");
   }
   const body = message ?? (await readBody(context, options.file ?? ""));
   const sent = await withClient(context, options, (client) =>
@@ -98,24 +101,24 @@ async function send(
 async function readBody(context: CliContext, path: string): Promise<Uint8Array> {
   try {
     if (path === STANDARD_INPUT && context.input !== undefined) {
-      return await readWhole(context.input());
+      return await readAll(context.input());
     }
     return context.readFile(path);
   } catch (error) {
     const text = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`--file ${path} can't be read: ${text}`);
+    throw new UsageError(`--file ${path} cannot be read: ${text}`);
   }
 }
 
-async function readWhole(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const pieces: Uint8Array[] = [];
+async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of input) {
-    pieces.push(piece);
-    bytes += piece.length;
-    if (bytes > BODY_BYTES_MAX) throw new Error(`it has more than ${BODY_BYTES_MAX} bytes`);
+  for await (const chunk of input) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > BODY_BYTES_MAX) throw new Error(`it is larger than ${BODY_BYTES_MAX} bytes`);
   }
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */

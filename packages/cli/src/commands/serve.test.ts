@@ -6,7 +6,7 @@ import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
 
-test("a node that joins takes SIGHUP for new files, and SIGTERM without waiting for the cluster", async () => {
+test("a joining node handles SIGHUP as a reload, and exits on SIGTERM without waiting for the cluster", async () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-join-"));
   const steps: string[] = [];
   const t = setUp({ becomeService: () => steps.push("is a service") });

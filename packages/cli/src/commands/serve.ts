@@ -23,14 +23,12 @@ export function addServe(parent: Command, context: CliContext): void {
     .command("serve")
     .summary("run one node of a cluster")
     .description(
-      "Runs one node until SIGTERM or Ctrl-C. Every option can be a flag, a variable (KQUEUEY_NODE_ID) " +
-        "or a key of a YAML file (nodeId); a flag wins over a variable, a variable over the file.",
+      "Runs one node until SIGTERM or Ctrl-C. Every setting can be a flag, an environment variable " +
+        "(KQUEUEY_NODE_ID) or a key in a YAML file (nodeId), in that order of precedence.",
     )
-    .addOption(
-      new Option("-c, --config <path>", "a YAML file with any of the keys (KQUEUEY_CONFIG)"),
-    )
-    .option("--print-config", "print the configuration in force as YAML, and end");
-  command.option("--json", "print it as JSON");
+    .addOption(new Option("-c, --config <path>", "YAML configuration file (KQUEUEY_CONFIG)"))
+    .option("--print-config", "print the effective configuration as YAML and exit");
+  command.option("--json", "with --print-config, print JSON");
   for (const field of CONFIG_FIELDS) command.addOption(optionOf(field));
   command
     .addHelpText(
@@ -56,13 +54,13 @@ async function serve(
   context: CliContext,
   options: Readonly<Record<string, unknown>>,
 ): Promise<void> {
-  const { printConfig: printAndEnd, json, ...flags } = options;
+  const { printConfig: printAndExit, json, ...flags } = options;
   const loaded = loadConfig({
     flags,
     env: context.env,
     readFile: readText,
   });
-  if (printAndEnd === true) {
+  if (printAndExit === true) {
     const values = CONFIG_FIELDS.map(({ key }) => [key, loaded.config[key]] as const);
     context.out(json === true ? renderJson(Object.fromEntries(values)) : printConfig(loaded));
     return;
@@ -70,11 +68,14 @@ async function serve(
   let server: RunningServer | undefined;
   // Treat SIGHUP as "reload" from the start, because joining a cluster can take half a minute.
   context.becomeService(() => server?.reload());
-  const told = whenAborted(context.signal);
+  const stopRequested = whenAborted(context.signal);
   // Joining retries an unreachable cluster for half a minute, but a stop signal must not wait for that.
-  const place = await Promise.race([joinCluster(loaded.config), told.then(() => undefined)]);
+  const joinedConfig = await Promise.race([
+    joinCluster(loaded.config),
+    stopRequested.then(() => undefined),
+  ]);
   if (context.signal.aborted) return;
-  const config = place ?? loaded.config;
+  const config = joinedConfig ?? loaded.config;
   const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
@@ -84,16 +85,16 @@ async function serve(
   try {
     server = await startServer({
       config,
-      joins: place !== undefined,
+      joins: joinedConfig !== undefined,
       logger,
       version: packageVersion(),
     });
-    const reason = await Promise.race([server.ended, told]);
+    const reason = await Promise.race([server.ended, stopRequested]);
     if (context.signal.aborted) {
       logger.info("node.stopping", { reason });
       await server.stop();
     } else if (reason !== undefined) {
-      context.err(`kqueuey: the node had to stop: ${reason}\n`);
+      context.err(`kqueuey: the node stopped after a fatal error: ${reason}\n`);
       throw new Finished(EXIT_CODE.fault);
     }
   } finally {

@@ -19,7 +19,7 @@ const INTERVAL_MS_MIN = 200;
 /** How many queues are fetched: more than a terminal shows, and enough for a script. */
 const QUEUES_MAX = 1_000;
 /** The default call timeout of the live view, which is long enough for a failover. */
-const PATIENCE_MS = 5_000;
+const LIVE_TIMEOUT_MS = 5_000;
 /** Switches to the terminal's alternate screen, so that the previous contents return on exit. */
 const ENTER = "\u001b[?1049h\u001b[?25l";
 const LEAVE = "\u001b[?25h\u001b[?1049l";
@@ -29,22 +29,23 @@ const CLEAR_BELOW = "\u001b[J";
 
 const ESCAPE = "\u001b";
 /** Splits input into key presses. A slow terminal delivers several at once, and special keys are escape sequences. */
-const KEYS = new RegExp(`${ESCAPE}(?:[[O][\\d;]*)?[A-Za-z~]?|[^${ESCAPE}]`, "g");
+const KEY_PRESS = new RegExp(`${ESCAPE}(?:[[O][\\d;]*)?[A-Za-z~]?|[^${ESCAPE}]`, "g");
 
 export function addTop(parent: Command, context: CliContext): void {
   const names = Object.values(SORT_KEYS).map((name) => name.replace("_", "-"));
   const command = parent
     .command("top")
-    .summary("watch nodes and queues at work")
+    .summary("show a live view of nodes and queues")
     .description(
-      "Shows nodes, rates, and the queues with the most messages, and goes on doing so: keys choose the order, q ends " +
-        "it. Where the output is no terminal, and with --json, it tells once how things are.",
+      "Continuously shows the nodes, the message rates and the deepest queues. Letter keys change " +
+        "the sort order, and q quits. With --json or redirected output, prints the current state " +
+        "once.",
     )
     .addOption(
-      new Option("--sort <order>", "which queues come first").choices(names).default("available"),
+      new Option("--sort <order>", "sort order of the queues").choices(names).default("available"),
     )
-    .option("--search <text>", "only queues with this in their names")
-    .option("--interval <time>", "how often it looks: 200ms and more", parsePause, INTERVAL_MS);
+    .option("--search <text>", "show only queues whose names contain this text")
+    .option("--interval <time>", "refresh interval: at least 200ms", parsePause, INTERVAL_MS);
   addClusterOptions(command, ["kqueuey top", "kqueuey top --sort oldest --json"]).action(
     (options: Options) => top(context, options),
   );
@@ -55,28 +56,28 @@ async function top(context: CliContext, options: Options): Promise<void> {
   const sort = Object.values(SORT_KEYS).find((name) => name === first) ?? "available";
   const { keys, screen } = context;
   const isLive = options.json !== true && context.outIsTerminal && keys !== undefined;
-  const timeout = options.timeout ?? (isLive ? PATIENCE_MS : undefined);
+  const timeout = options.timeout ?? (isLive ? LIVE_TIMEOUT_MS : undefined);
   // The live view shows connection problems itself, so standard error is silenced.
   const quiet = isLive ? { ...context, err: () => undefined } : context;
   await withClient(quiet, { ...options, timeout }, async (client) => {
     const search = options.search ?? "";
     if (!isLive || screen === undefined) {
-      const view = await look(client, { sort, search, signal: context.signal });
+      const view = await fetchView(client, { sort, search, signal: context.signal });
       print(context, options, { json: viewToJson(view), text: renderTop(view, undefined) });
       return;
     }
     const intervalMs = Math.max(INTERVAL_MS_MIN, options.interval);
-    await new Live(context, client, { sort, search, intervalMs, keys, screen }).run();
+    await new LiveView(context, client, { sort, search, intervalMs, keys, screen }).run();
   });
 }
 
-interface Wanted {
+interface ViewQuery {
   readonly sort: QueueFigureSort;
   readonly search: string;
   readonly signal: AbortSignal;
 }
 
-async function look(client: Client, { sort, search, signal }: Wanted): Promise<TopView> {
+async function fetchView(client: Client, { sort, search, signal }: ViewQuery): Promise<TopView> {
   const [status, figures] = await Promise.all([
     client.clusterStatus({ signal }),
     client.listQueueFigures({
@@ -104,37 +105,37 @@ interface LiveOptions {
 }
 
 /** The interactive view: fetches, draws and sleeps in a loop until the user quits. */
-class Live {
+class LiveView {
   readonly #context: CliContext;
   readonly #client: Client;
   readonly #options: LiveOptions;
   readonly #end = new AbortController();
   #sort: QueueFigureSort;
   #view: TopView | undefined;
-  #seenMs: number;
+  #updatedAtMs: number;
   /** Aborted to end the current sleep early, when the user changes the sort order or quits. */
-  #hurry = new AbortController();
+  #wake = new AbortController();
 
   constructor(context: CliContext, client: Client, options: LiveOptions) {
     this.#context = context;
     this.#client = client;
     this.#options = options;
     this.#sort = options.sort;
-    this.#seenMs = context.nowMs();
+    this.#updatedAtMs = context.nowMs();
   }
 
   async run(): Promise<void> {
     const { out, signal } = this.#context;
     const leave = this.#options.keys((typed) => {
-      for (const key of typed.match(KEYS) ?? []) this.#press(key);
+      for (const key of typed.match(KEY_PRESS) ?? []) this.#press(key);
     });
     signal.addEventListener("abort", () => this.#stop(), { once: true });
     out(ENTER);
     try {
       while (!this.#end.signal.aborted) {
         // Created before the fetch, so that a key pressed during the fetch also skips the sleep.
-        this.#hurry = new AbortController();
-        await this.#look();
+        this.#wake = new AbortController();
+        await this.#refresh();
         await this.#pause();
       }
     } finally {
@@ -149,26 +150,26 @@ class Live {
     const sort = SORT_KEYS[key];
     if (sort === undefined) return;
     this.#sort = sort;
-    this.#hurry.abort();
+    this.#wake.abort();
   }
 
   #stop(): void {
     this.#end.abort();
-    this.#hurry.abort();
+    this.#wake.abort();
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const { search } = this.#options;
     try {
-      const wanted = { sort: this.#sort, search, signal: this.#end.signal };
-      this.#view = await look(this.#client, wanted);
-      this.#seenMs = this.#context.nowMs();
+      const query = { sort: this.#sort, search, signal: this.#end.signal };
+      this.#view = await fetchView(this.#client, query);
+      this.#updatedAtMs = this.#context.nowMs();
     } catch (error) {
       if (this.#end.signal.aborted) return;
       const known = KQueueyError.from(error);
       // Keep going only if there is an earlier view to show and the error is temporary.
       if (this.#view === undefined || !known.retryable) throw error;
-      const forMs = this.#context.nowMs() - this.#seenMs;
+      const forMs = this.#context.nowMs() - this.#updatedAtMs;
       this.#view = { ...this.#view, stale: { forMs, why: known.message } };
     }
     this.#draw();
@@ -184,7 +185,7 @@ class Live {
 
   async #pause(): Promise<void> {
     if (this.#end.signal.aborted) return;
-    const { signal } = this.#hurry;
+    const { signal } = this.#wake;
     await sleep(this.#options.intervalMs, undefined, { signal }).catch(() => undefined);
   }
 }

@@ -8,7 +8,9 @@ export function addVersion(parent: Command, context: CliContext): void {
   parent
     .command("version")
     .summary("print the version")
-    .description("Prints the version of this program; with --json, that of Node.js, too.")
+    .description(
+      "Prints the version of this program. With --json, also prints the version of Node.js.",
+    )
     .option("--json", "print JSON")
     .addHelpText("after", exampleText(["kqueuey version", "kqueuey version --json | jq -r .node"]))
     .action((options: { readonly json: boolean | undefined }) => {
