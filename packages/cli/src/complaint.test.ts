@@ -1,3 +1,4 @@
+/** Tests usage messages, suggestions, and the translation of API field names into flags. */
 import { fileURLToPath } from "node:url";
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";

@@ -1,8 +1,8 @@
-/** What is wrong with a command line, in the words of who typed it, and what they may have meant. */
+/** Rewrites Commander's parse errors into usage messages, with suggestions for mistyped commands. */
 import type { Command, CommanderError } from "commander";
 import { pathOf } from "./word-order.ts";
 
-/** Words that people bring from other tools, beside those of this one. */
+/** Groups of equivalent verbs, so that a verb from another tool suggests the matching command here. */
 const SYNONYMS: readonly (readonly string[])[] = [
   ["list", "ls"],
   ["create", "add", "new", "make"],
@@ -18,7 +18,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["serve", "server"],
 ];
 
-/** The text without a name before it and without a line end; `command` is the one that was called. */
+/** Returns the usage message, without the program name and the final newline. `command` is the invoked command. */
 export function complaintOf(error: CommanderError, program: Command, command: Command): string {
   const text = error.message.replace(/^error: /, "");
   const [, word] = /^unknown command '(.*?)'/s.exec(text) ?? [];
@@ -45,7 +45,7 @@ export function complaintOf(error: CommanderError, program: Command, command: Co
     : `${value} '${place}': ${reason}`;
 }
 
-/** `--wait` of `-w, --wait <time>`. */
+/** Returns the long flag: `--wait` for `-w, --wait <time>`. */
 function longOf(flags: string): string {
   return /--[\w-]+/.exec(flags)?.[0] ?? flags;
 }
@@ -58,7 +58,7 @@ function listOf(commands: readonly Command[]): string {
   return commands.map((each) => `kqueuey ${pathOf(each).join(" ")}`).join(" or ");
 }
 
-/** Commands with this name or one that means the same, here or else anywhere. */
+/** Finds commands named `word` or a synonym: among the subcommands of `command` first, otherwise anywhere. */
 function meantBy(word: string, program: Command, command: Command): readonly Command[] {
   const names = SYNONYMS.find((group) => group.includes(word)) ?? [word];
   const named = (below: readonly Command[]): readonly Command[] =>

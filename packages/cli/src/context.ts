@@ -1,54 +1,56 @@
-/** What commands need of the world: given by `main.ts`, and by tests. */
+/** The process environment that commands depend on. `main.ts` supplies the real one, and tests supply their own. */
 import type { AccessKey, Client, KQueueyError } from "@kqueuey/client";
 
+/** The I/O, signals, clock and cluster connection available to a command. */
 export interface CliContext {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Writes to standard output. */
   readonly out: (text: string) => void;
-  /** Settles when all of that has reached its reader; false when it won't. */
+  /** Resolves with true once all standard output is flushed, or with false if it never will be. */
   readonly outTaken?: () => Promise<boolean>;
   /** Writes to standard error. */
   readonly err: (text: string) => void;
-  /** Whether standard output is a terminal, and not a pipe or a file. */
+  /** Whether standard output is a terminal rather than a pipe or a file. */
   readonly outIsTerminal: boolean;
   readonly errIsTerminal?: boolean;
-  /** Whether a person typed this command, and no script runs it. */
+  /** Whether a user typed this command in a shell, as opposed to a script running it. */
   readonly isTyped?: () => boolean;
-  /** Asks on the terminal; undefined when input or output is none. A line feed when nothing was answered. */
+  /** Prompts on the terminal. Resolves with a line feed if the prompt is cancelled. Undefined without a terminal. */
   readonly ask?: (question: string) => Promise<string>;
-  /** Calls back with each key that is pressed, until the function it gives is called; undefined without a terminal. */
+  /** Reports each key press until the returned function is called. Undefined without a terminal. */
   readonly keys?: (pressed: (key: string) => void) => () => void;
-  /** How much the terminal shows now. */
+  /** The current size of the terminal. */
   readonly screen?: () => { readonly rows: number; readonly columns: number };
-  /** Standard input, by lines without their ends; undefined when nobody writes to it: a terminal, /dev/null. */
+  /** The lines of standard input without line endings. Undefined if the input is a terminal or /dev/null. */
   readonly lines: (() => AsyncIterable<string | Uint8Array>) | undefined;
-  /** Standard input as it is, for one message. */
+  /** The raw bytes of standard input. */
   readonly input?: () => AsyncIterable<Uint8Array>;
-  /** How much of standard input was read, from 0 to 1; undefined when its length isn't known. */
+  /** The fraction of standard input read so far, from 0 to 1. Undefined if its length is unknown. */
   readonly inputPart?: () => number | undefined;
-  /** Throws when the file can't be read. */
+  /** Reads a file. Throws if it cannot be read. */
   readonly readFile: (path: string) => Uint8Array;
   readonly connect: (endpoints: readonly string[], options: ConnectOptions) => Client;
-  /** Aborted by Ctrl-C and SIGTERM; the reason is the signal's name. */
+  /** Aborted by Ctrl-C or SIGTERM, with the signal's name as the reason. */
   readonly signal: AbortSignal;
   /**
-   * For what goes on until it is told to stop. From now on SIGHUP, SIGUSR1 and SIGUSR2 call `reload`, "read your files
-   * anew", an output that nobody takes is no reason to end, and the end of the npm that started it is one.
+   * Marks the process as a long-running service. From then on SIGHUP, SIGUSR1 and SIGUSR2 call `reload`, a closed
+   * standard output no longer ends the process, and the exit of a parent npm process does.
    */
   readonly becomeService: (reload: () => void) => void;
-  /** Client addresses of the cluster that `kqueuey dev` runs from this folder, if it does. */
+  /** The client addresses of the `kqueuey dev` cluster that runs in the current folder, if there is one. */
   readonly devCluster?: () => readonly string[] | undefined;
-  /** Monotonic clock, ms. */
+  /** A monotonic clock in milliseconds. */
   readonly nowMs: () => number;
-  /** The file that runs this command: what a child process is started with. */
+  /** The entry script of this program, used to start child processes. */
   readonly mainPath: string;
 }
 
+/** The options with which a command creates its client. */
 export interface ConnectOptions {
-  /** How long a call may take, retries included; the client's default unless given. */
+  /** The time limit of a call, including retries. Undefined selects the client's default. */
   readonly timeoutMs: number | undefined;
-  /** For clusters that ask who calls. */
+  /** The credentials for a cluster that requires authentication. */
   readonly accessKey?: AccessKey | undefined;
-  /** Told when a call has waited for the cluster for a second, and why. */
+  /** Called with the reason when a call has waited for the cluster for a second. */
   readonly onWaiting?: (why: KQueueyError) => void;
 }

@@ -1,4 +1,4 @@
-/** How a command that failed ends: what is said, in which form, and with which exit code. */
+/** Reports a failed command as text or JSON, and chooses its exit code. */
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, CommanderError } from "commander";
 import { Finished } from "./cluster-command.ts";
@@ -10,22 +10,23 @@ import { inOwnWords } from "./own-words.ts";
 import { errorToJson, renderJson } from "./render/json.ts";
 import { UsageError } from "./usage-error.ts";
 
+/** The parsed invocation that failed. */
 export interface Call {
   readonly program: Command;
-  /** The command that was called, or the program itself. */
+  /** The words that name the invoked command. Empty for the program itself. */
   readonly path: readonly string[];
-  /** JSON was asked for. */
+  /** Whether `--json` was given. */
   readonly json: boolean;
 }
 
-/** Commander prints help and version itself, and throws these to end. */
+/** The codes that Commander throws after it has printed the help or the version itself. */
 const PRINTED: ReadonlySet<string> = new Set([
   "commander.help",
   "commander.helpDisplayed",
   "commander.version",
 ]);
 
-/** Says what is to be said; answers the exit code. */
+/** Prints the error, unless it was already printed, and returns the exit code. */
 export function reportEnd(context: CliContext, error: unknown, call: Call): number {
   if (error instanceof Finished) return error.exitCode;
   if (error instanceof CommanderError && PRINTED.has(error.code)) {
@@ -35,7 +36,7 @@ export function reportEnd(context: CliContext, error: unknown, call: Call): numb
     (at, name) => at.commands.find((each) => each.name() === name) ?? at,
     call.program,
   );
-  // A node's own files are not arguments, and it may find them well when it is started again.
+  // For `serve`, a system error is not a usage error: the node's files are not arguments, and a restart may succeed.
   const isOfHost = isRefusalOfHost(error) && call.path[0] !== "serve";
   if (error instanceof CommanderError || error instanceof UsageError || isOfHost) {
     const isOwn = !(error instanceof CommanderError);
@@ -48,18 +49,18 @@ export function reportEnd(context: CliContext, error: unknown, call: Call): numb
   }
   const known = KQueueyError.from(error);
   const { signal } = context;
-  // What listens to the signal itself fails with the reason that it was given: the name of another signal.
+  // Code that watches the abort signal directly throws its reason, which is the name of the POSIX signal.
   const isInterrupted = known.code === "CANCELLED" || error === signal.reason;
   if (signal.aborted && isInterrupted) return EXIT_CODE.interrupted;
   const { code, message, details } = known;
-  // A configuration has its names from its file as well.
+  // Configuration errors keep their key names, because the setting may come from a file.
   const text = code === "CONFIG_INVALID" ? message : inOwnWords(message, command);
   const told = new KQueueyError(code, text, { details });
   context.err(call.json ? renderJson(errorToJson(told)) : renderError(told));
   return exitCodeOf(code);
 }
 
-/** A file that is not there, or not to be written, or a disk that is full: the message names it. */
+/** Whether this is an error from a system call, such as a missing file or a full disk. Its message names the file. */
 function isRefusalOfHost(error: unknown): error is Error {
   if (!(error instanceof Error) || KQueueyError.is(error)) return false;
   return "syscall" in error && "errno" in error;

@@ -1,8 +1,8 @@
-/** Errors for people: the code, what was wrong, and what to do next. */
+/** Renders an error for the terminal: its code, its message and the next step. */
 import type { ErrorCode } from "@kqueuey/contract";
 import { ERRORS, type KQueueyError } from "@kqueuey/contract";
 
-/** What to do next, where the command line has a better word than the error table. */
+/** Next steps that are specific to the command line. Other codes use the text of the error table. */
 const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
   QUEUE_NOT_FOUND:
     "Create it with `kqueuey queue create NAME`, or see which there are: `kqueuey queue list`.",
@@ -12,18 +12,18 @@ const NEXT_STEPS: Partial<Readonly<Record<ErrorCode, string>>> = {
     "Is a cluster running there? `kqueuey dev` starts one on this machine; --endpoint names another.",
   DEADLINE_EXCEEDED:
     "It may have taken effect. See how the cluster is: `kqueuey cluster status`; --timeout gives more time.",
-  // A command that is typed again has another request id.
+  // Running the command again uses a new request id, so the retry is not deduplicated.
   OUTCOME_UNKNOWN: "It may have taken effect: look before you try again.",
   RECEIPT_INVALID: "Pass a receipt as `kqueuey poll` printed it, with the same queue.",
-  // Its message says already what would be right.
+  // The messages of these errors already include the next step.
   CONFIG_INVALID: "",
   UNSAFE: "",
   CANCELLED: "",
 };
 
-/** The error and the next step, and where the cluster is at fault, what its logs have the call under. */
+/** Renders the error and the next step, plus the request id if there is one to search the nodes' logs for. */
 export function renderError(error: KQueueyError): string {
-  // A place of backups is no cluster.
+  // The advice about clusters does not apply to an error from a backup repository.
   const isOfPlace = error.details["place"] !== undefined;
   const step = isOfPlace ? "" : (NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
   const next = step === "" ? "" : `\n  ${step}`;

@@ -1,3 +1,4 @@
+/** Tests the conventions that every command must follow, and the lazily loaded server commands. */
 import { describe, expect, it } from "vitest";
 import { buildWholeProgram } from "./program.ts";
 import { cliContext, setUp } from "./testing/command-line.ts";

@@ -1,8 +1,8 @@
-/** Exit codes: stable, for scripts. Documented in `kqueuey --help`. */
+/** The exit codes. Scripts depend on them, so they are stable, and `kqueuey --help` lists them. */
 import type { ErrorCode } from "@kqueuey/contract";
 import { ERRORS } from "@kqueuey/contract";
 
-/** What the process ends with. */
+/** The exit codes by name. */
 export const EXIT_CODE: {
   readonly done: 0;
   readonly fault: 1;
@@ -23,9 +23,10 @@ export const EXIT_CODE: {
   interrupted: 130,
 };
 
+/** One of the values of `EXIT_CODE`. */
 export type ExitCode = (typeof EXIT_CODE)[keyof typeof EXIT_CODE];
 
-/** What each says, for people. */
+/** The meaning of each exit code, for the help and the manual. */
 export const EXIT_CODES: readonly (readonly [code: ExitCode, means: string])[] = [
   [EXIT_CODE.done, "done"],
   [EXIT_CODE.fault, "a fault of KQueuey itself"],
@@ -40,13 +41,13 @@ export const EXIT_CODES: readonly (readonly [code: ExitCode, means: string])[] =
   [EXIT_CODE.interrupted, "interrupted, or a question was not answered with yes"],
 ];
 
-/** The exit codes as the help text has them. */
+/** The exit code section of the help. */
 export const EXIT_CODE_HELP: string = [
   "Exit codes:",
   ...EXIT_CODES.map(([code, means]) => `  ${String(code).padEnd(3)}  ${means}`),
 ].join("\n");
 
-/** The exit code for an error of the table. */
+/** Maps an error code to its exit code. */
 export function exitCodeOf(code: ErrorCode): ExitCode {
   const spec = ERRORS[code];
   if (spec.retryable) return EXIT_CODE.unavailable;

@@ -1,10 +1,12 @@
-/** Latencies of calls: recorded one by one, read as percentiles at the end. */
+/** Collects call latencies for `kqueuey bench`. */
+
+/** Records every sample and computes exact percentiles. */
 export class Latencies {
   #values = new Float64Array(1_024);
   #count = 0;
   #sorted = false;
 
-  /** Adds one, in ms. */
+  /** Records one latency in milliseconds. */
   record(ms: number): void {
     if (this.#count === this.#values.length) {
       const grown = new Float64Array(this.#values.length * 2);
@@ -16,7 +18,7 @@ export class Latencies {
     this.#sorted = false;
   }
 
-  /** The latency that `percent` of the calls did not exceed (nearest rank); 0 without any. */
+  /** Returns the nearest-rank percentile, or 0 if there are no samples. */
   percentile(percent: number): number {
     if (this.#count === 0) return 0;
     if (!this.#sorted) {

@@ -1,3 +1,4 @@
+/** Tests the `kqueuey` entry point as a real process. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";

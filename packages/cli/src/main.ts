@@ -1,4 +1,6 @@
-/** The process `kqueuey`: hands the world to the command line, and its exit code back. */
+/**
+ * The entry point of the `kqueuey` process: connects signals and standard streams to `runCli` and sets the exit code.
+ */
 import { setMaxListeners } from "node:events";
 import { closeSync, fstatSync, openSync, readFileSync, writeSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -14,16 +16,16 @@ import { runCli } from "./program.ts";
 import { Starter } from "./starter.ts";
 import { isTyped } from "./typed.ts";
 
-/** Of a service: reads its files anew. */
+/** Reloads the configuration files. Set only once the command has become a service. */
 let reload: (() => void) | undefined;
 
 const stopping = new AbortController();
-// As many calls listen to it as are under way; that is no leak.
+// Every call in flight listens to this signal, so many listeners are not a leak.
 setMaxListeners(0, stopping.signal);
 
 /**
- * Called by the first SIGINT, SIGTERM or SIGHUP, which may mean something else to a service; the second ends the
- * process at once.
+ * Requests a graceful stop on SIGINT, SIGTERM or SIGHUP (unless a service treats it as a reload). A second signal exits
+ * immediately.
  */
 function stop(reason: string): void {
   if (stopping.signal.aborted) process.exit(EXIT_CODE.interrupted);
@@ -36,9 +38,9 @@ function listenToSignals(): void {
     if (reload === undefined || isTerminalLost()) stop("SIGHUP");
     else reload();
   });
-  // Without a listener the first has Node open a port for its debugger, and the second ends the process.
+  // Without listeners, SIGUSR1 makes Node open its debugger port and SIGUSR2 terminates the process.
   for (const name of ["SIGUSR1", "SIGUSR2"] as const) process.on(name, () => reload?.());
-  // A node that `dev` started ends with it, however `dev` ended.
+  // A node started by `kqueuey dev` stops when the launcher exits, even if the launcher was killed.
   if (process.connected) {
     process.on("disconnect", () => {
       if (!stopping.signal.aborted) stop("the parent process is gone");
@@ -46,10 +48,10 @@ function listenToSignals(): void {
   }
 }
 
-/** How often a service looks whether npm, if that started it, is still there. */
+/** How often a service that npm started checks whether npm is still running. */
 const LOOK_EVERY_MS = 1_000;
 
-/** Those that `dev` started hear of its end by themselves. */
+/** Stops this process when its npm parent exits. Children of `kqueuey dev` use the IPC channel instead. */
 function endWithStarter(): void {
   if (process.connected) return;
   const starter = new Starter(process.pid);
@@ -63,7 +65,7 @@ function endWithStarter(): void {
 
 const hadTerminal = [0, 1, 2].some((fd) => isatty(fd));
 
-/** SIGHUP says "read your files anew", and "your terminal is gone" to what was started in one. */
+/** Whether the controlling terminal has closed. This distinguishes a hangup from a SIGHUP that means "reload". */
 function isTerminalLost(): boolean {
   if (!hadTerminal) return false;
   try {
@@ -87,7 +89,10 @@ function isFile(fd: number): boolean {
   }
 }
 
-/** Who reads our output may go away (`kqueuey poll --follow | head`): then there is nothing left to do. */
+/**
+ * Exits when standard output fails, as when its reader closes the pipe (`kqueuey receive --follow | head`). A service
+ * keeps running.
+ */
 function endWithReader(output: Writable): void {
   output.on("error", (error: NodeJS.ErrnoException) => {
     if (reload !== undefined) return;
@@ -97,7 +102,7 @@ function endWithReader(output: Writable): void {
   });
 }
 
-/** Not from a terminal, nor from /dev/null, as services and cron jobs have it. */
+/** Whether standard input is a pipe or a file, rather than a terminal or the /dev/null of services and cron jobs. */
 function hasInput(): boolean {
   try {
     return !fstatSync(0).isCharacterDevice();
@@ -111,7 +116,7 @@ function inputPart(): number | undefined {
   return input.isFile() && input.size > 0 ? process.stdin.bytesRead / input.size : undefined;
 }
 
-/** Line by line, so that Ctrl-C stays a signal. */
+/** Prompts in line mode rather than raw mode, so that Ctrl-C still raises SIGINT. */
 function ask(question: string): Promise<string> {
   const { signal } = stopping;
   const terminal = createInterface({
@@ -120,7 +125,7 @@ function ask(question: string): Promise<string> {
     terminal: false,
   });
   return new Promise((resolve) => {
-    // Ctrl-D and Ctrl-C leave the cursor behind the question.
+    // After Ctrl-D or Ctrl-C the cursor is still on the prompt's line, so the caller gets a line feed to print.
     terminal.once("close", () => resolve("\n"));
     signal.addEventListener("abort", () => terminal.close(), { once: true });
     terminal.question(question, (answer) => {
@@ -130,7 +135,7 @@ function ask(question: string): Promise<string> {
   });
 }
 
-/** One by one, as they are pressed: Ctrl-C is one of them then. */
+/** Reports key presses in raw mode, in which Ctrl-C is an ordinary key. */
 function keys(pressed: (key: string) => void): () => void {
   const { stdin } = process;
   const onData = (bytes: Buffer): void => pressed(bytes.toString());
@@ -148,7 +153,7 @@ const hasTerminals = [0, 1, 2].every((fd) => isatty(fd));
 listenToSignals();
 const output = openOutput();
 endWithReader(output);
-// Nobody has to read what is said there: the work goes on, and its exit code tells how it ended.
+// Ignore a closed standard error: the command continues, and its exit code reports the outcome.
 process.stderr.on("error", () => undefined);
 
 const context: CliContext = {
@@ -166,7 +171,7 @@ const context: CliContext = {
   ...(hasTerminals ? { ask, keys } : {}),
   screen: () => ({
     rows: process.stdout.rows ?? 24,
-    // Who sends the output elsewhere still sees how far it is.
+    // If standard output is redirected, progress is still drawn on standard error, so use its width.
     columns: process.stdout.columns ?? process.stderr.columns ?? 80,
   }),
   lines: hasInput() ? () => linesOf(process.stdin) : undefined,
@@ -191,12 +196,12 @@ const context: CliContext = {
   mainPath: fileURLToPath(import.meta.url),
 };
 
-/** How long what is left open (sockets of a node that failed) may keep a process that is done. */
+/** How long open handles, such as the sockets of a failed node, may delay the exit of a finished process. */
 const LINGER_MS = 1_000;
 
 process.exitCode = await runCli(process.argv.slice(2), context);
-// A service ends though nobody reads what it said.
+// A service exits without waiting for its output to be read.
 if (reload === undefined) await outputTaken(output, stopping.signal);
-// The IPC channel to `dev` would keep the process.
+// The IPC channel to `kqueuey dev` would keep the process alive.
 if (process.connected) process.disconnect();
 setTimeout(() => process.exit(), LINGER_MS).unref();

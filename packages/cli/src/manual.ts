@@ -1,18 +1,18 @@
-/** The parts of the manual, docs/api/cli.md, that the commands themselves say. */
+/** Generates the command and exit code tables of docs/api/cli.md from the command definitions. */
 import type { Command } from "commander";
 import type { CliContext } from "./context.ts";
 import { EXIT_CODES } from "./exit-code.ts";
 import { buildWholeProgram } from "./program.ts";
 import { pathOf } from "./word-order.ts";
 
-/** The page with its generated parts as they are today; the text between them stays. */
+/** Returns the page with its generated tables updated. The text around them is unchanged. */
 export async function renewManual(page: string): Promise<string> {
   const program = await buildWholeProgram(NO_WORLD);
   const parts = { commands: commandTable(program), "exit codes": exitCodeTable() };
   return Object.entries(parts).reduce((text, [name, part]) => replacePart(text, name, part), page);
 }
 
-/** Nothing runs: the commands are only asked what they are. */
+/** A stub environment. The commands are only inspected, never run. */
 const NO_WORLD: CliContext = {
   env: {},
   out: () => undefined,
@@ -38,7 +38,7 @@ function commandTable(program: Command): string {
   return ["| Command | Does |", "|---|---|", ...rows].join("\n");
 }
 
-/** Those that do something, without the hidden ones. */
+/** Returns the visible leaf commands. */
 function commandsOf(command: Command): readonly Command[] {
   const below = command.createHelp().visibleCommands(command);
   const own = below.filter((each) => each.name() !== "help");

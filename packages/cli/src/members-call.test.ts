@@ -1,3 +1,4 @@
+/** Tests timeouts and unreachable leaders in the membership commands. */
 import type { RequestListener } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "./testing/command-line.ts";
@@ -21,7 +22,7 @@ test.each<[string, RequestListener]>([
 test("a leader that can't be reached from here is named, with the reason", async () => {
   const { url: clientUrl, close } = await startHttpNode(() => undefined);
   close();
-  // What the first request of a process loads takes its time.
+  // Warm up fetch, whose first call in a process is slow.
   await fetch(clientUrl).catch(() => undefined);
   const t = setUp();
   const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;

@@ -1,14 +1,14 @@
-/** Asks the leader for what concerns the nodes of the cluster themselves: `/members`. */
+/** HTTP client for the membership API (`/members`), which only the leader serves. */
 import { KQueueyError } from "@kqueuey/contract";
 import { type ClusterOptions, identityFor, withClient } from "./cluster-command.ts";
 import type { CliContext } from "./context.ts";
 import { causeOf } from "./fetch-failure.ts";
 
-/** A change may have to wait for another one, or for an election. */
+/** The default timeout. A membership change may have to wait for another change or for an election. */
 const TIMEOUT_MS = 30_000;
 const AGAIN_MS = 200;
 
-/** A node as its leader sees it. */
+/** A cluster member as the leader sees it. */
 export interface ClusterNode {
   readonly id: number;
   readonly role: string;
@@ -16,20 +16,21 @@ export interface ClusterNode {
   readonly clientUrl: string;
   readonly healthy: boolean;
   readonly drained: boolean;
-  /** Undefined from nodes of before; "" where the node has none. */
+  /** Undefined if the leader runs an older version; "" if the node has no zone. */
   readonly zone?: string;
   readonly behind: number;
 }
 
+/** Fetches the members and the feature level from the leader. */
 export async function listNodes(
   context: CliContext,
   options: ClusterOptions,
 ): Promise<{
   readonly nodes: readonly ClusterNode[];
-  /** Of features that all nodes use, and the next one, when all can. */
+  /** The cluster's feature level. `next` is the next level, if all nodes support it. */
   readonly level: number;
   readonly next: number | undefined;
-  /** Why one zone could stop the cluster. */
+  /** A warning if the loss of one zone would cost the cluster its quorum. */
   readonly risk: string | undefined;
 }> {
   const { level, next, nodes, risk } = await askMembers(context, options, undefined);
@@ -41,7 +42,10 @@ export async function listNodes(
   };
 }
 
-/** Gives an order to the leader, whoever it is by then; without one it tells the nodes. */
+/**
+ * Sends a request to the current leader, following leader changes until the timeout. Without a request it lists the
+ * members.
+ */
 export async function askMembers(
   context: CliContext,
   options: ClusterOptions,
@@ -65,7 +69,7 @@ export async function askMembers(
   }
 }
 
-/** Why the last node that was said to lead could not be reached. */
+/** Why the most recent leader could not be reached. */
 interface Failure {
   why: string | undefined;
 }
@@ -75,12 +79,12 @@ function unavailable({ why }: Failure): KQueueyError {
   return new KQueueyError("UNAVAILABLE", text);
 }
 
-/** The client and timers take whole numbers from 1. */
+/** The remaining time as a positive integer, which the client and timers require. */
 function leftMs(untilMs: number): number {
   return Math.max(1, Math.ceil(untilMs - performance.now()));
 }
 
-/** Undefined when the node doesn't lead any more, or is gone. */
+/** Sends one request. Returns undefined if the node is unreachable, unavailable or no longer the leader. */
 async function ask(
   clientUrl: string,
   call: {
@@ -99,7 +103,8 @@ async function ask(
   const signal = AbortSignal.any([context.signal, late]);
   const answered = await exchange(url, { headers, signal, ...init });
   if (typeof answered === "string") {
-    // That time ran out says less than what went wrong before, but of an order that it may have taken effect.
+    // For a read, the earlier error is more useful than the timeout. For a change, the timeout matters, because it may
+    // have taken effect.
     if (late.aborted && order === undefined && failure.why !== undefined)
       throw unavailable(failure);
     if (late.aborted) {
@@ -113,7 +118,7 @@ async function ask(
   const { response, text } = answered;
   const answer = parse(text);
   if (response.ok && answer !== undefined) return answer;
-  // What stands before the handler answers in plain text: a node that just started, or can't serve now.
+  // A plain-text 503 comes from the HTTP layer of a node that has just started or cannot serve now.
   if (response.status === 503 && answer === undefined) return undefined;
   const { code, message = text.trim() } = answer ?? {};
   if (response.status === 404) {
@@ -123,7 +128,7 @@ async function ask(
   throw new KQueueyError(codeOf(code, response.status), String(message));
 }
 
-/** The reason when no whole answer came. */
+/** Returns the response with its body, or the reason if no complete response arrived. */
 async function exchange(
   url: URL,
   init: RequestInit,

@@ -1,8 +1,9 @@
+/** Tests flushing standard output to slow readers and full disks. */
 import { Writable } from "node:stream";
 import { expect, test } from "vitest";
 import { fileOutput, outputTaken } from "./output.ts";
 
-/** Somebody who takes a piece of the output when `take` is called, and not before. */
+/** A stream that consumes one write each time `take` is called. */
 function slowReader(): { readonly output: Writable; readonly take: (error?: Error) => void } {
   const waiting: ((error?: Error) => void)[] = [];
   const output = new Writable({

@@ -1,12 +1,12 @@
 /**
- * What a pipe doesn't take at once (it has 64 KiB on Linux) waits in this process, and is gone with it: whoever reads
- * it may be slow.
+ * Makes sure that standard output is written completely. Data that does not fit into a pipe (64 KiB on Linux) is
+ * buffered in this process, and would be lost if the process exited before a slow reader consumed it.
  */
 import { Writable } from "node:stream";
 
 /**
- * An output that is a file, which `write` puts bytes into and says how many. A disk that fills up takes a part and
- * refuses only the next bytes; Node's own stream takes that part for the whole, and nobody hears of the rest.
+ * Returns a stream for a standard output that is a file. `write` returns the number of bytes written. A disk that is
+ * filling up accepts a partial write, which Node's own stream would silently treat as complete.
  */
 export function fileOutput(write: (bytes: Uint8Array, from: number) => number): Writable {
   return new Writable({
@@ -21,7 +21,7 @@ export function fileOutput(write: (bytes: Uint8Array, from: number) => number): 
   });
 }
 
-/** True once all that was written is taken; false when the reader is gone, or `signal` was aborted before. */
+/** Resolves with true once all output is flushed, or with false if the reader is gone or `signal` is aborted first. */
 export function outputTaken(output: Writable, signal: AbortSignal): Promise<boolean> {
   if (output.writableLength === 0 || signal.aborted) {
     return Promise.resolve(output.writableLength === 0 && output.errored === null);
@@ -29,7 +29,7 @@ export function outputTaken(output: Writable, signal: AbortSignal): Promise<bool
   return new Promise((resolve) => {
     const giveUp = (): void => resolve(false);
     signal.addEventListener("abort", giveUp, { once: true });
-    // Behind all that waits.
+    // The callback of an empty write runs after all earlier writes have completed.
     output.write("", (error) => {
       signal.removeEventListener("abort", giveUp);
       resolve(error === null || error === undefined);

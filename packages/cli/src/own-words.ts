@@ -1,8 +1,8 @@
-/** Errors of the cluster name its fields, `wait_ms is 60000`; who typed `--wait 60s` is told of that. */
+/** Rewrites API errors in terms of flags: `wait_ms is 60000` becomes `--wait is 1m`. */
 import type { Command } from "commander";
 import { formatDuration } from "./render/table.ts";
 
-/** Options that are not called like their fields. */
+/** Flags whose names differ from their API fields. */
 const OPTIONS: Readonly<Record<string, string>> = {
   "group-id": "--group",
   "deduplication-id": "--dedup-id",
@@ -12,10 +12,10 @@ const OPTIONS: Readonly<Record<string, string>> = {
 const FIELD =
   /\b([a-z]+(?:_[a-z]+|[A-Z][a-z]+)+)\b(?: is (\d+); it must be a(?: whole)? number from (\d+) to (\d+))?/g;
 
-/** Advice to those who call the client; the command line has its own. */
+/** Advice that is meant for users of the client library. The command line prints its own. */
 const OF_PROGRAMS = /: ensureQueue .*$/s;
 
-/** The message with the names of the command's options, where it has them. */
+/** Replaces each API field name in the message with the matching flag, if the command has one. */
 export function inOwnWords(message: string, command: Command): string {
   return message
     .replace(OF_PROGRAMS, "")

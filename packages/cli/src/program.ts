@@ -1,4 +1,4 @@
-/** The command line as a whole: its commands, and what each end of one means for the exit code. */
+/** Builds the command tree and runs one command line. */
 import { Command } from "commander";
 import { exampleText } from "./cluster-command.ts";
 import { addAck } from "./commands/ack.ts";
@@ -46,7 +46,7 @@ import { EXIT_CODE, EXIT_CODE_HELP } from "./exit-code.ts";
 import { packageVersion } from "./version.ts";
 import { type OrderedWords, orderWords } from "./word-order.ts";
 
-/** Runs one command line (without `node` and the file's name); answers the exit code. Never throws. */
+/** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
   const json = asksJson(args);
   let call: Call = { program: new Command("kqueuey"), path: [], json };
@@ -60,7 +60,10 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
   }
 }
 
-/** Those that need the whole server are added only when they are called, so that the others start fast. */
+/**
+ * Builds the command tree and reorders the arguments. Commands that import the server are loaded only when invoked, so
+ * that the others start quickly.
+ */
 async function understand(
   args: readonly string[],
   context: CliContext,
@@ -93,7 +96,7 @@ const SERVER_COMMANDS = {
   recover: "save what a stopped node has when most others are lost for good",
 } as const;
 
-/** Every command with all its options. */
+/** Builds the complete command tree, including the lazily loaded server commands. */
 export async function buildWholeProgram(context: CliContext): Promise<Command> {
   const [serve, dev, backup, backups, verify, restore, recover] = await Promise.all([
     import("./commands/serve.ts"),
@@ -115,7 +118,9 @@ export async function buildWholeProgram(context: CliContext): Promise<Command> {
   ]);
 }
 
-/** Without what adds the server's commands only their names are there. */
+/**
+ * Builds the command tree. Without `serverCommands`, those commands are placeholders with only a name and a summary.
+ */
 function buildProgram(
   context: CliContext,
   serverCommands?: readonly ((program: Command, context: CliContext) => void)[],
@@ -123,7 +128,7 @@ function buildProgram(
   const program = new Command("kqueuey")
     .description("KQueuey: a replicated message queue with leases that survive failures.")
     .version(packageVersion(), "-v, --version", "print the version")
-    // Options after a command are its own: a message may be "-v".
+    // Options after a command belong to that command, not to the program.
     .enablePositionalOptions()
     .exitOverride()
     .configureOutput({ writeOut: context.out, writeErr: context.err, outputError: () => undefined })

@@ -1,11 +1,11 @@
-/** A queue's name that was misspelt, most likely: the cluster knows which there are. */
+/** Adds a "did you mean" suggestion to the error for a queue that does not exist. */
 import type { Client } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 
-/** An error is told now, even if the cluster takes its time. */
+/** A slow cluster must not delay the error for longer than this. */
 const LIST_TIMEOUT_MS = 500;
 
-/** The error, with the name that was meant if there is one like it. */
+/** Returns the error with a suggestion added if a queue with a similar name exists, otherwise the error unchanged. */
 export async function withSimilarQueue(client: Client, error: unknown): Promise<unknown> {
   if (!KQueueyError.is(error) || error.code !== "QUEUE_NOT_FOUND") return error;
   const [, wanted] = /^queue (\S+) does not exist/.exec(error.message) ?? [];
@@ -21,7 +21,7 @@ export async function withSimilarQueue(client: Client, error: unknown): Promise<
   }
 }
 
-/** The name with the fewest letters changed, added, left out or swapped: a third of them at most. */
+/** Returns the name with the smallest edit distance, provided that at most a third of the characters differ. */
 export function mostSimilar(wanted: string, names: readonly string[]): string | undefined {
   let best: string | undefined;
   let least = Math.max(1, Math.floor(wanted.length / 3)) + 1;
@@ -35,7 +35,7 @@ export function mostSimilar(wanted: string, names: readonly string[]): string | 
   return best;
 }
 
-/** Damerau's and Levenshtein's, a row at a time. */
+/** The Damerau-Levenshtein distance, computed one row at a time. */
 function distanceOf(a: string, b: string): number {
   let before: readonly number[] = [];
   let row: readonly number[] = Array.from({ length: b.length + 1 }, (_, at) => at);

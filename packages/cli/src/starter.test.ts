@@ -1,7 +1,8 @@
+/** Tests the detection of an exited npm parent process. */
 import { expect, test } from "vitest";
 import { type ProcessFacts, Starter } from "./starter.ts";
 
-/** A program (4) that npm (2) started in a shell (3), under the shell of a person (1). */
+/** A process tree: the user's shell (1) runs npm (2), which runs a shell (3), which runs the program (4). */
 function family(): Map<number, ProcessFacts> {
   return new Map([
     [4, { parent: 3, isUnderNpm: true }],

@@ -1,20 +1,23 @@
 /**
- * Whether what started this program is still there. npm and npx run a program in a shell, and whoever ends npm (a
- * job, a supervisor, a test) doesn't reach the program behind it, which would hold its ports for ever. So what npm
- * started ends with npm. What a shell started goes on without it: that is what `nohup` is for.
+ * Detects when the npm process that started this program exits.
+ *
+ * npm and npx run a program through a shell, so killing npm (from a CI job, a supervisor or a test) does not reach the
+ * program, which would hold its ports forever. A program started by npm therefore stops with npm. A program started
+ * directly from a shell outlives the shell, as `nohup` requires.
  */
 import { readFileSync } from "node:fs";
 
+/** What the watch needs to know about a process. */
 export interface ProcessFacts {
   readonly parent: number;
-  /** npm sets variables for the scripts that it runs, and what they start inherits them. */
+  /** Whether the process inherited the environment variables that npm sets for its scripts. */
   readonly isUnderNpm: boolean;
 }
 
-/** Undefined when there is no such process, or the host doesn't tell. */
+/** Looks up a process. Returns undefined if it does not exist or the host does not expose it. */
 export type ReadProcess = (pid: number) => ProcessFacts | undefined;
 
-/** The processes from this one up to npm, itself not included, each with its parent. */
+/** Records the parent of each process from this one up to, but excluding, npm. */
 export class Starter {
   readonly #read: ReadProcess;
   readonly #parents = new Map<number, number>();
@@ -29,7 +32,7 @@ export class Starter {
     }
   }
 
-  /** Somebody between npm and this process ended, or npm itself: who is left got another parent. */
+  /** Whether npm or a process in between has exited, which shows as a changed parent. */
   get isGone(): boolean {
     for (const [pid, parent] of this.#parents) {
       if (this.#read(pid)?.parent !== parent) return true;
@@ -41,7 +44,7 @@ export class Starter {
 function readProcess(pid: number): ProcessFacts | undefined {
   try {
     const isUnderNpm = readFileSync(`/proc/${pid}/environ`, "latin1").includes(MARK);
-    // The name in parentheses may have spaces, and parentheses.
+    // The command name in parentheses may itself contain spaces and parentheses.
     const [parent] = readFileSync(`/proc/${pid}/stat`, "latin1").match(/(?<=.*\) \S )\d+/) ?? [];
     return { parent: Number(parent), isUnderNpm };
   } catch {

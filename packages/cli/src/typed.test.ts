@@ -1,3 +1,4 @@
+/** Tests the detection of interactively typed commands. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, expect, it } from "vitest";

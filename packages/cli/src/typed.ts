@@ -1,22 +1,24 @@
 /**
- * Whether a person typed this command. That there is a terminal doesn't say it: a script that a person starts has one,
- * too, and must not stop at a question. A shell gives what is typed a process group of its own; what a script runs is
- * in the script's.
+ * Detects whether a user typed this command in a shell.
+ *
+ * A terminal is not enough evidence: a script started by a user has one too, and must not block on a prompt. A shell
+ * puts a typed command in its own process group, whereas a script's commands stay in the script's group.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 
+/** The process group that a process belongs to. */
 export interface ShellJob {
-  /** The process that leads the group. */
+  /** The pid of the process group's leader. */
   readonly leader: number;
-  /** That process's command line. */
+  /** The leader's command line. */
   readonly command: string;
 }
 
-/** What npx calls itself, and how it is started before it does. */
+/** Matches the command line of npx, both after and before it sets its process title. */
 const NPX = /^(npm exec|npx|\S*node \S*\/npx)\b/;
 
-/** False where the host doesn't tell. */
+/** Whether the process leads its process group or was run by a typed npx. False if the host does not expose this. */
 export function isTyped(pid: number = process.pid, read: typeof readJob = readJob): boolean {
   const job = read(pid);
   return job !== undefined && (job.leader === pid || NPX.test(job.command));
@@ -24,7 +26,7 @@ export function isTyped(pid: number = process.pid, read: typeof readJob = readJo
 
 function readJob(pid: number): ShellJob | undefined {
   try {
-    // The name in parentheses may have spaces, and parentheses.
+    // The command name in parentheses may itself contain spaces and parentheses.
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1").match(/.*\) \S+ \d+ (\d+)/s);
     const leader = Number(stat?.[1]);
     const command = readFileSync(`/proc/${leader}/cmdline`, "latin1").replaceAll("\0", " ");

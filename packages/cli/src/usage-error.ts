@@ -1,4 +1,6 @@
-/** The command line, or what it names, is wrong in a way that only the command could see. */
+/** The error type for invalid command lines. */
+
+/** A mistake in the arguments that the command detects after parsing. It exits with code 2. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }

@@ -1,3 +1,4 @@
+/** Tests the parsers of option values, and the matching formatters. */
 import { describe, expect, it } from "vitest";
 import { Latencies } from "./latencies.ts";
 import { formatBytes, formatDuration, visible } from "./render/table.ts";

@@ -1,4 +1,4 @@
-/** Values of the command line: each parser gives the value or says what would be right. */
+/** Parsers for option values. Each returns the value or throws an error that describes the valid form. */
 import { InvalidArgumentError } from "commander";
 
 const DURATION_UNITS_MS: Readonly<Record<string, number>> = {
@@ -15,7 +15,7 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   GiB: 1_073_741_824,
 };
 
-/** A length of time in ms: 500ms, 30s, 5m, 2h, 4d, 0. */
+/** Parses a duration into milliseconds: 500ms, 30s, 5m, 2h, 4d or 0. */
 export function parseDuration(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim());
   if (match === null) {
@@ -23,30 +23,30 @@ export function parseDuration(text: string): number {
     throw new InvalidArgumentError("It must have a unit, such as 500ms, 30s, 5m, 2h or 4d.");
   }
   const product = Number(match[1]) * (DURATION_UNITS_MS[match[2] ?? ""] ?? 1);
-  // 1.1 hours are 3,960,000.0000000005 ms by binary fractions.
+  // Round away floating-point error: 1.1 hours would otherwise be 3,960,000.0000000005 ms.
   const ms = Number(product.toPrecision(15));
   if (!Number.isSafeInteger(ms)) throw new InvalidArgumentError("It must be whole milliseconds.");
   return ms;
 }
 
-/** Timers take no more. */
+/** The longest delay that Node's timers support. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-/** How long to wait between two looks. */
+/** Parses a polling interval. */
 export function parsePause(text: string): number {
   const ms = parseDuration(text);
   if (ms <= TIMEOUT_MS_MAX) return ms;
   throw new InvalidArgumentError("It must be 24d at most.");
 }
 
-/** How long a call may take. */
+/** Parses a call timeout. */
 export function parseTimeout(text: string): number {
   const ms = parseDuration(text);
   if (ms >= 1 && ms <= TIMEOUT_MS_MAX) return ms;
   throw new InvalidArgumentError("It must be from 1ms to 24d.");
 }
 
-/** A size in bytes: 1024, 256KiB, 1MiB. */
+/** Parses a size into bytes: 1024, 256KiB or 1MiB. */
 export function parseSize(text: string): number {
   const match = /^(\d+)(B|KiB|MiB|GiB)?$/.exec(text.trim());
   const bytes = Number(match?.[1]) * (SIZE_UNITS[match?.[2] ?? "B"] ?? 1);
@@ -54,7 +54,7 @@ export function parseSize(text: string): number {
   throw new InvalidArgumentError("It must be bytes, such as 1024, 256KiB or 1MiB.");
 }
 
-/** A parser of whole numbers from `min` to `max`. */
+/** Returns a parser for integers from `min` to `max`. */
 export function countParser(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d+$/.test(text.trim()) ? Number(text) : Number.NaN;
@@ -63,7 +63,7 @@ export function countParser(min: number, max: number): (text: string) => number 
   };
 }
 
-/** Gathers `name=value` pairs of an option that may stand several times. */
+/** Collects the `name=value` pairs of a repeatable option. */
 export function collectPair(
   text: string,
   previous: Readonly<Record<string, string>> | undefined,
@@ -76,13 +76,13 @@ export function collectPair(
 const PORT_MAX = 65_535;
 const TLS = "https://";
 
-/** Where the cluster of `kqueuey dev` is. */
+/** The default addresses of `kqueuey dev`. */
 export const DEFAULT_ENDPOINTS = "127.0.0.1:9324,9334,9344";
 
 /**
- * Client addresses: host:port or URLs with commas between; a port alone has the host before it, so
- * 127.0.0.1:9324,9334 is two nodes of one machine. What stands behind an https:// is asked by TLS, too: access keys
- * don't go to one node in clear text because only another one's address was written out.
+ * Parses comma-separated client addresses, each `host:port` or a URL. A bare port reuses the previous host, so
+ * `127.0.0.1:9324,9334` names two nodes. An address without a scheme inherits a preceding `https://`, so that an access
+ * key is not sent in plaintext just because the scheme was written only once.
  */
 export function parseEndpoints(text: string): readonly string[] {
   const endpoints: string[] = [];

@@ -1,7 +1,10 @@
-/** Which release this is: what the package itself says. */
+/**
+ * Reads the program's version from package.json. This file must stay directly in `src`, so that the relative path is
+ * the same from the sources, from `dist` and from the bundle.
+ */
 import { readFileSync } from "node:fs";
 
-/** The package's version. Throws when the installation is not whole. */
+/** Returns the package's version. Throws if the installation is incomplete. */
 export function packageVersion(): string {
   const text = readFileSync(new URL("../package.json", import.meta.url), "utf8");
   const manifest: unknown = JSON.parse(text);

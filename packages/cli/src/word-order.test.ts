@@ -1,3 +1,4 @@
+/** Tests that options may appear before, between and after the words of a command. */
 import { describe, expect, it } from "vitest";
 import { setUp } from "./testing/command-line.ts";
 

@@ -1,21 +1,24 @@
 /**
- * Options stand where people write them: `kqueuey --json queue list` and `kqueuey queue --json list` are
- * `kqueuey queue list --json`. Which option has a value is looked up in the commands themselves.
+ * Lets options appear anywhere on the command line by moving them behind the command: `kqueuey --json queue list` and
+ * `kqueuey queue --json list` both become `kqueuey queue list --json`. The command tree tells which options take a
+ * value.
  */
 import type { Command, Option } from "commander";
 
+/** A reordered command line. */
 export interface OrderedWords {
-  /** The command that is named, such as queue, list; empty for none. */
+  /** The words that name the command, such as `["queue", "list"]`. Empty if there is none. */
   readonly path: readonly string[];
-  /** All words, those of the command first. */
+  /** All arguments, with the command's words first. */
   readonly words: readonly string[];
-  /** An option before the command that no command has: its value, if any, was taken for the command. */
+  /** An unknown option before the command. If it has a value, that value was mistaken for the command. */
   readonly unknown: string | undefined;
 }
 
 const VERSION = /^(-v|-V|--version)$/;
 const HELP = /^(-h|--help)$/;
 
+/** Moves the options that precede the command behind it. */
 export function orderWords(program: Command, args: readonly string[]): OrderedWords {
   const known = optionsByFlag(program);
   const path: string[] = [];
@@ -44,17 +47,17 @@ export function orderWords(program: Command, args: readonly string[]): OrderedWo
   }
   const rest = args.slice(at);
   if (unknown !== undefined) return { path, words: [...path, unknown], unknown };
-  // Without a whole command the complaint is about that, and not about its options.
+  // If the command is incomplete, drop the options, so that the error is about the command.
   const isWhole = command.commands.length === 0;
   return { path, words: [...path, ...asksHelp, ...(isWhole ? options : []), ...rest], unknown };
 }
 
-/** `--wait` of `--wait=5s`, `-w` of `-w5s`. */
+/** Returns the flag without its value: `--wait` for `--wait=5s`, `-w` for `-w5s`. */
 function flagOf(word: string): string {
   return word.startsWith("--") ? word.replace(/=.*/s, "") : word.slice(0, 2);
 }
 
-/** Every option of a command and those below it: a name means one thing everywhere. */
+/** Returns the options of a command and all its subcommands, by flag. A flag takes a value everywhere or nowhere. */
 export function optionsByFlag(command: Command): ReadonlyMap<string, Option> {
   const flags = command.options.flatMap((option) =>
     [option.short, option.long].flatMap((flag) =>
@@ -64,7 +67,7 @@ export function optionsByFlag(command: Command): ReadonlyMap<string, Option> {
   return new Map([...command.commands.flatMap((each) => [...optionsByFlag(each)]), ...flags]);
 }
 
-/** The words that call a command, without `kqueuey`. */
+/** Returns the words that invoke a command, without `kqueuey`. */
 export function pathOf(command: Command): readonly string[] {
   return command.parent === null ? [] : [...pathOf(command.parent), command.name()];
 }

@@ -1,26 +1,28 @@
 /**
- * What can stand where the cursor is. Everything is read from the commands themselves: the placeholder of an argument
- * or of an option's value says what it is, and `<queue>` is the name of a queue that is there.
+ * Computes the completions at the cursor from the command tree. The placeholder of an argument or option value
+ * determines its kind: for example, `<queue>` completes to the name of an existing queue.
  */
 import type { Command, Option } from "commander";
 import { optionsByFlag, orderWords } from "../word-order.ts";
 
+/** One entry of the completion menu. */
 export interface Candidate {
   readonly value: string;
   readonly description: string;
 }
 
+/** The fixed candidates, or the kind of names to look up. */
 export interface Completion {
   readonly candidates: readonly Candidate[];
-  /** What the shell or the cluster knows. */
+  /** The kind of names that the caller must look up in the cluster, the contexts file or the file system. */
   readonly names: "queue" | "context" | "path" | undefined;
-  /** Stands before each name: the `--to=` of `--to=ord`. */
+  /** The text to put before each name: `--to=` in `--to=ord`. */
   readonly before: string;
-  /** The begin of the name. */
+  /** The part of the name that is already typed. */
   readonly begin: string;
 }
 
-/** Words up to the cursor, the one that it stands in last; without `kqueuey`. */
+/** Completes the last of `words`, which are the words up to the cursor without `kqueuey`. */
 export function complete(program: Command, words: readonly string[]): Completion {
   const current = words.at(-1) ?? "";
   const typed = words.slice(0, -1);

@@ -1,3 +1,4 @@
+/** Tests shell completion: candidates, output formats and the bash script. */
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { type CommandLine, setUp } from "../testing/command-line.ts";
@@ -26,17 +27,17 @@ describe("completion", () => {
     ["queue redrive --f", ["--follow"]],
     ["queue create q --deduplication-scope ", ["queue", "messageGroup"]],
     ["completion ", ["bash", "zsh", "fish"]],
-    // Names of queues, wherever the commands ask for one.
+    // Queue names complete wherever a command takes an existing queue.
     ["poll ", ["late", "orders"]],
     ["poll --max 3 o", ["orders"]],
     ["-e h:1 queue show l", ["late"]],
     ["queue redrive late --to ", ["late", "orders"]],
     ["queue redrive late --to=o", ["--to=orders"]],
-    // A new name, a message, a receipt: nobody knows them.
+    // New names, message bodies and receipts have no completions.
     ["queue create ", []],
     ["send orders ", []],
     ["ack orders r1 ", []],
-    // Files are the shell's.
+    // File names are left to the shell.
     ["send orders --file b", [":files"]],
   ])("%s", async (typed, expected) => {
     expect(await values(...typed.split(" "))).toEqual(expected);
@@ -68,7 +69,7 @@ describe("completion", () => {
 
   it("is a script that bash runs", () => {
     const program = `kqueuey() { [[ $4 == "kqueuey poll o" ]] && printf 'one\\ntwo\\n'; }`;
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: it is for bash.
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: this is bash syntax.
     const call = 'COMP_LINE="kqueuey poll orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';
     const script = `${SCRIPTS.bash}\n${program}\n${call}`;
     expect(execFileSync("bash", ["-c", script], { encoding: "utf8" })).toBe("one two\n");

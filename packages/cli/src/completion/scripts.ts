@@ -1,10 +1,12 @@
-/** What each shell runs to complete a command line: it asks `kqueuey complete`, so the script never grows old. */
+/** The completion scripts for bash, zsh and fish. They call `kqueuey complete`, so they never become outdated. */
 import type { Candidate } from "./candidates.ts";
 
+/** The supported shells. */
 export const SHELLS = ["bash", "zsh", "fish"] as const;
+/** The name of a supported shell. */
 export type Shell = (typeof SHELLS)[number];
 
-/** Answered alone when files are meant: the shells know them better. */
+/** Printed instead of candidates to tell the script to use the shell's own file name completion. */
 export const FILES = ":files";
 
 const BASH = `# kqueuey completion bash: load it with  source <(kqueuey completion bash)
@@ -54,15 +56,16 @@ end
 complete -c kqueuey -f -a '(__kqueuey_complete)'
 `;
 
+/** The completion script of each shell. */
 export const SCRIPTS: Readonly<Record<Shell, string>> = { bash: BASH, zsh: ZSH, fish: FISH };
 
-/** The words up to the cursor, from what the shell hands over. */
+/** Returns the words up to the cursor, given the arguments that the shell's script passed. */
 export function typedWords(shell: Shell, given: readonly string[]): readonly string[] {
-  // Bash cuts words at : and =, so its whole line is taken.
+  // Bash splits words at : and =, so its script passes the whole line instead.
   return shell === "bash" ? splitLine(given[0] ?? "").slice(1) : given;
 }
 
-/** As a shell does it, as far as it matters here; a last word that is not begun is empty. */
+/** Splits a line approximately as a shell does. After a trailing space, the last word is empty. */
 function splitLine(line: string): readonly string[] {
   const words = line.match(/(?:[^\s"'\\]|\\.?|"(?:[^"\\]|\\.)*"?|'[^']*'?)+/gs) ?? [];
   const plain = words.map((word) => word.replace(/\\(.)|["']/gs, "$1"));
@@ -70,13 +73,13 @@ function splitLine(line: string): readonly string[] {
   return [...plain.slice(Math.max(assigned, 0)), ...(/(^|\s)$/.test(line) ? [""] : [])];
 }
 
-/** One candidate as the shell reads it; `current` is the word under the cursor. */
+/** Formats one candidate for the shell. `current` is the word under the cursor. */
 export function renderCandidate(shell: Shell, candidate: Candidate, current: string): string {
   const { value, description } = candidate;
   const [text = ""] = description.split(/[\n\t]/);
   switch (shell) {
     case "bash":
-      // It replaces what stands behind the last : or = only.
+      // Bash replaces only the text after the last : or =.
       return value.slice(current.search(/[^:=]*$/));
     case "zsh":
       return `${value.replaceAll(":", "\\:")}${text === "" ? "" : `:${text}`}`;

@@ -1,4 +1,4 @@
-/** The access key that goes with a command, for clusters that ask who calls. */
+/** Selects and parses the access key that a command authenticates with. */
 import {
   ACCESS_KEY_RULE,
   type AccessKey,
@@ -10,7 +10,7 @@ import { UsageError } from "../usage-error.ts";
 import { readContexts } from "./contexts-file.ts";
 import type { Target } from "./target.ts";
 
-/** That of the context, else that of KQUEUEY_ACCESS_KEY. */
+/** Returns the access key of the target's context if it has one, otherwise that of KQUEUEY_ACCESS_KEY. */
 export function accessKeyOf(context: CliContext, target: Target): AccessKey | undefined {
   if (target.context !== undefined) {
     const ofContext = readContexts(context).accessKeys.get(target.context);
@@ -20,7 +20,7 @@ export function accessKeyOf(context: CliContext, target: Target): AccessKey | un
   return text === undefined || text === "" ? undefined : parseAccessKey("KQUEUEY_ACCESS_KEY", text);
 }
 
-/** `ID:SECRET`, as a line of a node's `accessKeysFile` has it, too. What is wrong is never shown. */
+/** Parses `ID:SECRET`, the line format of `accessKeysFile`. The error never quotes the input, which may be a secret. */
 export function parseAccessKey(source: string, text: string): AccessKey {
   const [, id, secret] = /^\s*(\w+):\s*(\S+)\s*$/.exec(text) ?? [];
   if (isAccessKeyId(id) && isAccessKeySecret(secret)) return { id, secret };

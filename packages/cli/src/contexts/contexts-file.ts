@@ -1,7 +1,7 @@
 /**
- * The clusters that a person gave names to, in a file of theirs. Keys may come to stand in it, so nobody else may read
- * it. It is written whole to a file beside it and renamed: a reader never sees half, and what can't be read is never
- * written over. What a newer program keeps in it stays.
+ * Reads and writes the user's contexts file, which gives names to clusters. It may contain access keys, so only its
+ * owner can read it. It is replaced atomically, an unreadable file is never overwritten, and fields written by a newer
+ * version are preserved.
  */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -12,18 +12,19 @@ import type { CliContext } from "../context.ts";
 import { readText } from "../input/text-file.ts";
 import { parseEndpoints } from "../values.ts";
 
+/** The contents of the contexts file. */
 export interface SavedContexts {
-  /** What commands use unless they are told otherwise. */
+  /** The name of the default context. */
   readonly current: string | undefined;
-  /** Client addresses by name. */
+  /** The client addresses of each context. */
   readonly contexts: ReadonlyMap<string, readonly string[]>;
-  /** What is shown to those that ask who calls, by name of the context. */
+  /** The access key of each context that has one. */
   readonly accessKeys: ReadonlyMap<string, AccessKey>;
 }
 
 const VERSION = 1;
 
-/** Undefined when there is no home directory, as in some containers. */
+/** Returns the file's path, or undefined if there is no home directory, as in some containers. */
 export function contextsPath({ env }: CliContext): string | undefined {
   const { KQUEUEY_CONTEXTS: own, XDG_CONFIG_HOME: config, HOME: home, USERPROFILE: profile } = env;
   if (own !== undefined && own !== "") return own;
@@ -32,7 +33,7 @@ export function contextsPath({ env }: CliContext): string | undefined {
   return folder === undefined ? undefined : join(folder, ".config", "kqueuey", "contexts.json");
 }
 
-/** None when there is no such file. Throws CONFIG_INVALID for what isn't one of contexts. */
+/** Reads the contexts. A missing file counts as empty; a malformed one throws CONFIG_INVALID. */
 export function readContexts(context: CliContext): SavedContexts {
   const path = contextsPath(context);
   const raw = path === undefined ? undefined : readRaw(path);
@@ -51,7 +52,7 @@ export function readContexts(context: CliContext): SavedContexts {
   return { current, contexts, accessKeys };
 }
 
-/** Throws CONFIG_INVALID when the file can't be read or written. */
+/** Writes the contexts. Throws CONFIG_INVALID if the file cannot be read or written. */
 export function writeContexts(context: CliContext, saved: SavedContexts): void {
   const path = contextsPath(context);
   if (path === undefined) {
@@ -76,7 +77,7 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const target = realPath(path);
-    // Not named by the process: in a container each has the number of one that may have left its draft.
+    // The name is random, not the pid: in a container pids repeat, and an earlier run may have left its file behind.
     const draft = `${target}.${randomBytes(4).toString("hex")}.tmp`;
     try {
       writeFileSync(draft, `${text}\n`, { mode: 0o600, flag: "wx" });
@@ -90,7 +91,7 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
   }
 }
 
-/** People keep such files elsewhere and link to them. */
+/** Resolves symlinks, so that the rename replaces the link's target and not the link. */
 function realPath(path: string): string {
   try {
     return realpathSync(path);

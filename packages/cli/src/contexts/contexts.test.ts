@@ -1,3 +1,4 @@
+/** Tests `kqueuey context`, the contexts file and the precedence of the ways to select a cluster. */
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,26 +1,28 @@
-/** Which cluster a command goes to, and what said so. */
+/** Resolves which cluster a command targets, and which setting selected it. */
 import { InvalidArgumentError } from "commander";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../usage-error.ts";
 import { DEFAULT_ENDPOINTS, parseEndpoints } from "../values.ts";
 import { readContexts, type SavedContexts } from "./contexts-file.ts";
 
+/** The flags that select a cluster. */
 export interface TargetOptions {
   readonly endpoint: readonly string[] | undefined;
   readonly context: string | undefined;
 }
 
+/** The selected cluster. */
 export interface Target {
   readonly endpoints: readonly string[];
-  /** The context's name, if it is one. */
+  /** The name of the context, if a context selected the cluster. */
   readonly context: string | undefined;
-  /** For people: "--endpoint", "KQUEUEY_CONTEXT". */
+  /** The setting that selected the cluster, for display: "--endpoint", "KQUEUEY_CONTEXT". */
   readonly because: string;
 }
 
 /**
- * What is nearer wins: an option, a variable (in both an address goes before a name), the cluster that `kqueuey dev`
- * runs from this folder, the context in use, the usual addresses of `dev`.
+ * Resolves the target in this order: a flag; KQUEUEY_ENDPOINT, then KQUEUEY_CONTEXT; a `kqueuey dev` running in the
+ * current folder; the default context; the default addresses of `kqueuey dev`.
  */
 export function targetOf(context: CliContext, options: TargetOptions): Target {
   const { endpoint, context: name } = options;
@@ -66,7 +68,7 @@ function namedTarget(saved: SavedContexts, name: string, because: string): Targe
   return { endpoints: savedEndpoints(saved, name, because), context: name, because };
 }
 
-/** Throws a UsageError that says which contexts there are. */
+/** Returns the addresses of a context. If it does not exist, throws a UsageError that lists those that do. */
 export function savedEndpoints(
   { contexts }: SavedContexts,
   name: string,

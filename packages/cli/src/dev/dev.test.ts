@@ -1,3 +1,4 @@
+/** Tests `kqueuey dev`: its plan, state file and welcome text, and the launcher with stub node processes. */
 import {
   existsSync,
   mkdirSync,
@@ -135,7 +136,7 @@ describe("the welcome", () => {
 const BASE_STEP = 200;
 let nextBase = 20_000 + (process.pid % 50) * BASE_STEP;
 
-/** A base of which all ports that a test uses are free, and left to it by other runs of these tests. */
+/** Finds a range of free ports and reserves it against concurrent runs of these tests. */
 async function freeBase(): Promise<number> {
   for (;;) {
     const base = nextBase;
@@ -147,7 +148,7 @@ async function freeBase(): Promise<number> {
       await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
       return base;
     } catch {
-      // Somebody has one of them: the next base.
+      // A port is in use: try the next range.
     }
   }
 }
@@ -194,7 +195,7 @@ function launch(base: number, ...more: string[]) {
   return {
     stop: () => stop.abort("SIGINT"),
     ended,
-    /** Settles when `text` was printed. */
+    /** Resolves once `text` has been printed. */
     printed: (text: string) =>
       new Promise<void>((resolve) => {
         waiting.push({ text, resolve });

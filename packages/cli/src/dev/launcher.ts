@@ -1,8 +1,9 @@
 /**
- * The cluster of `kqueuey dev`: starts the nodes, waits until a leader serves, says so, watches them, and
- * stops them in the end. A node that ends by itself is reported and not started again: whoever tries
- * failures should see them. One that refuses its data or configuration at the start ends the whole: the
- * others would wait for it.
+ * Supervises the cluster of `kqueuey dev`: starts the nodes, waits until they are ready, prints the welcome text and
+ * stops them at the end.
+ *
+ * A node that exits is reported but not restarted, so that users who experiment with failures can see them. If a node
+ * rejects its data or configuration at startup, all nodes are stopped, because the others would wait for it.
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
@@ -20,20 +21,21 @@ import { checkPorts } from "./ports.ts";
 import { DEV_STATE, processStart, removeState, runningLauncher, writeState } from "./state-file.ts";
 import { welcomeText } from "./welcome.ts";
 
+/** The options of `runDev`. */
 export interface LaunchOptions {
   readonly fresh: boolean;
-  /** As the user gave it. */
+  /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly json: boolean;
 }
 
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 50;
-/** A node's own drain is bounded by 10 s; past this it is killed. */
+/** A node's graceful shutdown takes at most 10 s. After this timeout it is killed. */
 const STOP_TIMEOUT_MS = 15_000;
 const LOG_LINES_SHOWN = 12;
 
-/** Runs the plan until Ctrl-C, SIGTERM, or until no node is left. */
+/** Runs the planned nodes until Ctrl-C, SIGTERM, or the exit of the last node. */
 export async function runDev(
   context: CliContext,
   plan: DevPlan,
@@ -42,7 +44,7 @@ export async function runDev(
   const statePath = `${plan.directory}/${DEV_STATE}`;
   mkdirSync(plan.directory, { recursive: true });
   refuseSecondLauncher(statePath, options.dataDir);
-  // Who has a port may be a node on this very data, started by hand.
+  // Check the ports before deleting data: their owner may be a manually started node that uses this data.
   await checkPorts(plan);
   if (options.fresh) await removeData(plan);
   const processes = plan.nodes.map((node) => startNode(node, context.mainPath));
@@ -105,10 +107,10 @@ function refuseSecondLauncher(statePath: string, dataDir: string): void {
   );
 }
 
-/** Removes what nodes of `dev` made, and nothing else of the directory; nothing at all while one of them runs. */
+/** Deletes the nodes' data directories and logs, and nothing else. Deletes nothing if a node is still running. */
 async function removeData(plan: DevPlan): Promise<void> {
   const nodes = [...plan.nodes, ...joinedNodes(plan, "info")];
-  // One that joined, or was started by hand, has ports that the plan doesn't know.
+  // The port check misses a node that joined later or was started manually on other ports.
   await Promise.all(nodes.map(({ dataDirectory }) => refuseUsed(dataDirectory)));
   for (const node of nodes) {
     rmSync(node.dataDirectory, { recursive: true, force: true });
@@ -155,17 +157,17 @@ function reportEnd(context: CliContext, child: NodeProcess, how: string): void {
   );
 }
 
-/** A word as a shell takes it: folders may have spaces in their names. */
+/** Quotes a word for the shell, because paths may contain spaces. */
 function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** It can't run with its configuration or data, now or later. */
+/** Whether the node exited because its configuration or data is unusable, which a restart would not fix. */
 function hasRefused(child: NodeProcess): boolean {
   return child.exitCode === EXIT_CODE.usage;
 }
 
-/** The node's own line, and the flags of `dev` that help where the node names its own. */
+/** Builds an error from the node's last message. For a membership mismatch it adds the `dev` flags that resolve it. */
 function refusalOf({ node }: NodeProcess): KQueueyError {
   const why = lastWords(node.logFile).replace(/^CONFIG_INVALID: /, "");
   const [, members] = why.match(/ belongs to a cluster of nodes? ([\d, ]*\d)/) ?? [];
@@ -177,7 +179,7 @@ function refusalOf({ node }: NodeProcess): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", `node ${node.id} does not start: ${why}${next}`);
 }
 
-/** "ready" once every node that runs says that it serves. */
+/** Resolves with "ready" once every running node passes `/readyz`, or with "late" on a timeout or Ctrl-C. */
 async function whenReady(
   processes: readonly NodeProcess[],
   signal: AbortSignal,
@@ -210,7 +212,7 @@ async function leaderOf(context: CliContext, plan: DevPlan): Promise<number | un
   try {
     return (await client.clusterStatus({ signal: context.signal })).leader;
   } catch {
-    // The welcome says then that it does not know; the cluster serves all the same.
+    // The cluster is ready regardless. The welcome text then names no leader.
     return undefined;
   } finally {
     await client.close();
@@ -227,7 +229,7 @@ function notReady(plan: DevPlan): KQueueyError {
   );
 }
 
-/** Asks all nodes to stop, and kills those that do not in time. */
+/** Sends SIGTERM to all nodes, and SIGKILL to those that do not exit in time. */
 async function stopAll(context: CliContext, processes: readonly NodeProcess[]): Promise<void> {
   for (const child of processes) child.kill("SIGTERM");
   const kill = setTimeout(() => {

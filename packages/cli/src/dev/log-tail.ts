@@ -1,9 +1,9 @@
-/** The end of a node's log, to show why it ended. */
+/** Reads the end of a node's log file, to show why the node exited. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 const TAIL_BYTES = 16_384;
 
-/** The last `lines` lines, indented; a note when there are none. */
+/** Returns the last `lines` lines, indented, or a note if the log is empty. */
 export function logTail(path: string, lines: number): string {
   const text = readEnd(path);
   const last = text.split("\n").filter((line) => line !== "");
@@ -14,7 +14,7 @@ export function logTail(path: string, lines: number): string {
     .join("");
 }
 
-/** What the process whose log it is last said to people, without its name; its last line when it said nothing. */
+/** Returns the last error that the process printed, without the `kqueuey: ` prefix, or else its last log line. */
 export function lastWords(path: string): string {
   const lines = readEnd(path)
     .split("\n")

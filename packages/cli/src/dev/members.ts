@@ -1,16 +1,16 @@
-/** Nodes of a `dev` cluster that came or went since it was founded: their directories tell. */
+/** Detects, from their data directories, the nodes that joined or left a `dev` cluster after it was bootstrapped. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isMarkedRemoved, readPlace } from "@kqueuey/server";
 import type { DevPlan, PlannedNode } from "./plan.ts";
 
-/** The plan with those that joined, and without those that were removed. */
+/** Returns the plan with joined nodes added and removed nodes left out. */
 export function withChanges(plan: DevPlan, logLevel: string): DevPlan {
   const nodes = [...plan.nodes, ...joinedNodes(plan, logLevel)];
   return { ...plan, nodes: nodes.filter((node) => !isMarkedRemoved(node.dataDirectory)) };
 }
 
-/** Those that have a directory here and are no founders, by id. */
+/** Returns the nodes that have a data directory but are not in the plan, sorted by id. */
 export function joinedNodes(plan: DevPlan, logLevel: string): readonly PlannedNode[] {
   const names = existsSync(plan.directory) ? readdirSync(plan.directory) : [];
   return names

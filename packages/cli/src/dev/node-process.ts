@@ -1,29 +1,30 @@
-/** One node as a child process. */
+/** Runs one node of `kqueuey dev` as a child process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, mkdirSync, openSync } from "node:fs";
 import type { PlannedNode } from "./plan.ts";
 
-/** How a child ended: "exit code 1" or "signal SIGKILL". */
+/** How a child process exited: "exit code 1" or "signal SIGKILL". */
 export type EndText = string;
 
+/** A handle to a node's process. */
 export interface NodeProcess {
   readonly node: PlannedNode;
-  /** The words that start it. */
+  /** The command line that starts the node. */
   readonly command: readonly string[];
-  /** Undefined when it could not be started. */
+  /** Undefined if the process could not be started. */
   readonly pid: number | undefined;
-  /** Settles when it has ended; never rejects. */
+  /** Resolves when the process has exited. Never rejects. */
   readonly ended: Promise<EndText>;
   readonly running: boolean;
-  /** Undefined while it runs, and when a signal ended it. */
+  /** Undefined while the process runs, and if a signal ended it. */
   readonly exitCode: number | undefined;
   kill(signal: "SIGHUP" | "SIGTERM" | "SIGKILL"): void;
 }
 
 /**
- * Starts `node` with this very program. Its output goes to its log. It has a process group of its own, so
- * that Ctrl-C reaches the launcher alone, which stops the nodes in order; the IPC channel tells it when
- * the launcher is gone without a word.
+ * Starts `node` with this same program, with its output redirected to its log file. The child has its own process
+ * group, so that Ctrl-C reaches only the launcher, which then shuts the nodes down gracefully. The IPC channel lets the
+ * child notice if the launcher dies.
  */
 export function startNode(node: PlannedNode, mainPath: string): NodeProcess {
   mkdirSync(node.dataDirectory, { recursive: true });
@@ -39,10 +40,10 @@ export function startNode(node: PlannedNode, mainPath: string): NodeProcess {
   return watch(child, node, command);
 }
 
-/** Threads for a node's file work: the pool's size counts from the start of a process only. */
+/** The size of libuv's thread pool for file I/O, which can only be set when a process starts. */
 const FILE_THREADS = "12";
 
-/** Our variables are for this process; a node of `dev` is configured by flags alone. */
+/** Returns this process's environment without KQUEUEY_ variables: `dev` configures its nodes only by flags. */
 function childEnvironment(): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env);
   const inherited = entries.filter(([name]) => !name.startsWith("KQUEUEY_"));

@@ -1,12 +1,12 @@
-/** What `kqueuey dev` starts: nodes, their addresses, directories and flags. Pure. */
+/** Computes the nodes that `kqueuey dev` starts, with their addresses, directories and flags. Performs no I/O. */
 import { checkSharedHost, loadConfig, type ServerConfig } from "@kqueuey/server";
 
-/** What the options of `dev` say. */
+/** The options of `kqueuey dev` that determine the plan. */
 export interface DevOptions {
   readonly nodes: number;
   readonly clientPortBase: number;
   readonly peerPortBase: number;
-  /** As given; shown to people. */
+  /** The data directory as the user typed it, for messages. */
   readonly dataDir: string;
   readonly logLevel: string;
 }
@@ -20,26 +20,28 @@ export interface PlannedNode {
   readonly peerAddress: string;
   readonly dataDirectory: string;
   readonly logFile: string;
-  /** The arguments of `kqueuey` that start it. */
+  /** The `kqueuey` arguments that start the node. */
   readonly args: readonly string[];
 }
 
+/** The cluster to start. */
 export interface DevPlan {
   readonly clusterId: string;
-  /** Absolute. */
+  /** The absolute path of the data directory. */
   readonly directory: string;
   readonly nodes: readonly PlannedNode[];
 }
 
-/** The cluster that `dev` runs. */
+/** The cluster id of every `dev` cluster. */
 export const DEV_CLUSTER_ID = "dev";
+/** The address on which all `dev` nodes listen. */
 export const DEV_HOST = "127.0.0.1";
-/** Distance of two nodes' ports, so that they are easy to tell: 9324, 9334, 9344. */
+/** The distance between two nodes' ports, chosen to be easy to read: 9324, 9334, 9344. */
 const PORT_STEP = 10;
 
 /**
- * The nodes that `options` ask for, in `directory` (absolute).
- * @throws KQueueyError CONFIG_INVALID when ports or directories clash.
+ * Plans the nodes that `options` ask for, below the absolute path `directory`.
+ * @throws KQueueyError CONFIG_INVALID if ports or directories clash.
  */
 export function planDev(options: DevOptions, directory: string): DevPlan {
   const ids = Array.from({ length: options.nodes }, (_, index) => index + 1);
@@ -79,7 +81,7 @@ export function planDev(options: DevOptions, directory: string): DevPlan {
   return { clusterId: DEV_CLUSTER_ID, directory, nodes };
 }
 
-/** The configuration that a node would read from its arguments. */
+/** Returns the configuration that a node would load from these arguments. */
 function configOf(args: readonly string[]): ServerConfig {
   const flags: Record<string, string> = {};
   for (let at = 1; at < args.length; at += 2) {

@@ -1,12 +1,10 @@
-/** Whether the ports are free, before anything is started on them. */
+/** Checks that the planned ports are free before any node is started. */
 import { createServer } from "node:net";
 import { KQueueyError } from "@kqueuey/contract";
 import type { DevPlan } from "./plan.ts";
 import { DEV_HOST } from "./plan.ts";
 
-/**
- * Throws CONFIG_INVALID for the first port of the plan that is taken, naming it and the flag that moves it.
- */
+/** Throws CONFIG_INVALID for the first planned port that is in use, naming the flag that changes it. */
 export async function checkPorts(plan: DevPlan): Promise<void> {
   for (const node of plan.nodes) {
     await checkPort(node.clientPort, "--client-port-base");

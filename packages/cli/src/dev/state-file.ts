@@ -1,54 +1,56 @@
 /**
- * `.kqueuey/dev.json`: what runs, for people and tools, and for the next `kqueuey dev`, which must not
- * start on the same data. Written whole to a file beside it and renamed, so a reader never sees half.
+ * Reads and writes `.kqueuey/dev.json`, which lists the running nodes for users and tools, and stops a second `kqueuey
+ * dev` from starting on the same data. The file is replaced atomically.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 
-/** Where `dev` keeps everything unless it is told otherwise. */
+/** The default data directory of `kqueuey dev`. */
 export const DEV_FOLDER = ".kqueuey";
+/** The name of the state file. */
 export const DEV_STATE = "dev.json";
 
-/** One node of a running `dev`. */
+/** One node of a running `dev` cluster. */
 export interface DevNodeState {
   readonly id: number;
-  /** Null once the process has ended. */
+  /** Null once the process has exited. */
   readonly pid: number | null;
   readonly clientUrl: string;
   readonly peerAddress: string;
   readonly dataDirectory: string;
   readonly logFile: string;
-  /** Starts the node again, as a list of words. */
+  /** The command line that restarts the node. */
   readonly command: readonly string[];
 }
 
+/** The contents of the state file. */
 export interface DevState {
   readonly clusterId: string;
   readonly launcher: { readonly pid: number; readonly startedAt: string | null };
   readonly nodes: readonly DevNodeState[];
 }
 
-/** Writes the state. */
+/** Writes the state file atomically. */
 export function writeState(path: string, state: DevState): void {
   const draft = `${path}.${process.pid}.tmp`;
   writeFileSync(draft, `${JSON.stringify(state, undefined, 2)}\n`);
   renameSync(draft, path);
 }
 
-/** Removes the state: nothing runs any more. */
+/** Deletes the state file after all nodes have stopped. */
 export function removeState(path: string): void {
   rmSync(path, { force: true });
 }
 
-/** The pid of the `dev` that runs on this state file; undefined when none does. */
+/** Returns the pid of the launcher that wrote this state file, or undefined if it is not running. */
 export function runningLauncher(path: string): number | undefined {
   const launcher = readLauncher(path);
   if (launcher === undefined || !isAlive(launcher.pid)) return undefined;
-  // A pid is used again some day, in a container at once; its start tells two processes apart.
+  // Pids are reused, in a container immediately, so the process start time must match too.
   const startedAt = processStart(launcher.pid);
   return startedAt === launcher.startedAt ? launcher.pid : undefined;
 }
 
-/** Client addresses of the `dev` that runs on this state file; undefined when none does. */
+/** Returns the client addresses in this state file, or undefined if its launcher is not running. */
 export function runningEndpoints(path: string): readonly string[] | undefined {
   if (runningLauncher(path) === undefined) return undefined;
   const state = read(path);
@@ -86,16 +88,16 @@ function isAlive(pid: number): boolean {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    // It exists, and is somebody else's.
+    // EPERM means that the process exists but belongs to another user.
     return error instanceof Error && "code" in error && error.code === "EPERM";
   }
 }
 
-/** When a process started, in ticks since the machine did (Linux); null where that can't be known. */
+/** Returns a process's start time in clock ticks since boot, or null where /proc is not available. */
 export function processStart(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The name in brackets may hold anything; the start is the 20th field after it (proc(5)).
+    // The command name in parentheses may contain anything. The start time is the 20th field after it (proc(5)).
     return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? null;
   } catch {
     return null;

@@ -1,10 +1,10 @@
-/** What `kqueuey dev` prints when the cluster serves: where it is, who leads, a first message to copy. */
+/** The text that `kqueuey dev` prints once the cluster is ready: addresses, leader and examples to copy. */
 
 import { DEFAULT_ENDPOINTS } from "../values.ts";
 import type { DevPlan } from "./plan.ts";
 import { DEV_HOST } from "./plan.ts";
 
-/** The text; `dataDir` as the user gave it. */
+/** Renders the welcome text. `dataDir` is the directory as the user typed it. */
 export function welcomeText(
   plan: DevPlan,
   facts: { readonly leader: number | undefined; readonly dataDir: string },

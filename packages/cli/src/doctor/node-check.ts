@@ -1,15 +1,17 @@
-/** One node's health from outside: how fast it answers, what its clock says, and what its metrics tell. */
+/** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
 import { formatRemaining } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
 import { memoryOf, readingOf, roundTripsOf, type Values } from "./readings.ts";
 
+/** The result of checking one node. */
 export interface NodeCheck {
   readonly findings: readonly Finding[];
-  /** How far its clock is before ours, to a second; undefined when it can't be reached. */
+  /** How far the node's clock is ahead of ours, accurate to a second. Undefined if the node is unreachable. */
   readonly clockMs: number | undefined;
   readonly version: string | undefined;
 }
 
+/** The node to check, with the conditions that the cluster status reports for it. */
 export interface NodeToCheck {
   readonly id: number;
   readonly clientUrl: string;
@@ -24,6 +26,7 @@ const SLOW_SYNC_MS = 50;
 const SLOW_TURN_MS = 500;
 const GIB = 1_073_741_824;
 
+/** Checks a node. An unreachable node is a finding, not an error. */
 export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
   const told = node.conditions.map((condition) => findingOf(condition, where));
@@ -45,7 +48,7 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   }
 }
 
-/** The fastest of a few answers is the way there and back; the others waited for something. */
+/** Measures latency and clock offset. The fastest of several responses best approximates the round-trip time. */
 async function timeAnswers({
   clientUrl,
   signal,
@@ -58,7 +61,7 @@ async function timeAnswers({
     await response.arrayBuffer();
     tookMs = Math.min(tookMs, performance.now() - beganMs);
     const date = Date.parse(response.headers.get("date") ?? "");
-    // Without its milliseconds a date is half a second late, on average.
+    // The Date header drops milliseconds, so on average it is half a second behind.
     clockMs = Number.isNaN(date) ? undefined : date + 500 - Date.now();
   }
   return { tookMs, clockMs };

@@ -1,3 +1,4 @@
+/** Tests the memory and round-trip checks of `kqueuey doctor`. */
 import { expect, test } from "vitest";
 import { memoryOf, readingOf, roundTripsOf } from "./readings.ts";
 

@@ -1,13 +1,14 @@
-/** What a node's metrics say of its memory and of the way to the other nodes. */
+/** Evaluates a node's Prometheus metrics for memory use and peer round-trip times. */
 import type { Finding } from "./finding.ts";
 
-/** The value of a metric without labels. */
+/** Looks up the value of a metric that has no labels. */
 export type Values = (name: string) => number | undefined;
 
 const MIB = 1_048_576;
-/** Farther nodes make every send slow, and elections need other timeouts. */
+/** Above this round-trip time every send is slow, and the election timeouts need tuning. */
 const FAR_MS = 20;
 
+/** Returns a lookup function for metrics in the Prometheus text format. */
 export function readingOf(text: string): Values {
   return (name) => {
     const found = new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1];
@@ -15,7 +16,7 @@ export function readingOf(text: string): Values {
   };
 }
 
-/** Undefined where a node of an older version doesn't tell its limit. */
+/** Compares memory use and budgets with the limit. Returns undefined for older nodes, which report no limit. */
 export function memoryOf(value: Values, where: string): Finding | undefined {
   const limit = value("kqueuey_memory_limit_bytes");
   const held = value("process_resident_memory_bytes");
@@ -40,7 +41,7 @@ export function memoryOf(value: Values, where: string): Finding | undefined {
   return { level: "fine", where, what: `holds ${mib(held)} of memory and may have ${mib(limit)}` };
 }
 
-/** Told by the leader alone, for the others. */
+/** Checks the round-trip times to the followers. Only the leader reports them; other nodes yield undefined. */
 export function roundTripsOf(text: string, where: string): Finding | undefined {
   const ways = [...text.matchAll(/^kqueuey_peer_round_trip_seconds\{peer="(\d+)"\} (\S+)$/gm)]
     .map(([, peer = "", seconds]) => ({ peer, ms: Number(seconds) * 1_000 }))
@@ -48,7 +49,7 @@ export function roundTripsOf(text: string, where: string): Finding | undefined {
   if (ways.length === 0) return undefined;
   const told = ways.map(({ peer, ms }) => `node ${peer} in ${ms.toFixed(1)} ms`).join(", ");
   const what = `reaches ${told}, there and back`;
-  // With itself the leader needs so many others for a majority, and waits for the nearest.
+  // A commit waits only for the nearest followers that form a quorum together with the leader.
   const needed = ways[Math.ceil(ways.length / 2) - 1];
   if (needed === undefined || needed.ms <= FAR_MS) return { level: "fine", where, what };
   const next =

@@ -1,10 +1,10 @@
-/** A message as one line of JSON: what `kqueuey poll --json` prints can be sent as it is. */
+/** Parses one line of `send --jsonl`. The output of `kqueuey receive --json` is valid input. */
 import type { AttributeValue, NewMessage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 
 type MessageObject = Exclude<NewMessage, string | Uint8Array>;
 
-/** What `poll` says of a delivery: nothing that a new message could have. */
+/** Fields that `receive --json` prints about a delivery. They do not apply to a new message and are ignored. */
 const OF_THE_DELIVERY: ReadonlySet<string> = new Set([
   "messageId",
   "receiptHandle",
@@ -23,7 +23,7 @@ const FIELDS =
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** Throws INVALID_MESSAGE, which says what would be right. */
+/** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
 export function messageOfJson(line: string | Uint8Array): MessageObject {
   const value = parse(line);
   const fields = new Map(Object.entries(value));
@@ -81,7 +81,7 @@ function attributesOf(value: unknown): Readonly<Record<string, string | Uint8Arr
   return Object.fromEntries(entries);
 }
 
-/** Gives the attributes that `types` names their types; the others have those of their values. */
+/** Applies the explicit types in `types`. The other attributes keep the types that their values imply. */
 function typed(
   attributes: Readonly<Record<string, string | Uint8Array>> | undefined,
   types: unknown,

@@ -1,3 +1,4 @@
+/** Tests the decoding of text files in various encodings and with various line endings. */
 import { describe, expect, it } from "vitest";
 import { decodeText } from "./text-file.ts";
 

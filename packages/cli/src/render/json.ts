@@ -1,18 +1,18 @@
-/** JSON for programs: one document a command, or one object a line where there is no end. */
+/** JSON output: one document per command, or one object per line for streams. */
 import type { Message } from "@kqueuey/client";
 import type { KQueueyError } from "@kqueuey/contract";
 
-/** A whole document, indented: programs don't mind, people do. */
+/** Renders one document, indented for human readers. */
 export function renderJson(value: unknown): string {
   return `${JSON.stringify(value, undefined, 2)}\n`;
 }
 
-/** One object on one line. */
+/** Renders one object on one line. */
 export function renderJsonLine(value: unknown): string {
   return `${JSON.stringify(value)}\n`;
 }
 
-/** A received message. A body that is UTF-8 is `body`, another is `bodyBase64`. */
+/** Converts a received message. A UTF-8 body becomes `body`; any other body becomes `bodyBase64`. */
 export function messageToJson(message: Message): Record<string, unknown> {
   const body = bodyText(message.body);
   return {
@@ -50,7 +50,7 @@ function attributesToJson(
   return Object.fromEntries(values);
 }
 
-/** Those that the values don't tell, such as Number: who sends the message on must not make a String of it. */
+/** Returns the attribute types that the values do not imply, such as Number, so that resending preserves them. */
 function attributeTypesOf(message: Message): { readonly attributeTypes?: Record<string, string> } {
   const typed: unknown = "typedAttributes" in message ? message.typedAttributes : undefined;
   const types = (Array.isArray(typed) ? typed : [])
@@ -67,7 +67,7 @@ function isTyped(value: unknown): value is { readonly name: string; readonly typ
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** The body as text, or undefined when it is not UTF-8. */
+/** Returns the body as text, or undefined if it is not valid UTF-8. */
 export function bodyText(body: Uint8Array): string | undefined {
   try {
     return decoder.decode(body);
@@ -76,7 +76,7 @@ export function bodyText(body: Uint8Array): string | undefined {
   }
 }
 
-/** An error, for `--json`. */
+/** Converts an error to its `--json` form. */
 export function errorToJson(error: KQueueyError): Record<string, unknown> {
   const { code, message, retryable, details } = error;
   return { error: { code, message, retryable, details } };

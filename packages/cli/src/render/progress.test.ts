@@ -1,3 +1,4 @@
+/** Tests the terminal progress line. */
 import { describe, expect, it } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
 import { CLEAR_LINE, formatRemaining, Progress } from "./progress.ts";

@@ -1,11 +1,12 @@
-/** A line on the terminal that says how far long work is, how fast it goes and how long it will take. */
+/** A terminal progress line with the count, rate and estimated remaining time of a long operation. */
 import type { CliContext } from "../context.ts";
 import { formatCount } from "./table.ts";
 
+/** The progress so far. */
 export interface Step {
-  /** Messages so far. */
+  /** The number of items processed. */
   readonly done: number;
-  /** How much of the whole that is, from 0 to 1; undefined when nobody knows. */
+  /** The completed fraction, from 0 to 1. Undefined if the total is unknown. */
   readonly part: number | undefined;
 }
 
@@ -13,21 +14,21 @@ interface Sample extends Step {
   readonly atMs: number;
 }
 
-/** Work that is done sooner needs no line. */
+/** Operations that finish within this time show no progress line. */
 const SILENT_MS = 1_000;
 const SHOW_EVERY_MS = 200;
-/** Rate and remaining time are those of so long: what a cluster does now, and not what it did an hour ago. */
+/** The rate and the estimate use this sliding window, so that they reflect the current speed. */
 const RECENT_MS = 10_000;
 
-/** Moves to the line's begin and empties it: for whoever writes something else there. */
+/** Moves the cursor to the start of the line and erases the line. */
 export const CLEAR_LINE = "\r\u001b[K";
 
-/** What of a text fits into one line: the rest would stand in the next one, and CLEAR_LINE clears only that. */
+/** Truncates text to the terminal's width, because CLEAR_LINE cannot erase a line that has wrapped. */
 export function cutToScreen({ screen }: CliContext, text: string): string {
   return screen === undefined ? text : text.slice(0, Math.max(0, screen().columns - 1));
 }
 
-/** Silent when standard error is no terminal. */
+/** Draws the progress line on standard error. Does nothing if that is not a terminal. */
 export class Progress {
   readonly #context: CliContext;
   readonly #verb: string;
@@ -36,7 +37,7 @@ export class Progress {
   #samples: Sample[];
   #isShown = false;
 
-  /** The verb says what happened to the messages, or to what else is counted: "sent". */
+  /** `verb` and `unit` label the count, as in "sent 100 messages". */
   constructor(context: CliContext, verb: string, unit = "messages") {
     this.#context = context;
     this.#unit = unit;
@@ -45,7 +46,7 @@ export class Progress {
     this.#samples = [{ atMs: this.#beganMs, done: 0, part: 0 }];
   }
 
-  /** May be called as often as there is news. */
+  /** Updates the line. Calls are throttled, so this may be called at any rate. */
   show(step: Step): void {
     if (this.#context.errIsTerminal !== true) return;
     const atMs = this.#context.nowMs();
@@ -61,7 +62,7 @@ export class Progress {
     this.#isShown = true;
   }
 
-  /** Takes the line away. */
+  /** Erases the line. */
   end(): void {
     if (this.#isShown) this.#context.err(CLEAR_LINE);
     this.#isShown = false;
@@ -80,7 +81,7 @@ export class Progress {
   }
 }
 
-/** Two units at most: 40s, 3m 20s, 2h 5m. What is still to come by another machine's clock is now. */
+/** Formats a duration in at most two units: 40s, 3m 20s, 2h 5m. Negative values, caused by clock skew, become 0s. */
 export function formatRemaining(ms: number): string {
   const seconds = Math.max(0, Math.ceil(ms / 1_000));
   if (seconds < 60) return `${seconds}s`;

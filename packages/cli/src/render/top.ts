@@ -1,22 +1,24 @@
-/** The picture that `kqueuey top` shows: what the cluster does now, in as many lines as there are. */
+/** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueFigureSort, QueueFiguresPage } from "@kqueuey/client";
 import { formatRemaining } from "./progress.ts";
 import { formatCount, renderTable } from "./table.ts";
 
+/** The data of one frame. */
 export interface TopView {
   readonly status: ClusterStatus;
   readonly figures: QueueFiguresPage;
   readonly sort: QueueFigureSort;
-  /** Why nothing newer is known, and since when. */
+  /** Set if the last refresh failed: the age of the data and the error. */
   readonly stale?: { readonly forMs: number; readonly why: string } | undefined;
 }
 
+/** The size of the terminal in characters. */
 export interface ScreenSize {
   readonly rows: number;
   readonly columns: number;
 }
 
-/** A key for each order. */
+/** The sort order that each key selects. */
 export const SORT_KEYS: Readonly<Record<string, QueueFigureSort>> = {
   a: "available",
   f: "in_flight",
@@ -27,9 +29,10 @@ export const SORT_KEYS: Readonly<Record<string, QueueFigureSort>> = {
   n: "name",
 };
 
-/** Lines that are there whatever the queues: two of the head, two of totals, blanks, headings, the last one. */
+/** The number of lines that the summary, table headings, blank lines and footer take up. */
 const OTHER_LINES = 9;
 
+/** Renders the view. With a `size`, the output is cut to fit the terminal. */
 export function renderTop(view: TopView, size: ScreenSize | undefined): string {
   const { status, figures, sort } = view;
   const room = size === undefined ? undefined : size.rows - OTHER_LINES - status.nodes.length;
@@ -116,7 +119,7 @@ function renderQueues(queues: QueueFiguresPage["queues"]): string {
   );
 }
 
-/** One decimal where a whole number would say nothing. */
+/** Formats a rate, with one decimal if it is below 10. */
 function formatRate(rate: number): string {
   return rate > 0 && rate < 10 ? rate.toFixed(1) : formatCount(rate);
 }

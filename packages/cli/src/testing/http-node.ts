@@ -1,12 +1,14 @@
-/** A node that answers over HTTP as a test says. */
+/** A stub HTTP server that stands in for a node in tests. */
 import { createServer, type RequestListener } from "node:http";
 
+/** A running stub node. */
 export interface HttpNode {
-  /** Its client address. */
+  /** The node's client URL. */
   readonly url: string;
   readonly close: () => void;
 }
 
+/** Starts a server on a free local port that passes every request to `handler`. */
 export async function startHttpNode(answer: RequestListener): Promise<HttpNode> {
   const server = createServer(answer);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -1,5 +1,6 @@
-// Stands in for `kqueuey serve` in tests of `dev`: serves /readyz on the client address until SIGTERM, or
-// ends as the log level says ("error": at once; "warn": once /readyz was asked; "debug": node 1 refuses its data).
+// Stands in for `kqueuey serve` in the tests of `dev`. It serves /readyz until SIGTERM. The log level selects a
+// failure: with "error" every node exits at once, with "warn" node 2 exits after its first request, and with "debug"
+// node 1 rejects its data directory.
 import { createServer } from "node:http";
 
 const flags = new Map();
