@@ -6,16 +6,16 @@ import { mostSimilar } from "./similar-queue.ts";
 import { setUp } from "./testing/command-line.ts";
 import { describedQueue } from "./testing/fake-client.ts";
 
-async function complaint(...words: string[]): Promise<string> {
+async function usageError(...words: string[]): Promise<string> {
   const { code, err } = await setUp().run(...words);
   expect(code).toBe(2);
   return err.replace(/^kqueuey: /, "").replace(/\n {2}See kqueuey.*\n$/, "");
 }
 
-describe("a command line that is wrong is told what would be right", () => {
-  it.each<readonly [line: string, told: string]>([
+describe("usage messages", () => {
+  it.each<readonly [line: string, expected: string]>([
     ["snd q hi", "unknown command 'snd'\n(Did you mean send?)"],
-    ["receive q", "unknown command 'receive'\n  Did you mean kqueuey poll?"],
+    ["consume q", "unknown command 'consume'\n  Did you mean kqueuey receive?"],
     ["queue rm q", "unknown command 'rm'\n  Did you mean kqueuey queue delete?"],
     [
       "create q",
@@ -25,20 +25,20 @@ describe("a command line that is wrong is told what would be right", () => {
       "send",
       "missing required argument 'queue'\n  Usage: kqueuey send [options] <queue> [message]",
     ],
-    ["send q hello world", "'world' is one word too many: put quotes around a text with spaces"],
+    ["send q hello world", "unexpected argument 'world': quote text that contains spaces"],
     ["poll q --wait 5", "--wait 5: it must have a unit, such as 500ms, 30s, 5m, 2h or 4d."],
     ["-m 0 poll q", "--max 0: it must be a whole number from 1 to 1000."],
     ["completion csh", "shell 'csh': allowed choices are bash, zsh, fish."],
-  ])("%s", async (line, told) => {
-    expect(await complaint(...line.split(" "))).toContain(told);
+  ])("`%s` exits with 2 and explains the mistake", async (line, expected) => {
+    expect(await usageError(...line.split(" "))).toContain(expected);
   });
 
-  it("also where the host refuses a file", async () => {
+  it("a file system error is reported as a usage error", async () => {
     const file = fileURLToPath(import.meta.url);
-    expect(await complaint("certs", "--out", file)).toContain("EEXIST: file already exists");
+    expect(await usageError("certs", "--out", file)).toContain("EEXIST: file already exists");
   });
 
-  it("in the names of the options, also by the cluster", async () => {
+  it("API field names in a cluster's error are replaced by the command's flags", async () => {
     const t = setUp();
     const fail = async (text: string, ...words: string[]): Promise<string> => {
       t.cluster.failure = new KQueueyError("INVALID_ARGUMENT", text);
@@ -56,8 +56,8 @@ describe("a command line that is wrong is told what would be right", () => {
   });
 });
 
-describe("a queue that does not exist", () => {
-  it("is told with one that is called like it", async () => {
+describe("queue name suggestions", () => {
+  it("the error for a missing queue suggests a queue with a similar name", async () => {
     const t = setUp();
     t.cluster.queues.set("orders", describedQueue("orders"));
     const { code, err } = await t.run("queue", "show", "ordres");
@@ -72,7 +72,7 @@ describe("a queue that does not exist", () => {
     ["odrers-failed", "orders-failed"],
     ["payments", undefined],
     ["o", undefined],
-  ])("%s is like %s", (wanted, similar) => {
+  ])("the closest match for %s is %s", (wanted, similar) => {
     expect(mostSimilar(wanted, ["orders", "orders-failed", "mail"])).toBe(similar);
   });
 });

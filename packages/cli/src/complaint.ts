@@ -12,7 +12,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["purge", "clear", "empty"],
   ["redrive", "move", "replay"],
   ["send", "publish", "push", "enqueue", "produce"],
-  ["poll", "receive", "consume", "pull", "pop", "read"],
+  ["receive", "consume", "pull", "pop", "read"],
   ["status", "nodes", "health"],
   ["dev", "start", "up", "run"],
   ["serve", "server"],
@@ -23,26 +23,26 @@ export function complaintOf(error: CommanderError, program: Command, command: Co
   const text = error.message.replace(/^error: /, "");
   const [, word] = /^unknown command '(.*?)'/s.exec(text) ?? [];
   if (word !== undefined) {
-    const meant = meantBy(word, program, command);
-    return meant.length === 0
+    const suggestions = suggestCommands(word, program, command);
+    return suggestions.length === 0
       ? text
-      : `unknown command '${word}'\n  Did you mean ${listOf(meant)}?`;
+      : `unknown command '${word}'\n  Did you mean ${listOf(suggestions)}?`;
   }
   if (error.code === "commander.excessArguments") {
     const { length } = command.registeredArguments;
-    const hint = length === 0 ? "" : ": put quotes around a text with spaces";
-    return `'${command.args[length]}' is one word too many${hint}${usageOf(command)}`;
+    const hint = length === 0 ? "" : ": quote text that contains spaces";
+    return `unexpected argument '${command.args[length]}'${hint}${usageOf(command)}`;
   }
   if (error.code === "commander.missingArgument") return `${text}${usageOf(command)}`;
-  const [, place = "", value, why = ""] =
+  const [, subject = "", value, why = ""] =
     /^(?:option|command-argument value) '(.*?)' (?:argument|is invalid for argument) '(.*?)'(?: is invalid)?\. (.*)$/s.exec(
       text,
     ) ?? [];
   if (value === undefined) return text;
   const reason = `${why.charAt(0).toLowerCase()}${why.slice(1)}`;
   return text.startsWith("option")
-    ? `${longOf(place)} ${value}: ${reason}`
-    : `${value} '${place}': ${reason}`;
+    ? `${longOf(subject)} ${value}: ${reason}`
+    : `${value} '${subject}': ${reason}`;
 }
 
 /** Returns the long flag: `--wait` for `-w, --wait <time>`. */
@@ -59,7 +59,7 @@ function listOf(commands: readonly Command[]): string {
 }
 
 /** Finds commands named `word` or a synonym: among the subcommands of `command` first, otherwise anywhere. */
-function meantBy(word: string, program: Command, command: Command): readonly Command[] {
+function suggestCommands(word: string, program: Command, command: Command): readonly Command[] {
   const names = SYNONYMS.find((group) => group.includes(word)) ?? [word];
   const named = (below: readonly Command[]): readonly Command[] =>
     below.filter((each) => names.includes(each.name()));

@@ -27,24 +27,24 @@ const PRINTED: ReadonlySet<string> = new Set([
 ]);
 
 /** Prints the error, unless it was already printed, and returns the exit code. */
-export function reportEnd(context: CliContext, error: unknown, call: Call): number {
+export function reportEnd(context: CliContext, error: unknown, invocation: Call): number {
   if (error instanceof Finished) return error.exitCode;
   if (error instanceof CommanderError && PRINTED.has(error.code)) {
     return error.exitCode === 0 ? EXIT_CODE.done : EXIT_CODE.usage;
   }
-  const command = call.path.reduce(
+  const command = invocation.path.reduce(
     (at, name) => at.commands.find((each) => each.name() === name) ?? at,
-    call.program,
+    invocation.program,
   );
   // For `serve`, a system error is not a usage error: the node's files are not arguments, and a restart may succeed.
-  const isOfHost = isRefusalOfHost(error) && call.path[0] !== "serve";
-  if (error instanceof CommanderError || error instanceof UsageError || isOfHost) {
+  const isFileError = isSystemError(error) && invocation.path[0] !== "serve";
+  if (error instanceof CommanderError || error instanceof UsageError || isFileError) {
     const isOwn = !(error instanceof CommanderError);
-    const text = isOwn ? error.message : complaintOf(error, call.program, command);
-    const help = isOwn ? "" : `  See ${["kqueuey", ...call.path, "--help"].join(" ")}\n`;
+    const text = isOwn ? error.message : complaintOf(error, invocation.program, command);
+    const help = isOwn ? "" : `  See ${["kqueuey", ...invocation.path, "--help"].join(" ")}\n`;
     const [what = text] = text.split("\n");
     const json = errorToJson(new KQueueyError("INVALID_ARGUMENT", what));
-    context.err(call.json ? renderJson(json) : `kqueuey: ${text}\n${help}`);
+    context.err(invocation.json ? renderJson(json) : `kqueuey: ${text}\n${help}`);
     return EXIT_CODE.usage;
   }
   const known = KQueueyError.from(error);
@@ -55,13 +55,13 @@ export function reportEnd(context: CliContext, error: unknown, call: Call): numb
   const { code, message, details } = known;
   // Configuration errors keep their key names, because the setting may come from a file.
   const text = code === "CONFIG_INVALID" ? message : inOwnWords(message, command);
-  const told = new KQueueyError(code, text, { details });
-  context.err(call.json ? renderJson(errorToJson(told)) : renderError(told));
+  const reported = new KQueueyError(code, text, { details });
+  context.err(invocation.json ? renderJson(errorToJson(reported)) : renderError(reported));
   return exitCodeOf(code);
 }
 
 /** Whether this is an error from a system call, such as a missing file or a full disk. Its message names the file. */
-function isRefusalOfHost(error: unknown): error is Error {
+function isSystemError(error: unknown): error is Error {
   if (!(error instanceof Error) || KQueueyError.is(error)) return false;
   return "syscall" in error && "errno" in error;
 }

@@ -8,20 +8,23 @@ const program = await buildWholeProgram(cliContext());
 const commands = [program, ...program.commands.flatMap((each) => [each, ...each.commands])];
 
 describe("every command", () => {
-  it.each(commands.map((each) => [pathOf(each).join(" ")]))("has examples: %s", async (path) => {
-    const { code, out } = await setUp().run(...path.split(" ").filter(Boolean), "--help");
-    expect(code).toBe(0);
-    expect(out).toContain(`Examples:\n  $ kqueuey ${path}`);
-  });
+  it.each(commands.map((each) => [pathOf(each).join(" ")]))(
+    "the help of `kqueuey %s` has examples",
+    async (path) => {
+      const { code, out } = await setUp().run(...path.split(" ").filter(Boolean), "--help");
+      expect(code).toBe(0);
+      expect(out).toContain(`Examples:\n  $ kqueuey ${path}`);
+    },
+  );
 
-  it("prints JSON if asked to, but for what is for a shell", () => {
+  it("every command accepts --json, except the two for shell completion", () => {
     const without = commands.filter(
       (each) => each.commands.length === 0 && !each.options.some(({ long }) => long === "--json"),
     );
     expect(without.map((each) => each.name())).toEqual(["completion", "complete"]);
   });
 
-  it("gives an option's name the same kind of value, so that it may stand before the command", () => {
+  it("a flag takes a value in all commands or in none, so that it can precede the command", () => {
     const kinds = new Map<string, boolean>();
     for (const { options } of commands) {
       for (const { short, long, required, optional } of options) {
@@ -39,13 +42,13 @@ describe("every command", () => {
   });
 });
 
-describe("a command of the server", () => {
-  it("completes its options", async () => {
+describe("lazily loaded server commands", () => {
+  it("the options of a server command are completed", async () => {
     const { out } = await setUp().run("complete", "bash", "--", "kqueuey restore f --conf");
     expect(out).toBe("--config\n");
   });
 
-  it("takes its options before it, too", async () => {
+  it("the options of a server command may precede it", async () => {
     const { code, out, err } = await setUp().run("--node-id", "7", "--print-config", "serve");
     expect({ code, err }).toEqual({ code: 0, err: "" });
     expect(out).toContain("nodeId: 7");

@@ -28,17 +28,17 @@ export type ExitCode = (typeof EXIT_CODE)[keyof typeof EXIT_CODE];
 
 /** The meaning of each exit code, for the help and the manual. */
 export const EXIT_CODES: readonly (readonly [code: ExitCode, means: string])[] = [
-  [EXIT_CODE.done, "done"],
-  [EXIT_CODE.fault, "a fault of KQueuey itself"],
-  [EXIT_CODE.usage, "wrong arguments, configuration or values"],
+  [EXIT_CODE.done, "success"],
+  [EXIT_CODE.fault, "internal error"],
+  [EXIT_CODE.usage, "invalid arguments, configuration or values"],
   [EXIT_CODE.notFound, "the queue does not exist"],
   [
     EXIT_CODE.unavailable,
-    "the cluster can't do it now: no leader, too busy, timed out; the same call may succeed later",
+    "the cluster is unavailable (no leader, overloaded or timed out); a retry may succeed",
   ],
-  [EXIT_CODE.refused, "refused, or some messages or receipts of several failed"],
-  [EXIT_CODE.empty, "no message came: `poll --fail-if-empty` alone ends so"],
-  [EXIT_CODE.interrupted, "interrupted, or a question was not answered with yes"],
+  [EXIT_CODE.refused, "the request was rejected, or some messages or receipts of a batch failed"],
+  [EXIT_CODE.empty, "no message was received (only with `receive --fail-if-empty`)"],
+  [EXIT_CODE.interrupted, "interrupted, or a confirmation prompt was declined"],
 ];
 
 /** The exit code section of the help. */

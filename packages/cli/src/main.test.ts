@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("./main.ts", import.meta.url));
 
-test("a command that fails says so by its exit code though nobody reads its errors", {
+test("a failing command sets its exit code even when standard error is closed", {
   timeout: 60_000,
 }, async () => {
   const words = ["--conditions=dev", "--import", "tsx", MAIN, "nonsense"];

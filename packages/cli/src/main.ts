@@ -43,24 +43,24 @@ function listenToSignals(): void {
   // A node started by `kqueuey dev` stops when the launcher exits, even if the launcher was killed.
   if (process.connected) {
     process.on("disconnect", () => {
-      if (!stopping.signal.aborted) stop("the parent process is gone");
+      if (!stopping.signal.aborted) stop("the parent process exited");
     });
   }
 }
 
 /** How often a service that npm started checks whether npm is still running. */
-const LOOK_EVERY_MS = 1_000;
+const PARENT_CHECK_INTERVAL_MS = 1_000;
 
 /** Stops this process when its npm parent exits. Children of `kqueuey dev` use the IPC channel instead. */
-function endWithStarter(): void {
+function stopWhenParentExits(): void {
   if (process.connected) return;
-  const starter = new Starter(process.pid);
-  const look = setInterval(() => {
-    if (!starter.isGone) return;
-    clearInterval(look);
-    if (!stopping.signal.aborted) stop("what started this process is gone");
-  }, LOOK_EVERY_MS);
-  look.unref();
+  const parentWatch = new Starter(process.pid);
+  const timer = setInterval(() => {
+    if (!parentWatch.isGone) return;
+    clearInterval(timer);
+    if (!stopping.signal.aborted) stop("the process that started this one exited");
+  }, PARENT_CHECK_INTERVAL_MS);
+  timer.unref();
 }
 
 const hadTerminal = [0, 1, 2].some((fd) => isatty(fd));
@@ -93,11 +93,11 @@ function isFile(fd: number): boolean {
  * Exits when standard output fails, as when its reader closes the pipe (`kqueuey receive --follow | head`). A service
  * keeps running.
  */
-function endWithReader(output: Writable): void {
+function exitOnOutputError(output: Writable): void {
   output.on("error", (error: NodeJS.ErrnoException) => {
     if (reload !== undefined) return;
     if (error.code === "EPIPE") process.exit(EXIT_CODE.done);
-    process.stderr.write(`kqueuey: standard output can't be written: ${error.message}\n`);
+    process.stderr.write(`kqueuey: cannot write to standard output: ${error.message}\n`);
     process.exit(EXIT_CODE.fault);
   });
 }
@@ -152,7 +152,7 @@ const hasTerminals = [0, 1, 2].every((fd) => isatty(fd));
 
 listenToSignals();
 const output = openOutput();
-endWithReader(output);
+exitOnOutputError(output);
 // Ignore a closed standard error: the command continues, and its exit code reports the outcome.
 process.stderr.on("error", () => undefined);
 
@@ -189,7 +189,7 @@ const context: CliContext = {
   signal: stopping.signal,
   becomeService: (listener) => {
     reload = listener;
-    endWithStarter();
+    stopWhenParentExits();
   },
   devCluster: () => runningEndpoints(`${DEV_FOLDER}/${DEV_STATE}`),
   nowMs: () => performance.now(),

@@ -7,13 +7,13 @@ import { pathOf } from "./word-order.ts";
 
 /** Returns the page with its generated tables updated. The text around them is unchanged. */
 export async function renewManual(page: string): Promise<string> {
-  const program = await buildWholeProgram(NO_WORLD);
+  const program = await buildWholeProgram(STUB_CONTEXT);
   const parts = { commands: commandTable(program), "exit codes": exitCodeTable() };
   return Object.entries(parts).reduce((text, [name, part]) => replacePart(text, name, part), page);
 }
 
 /** A stub environment. The commands are only inspected, never run. */
-const NO_WORLD: CliContext = {
+const STUB_CONTEXT: CliContext = {
   env: {},
   out: () => undefined,
   err: () => undefined,
@@ -21,7 +21,7 @@ const NO_WORLD: CliContext = {
   lines: undefined,
   readFile: () => new Uint8Array(),
   connect: () => {
-    throw new Error("the manual talks to no cluster");
+    throw new Error("generating the manual must not connect to a cluster");
   },
   signal: new AbortController().signal,
   becomeService: () => undefined,
@@ -35,7 +35,7 @@ function commandTable(program: Command): string {
     const words = [...pathOf(command), usage].join(" ").trim();
     return `| \`${words}\` | ${command.summary()} |`;
   });
-  return ["| Command | Does |", "|---|---|", ...rows].join("\n");
+  return ["| Command | Description |", "|---|---|", ...rows].join("\n");
 }
 
 /** Returns the visible leaf commands. */
@@ -47,7 +47,7 @@ function commandsOf(command: Command): readonly Command[] {
 
 function exitCodeTable(): string {
   const rows = EXIT_CODES.map(([code, means]) => `| ${code} | ${means} |`);
-  return ["| Exit code | Means |", "|---|---|", ...rows].join("\n");
+  return ["| Exit code | Meaning |", "|---|---|", ...rows].join("\n");
 }
 
 function replacePart(page: string, name: string, part: string): string {
@@ -55,6 +55,6 @@ function replacePart(page: string, name: string, part: string): string {
   const end = `<!-- end of ${name} -->`;
   const from = page.indexOf(begin);
   const to = page.indexOf(end);
-  if (from === -1 || to < from) throw new Error(`the manual has no part "${name}"`);
+  if (from === -1 || to < from) throw new Error(`the manual has no generated section "${name}"`);
   return `${page.slice(0, from + begin.length)}${part}\n${page.slice(to)}`;
 }

@@ -5,10 +5,10 @@ import { setUp } from "./testing/command-line.ts";
 import { startHttpNode } from "./testing/http-node.ts";
 
 test.each<[string, RequestListener]>([
-  ["never answers", () => undefined],
-  ["stops in the middle of its answer", (_, response) => void response.write("{")],
-])("a command ends when its time is up though the leader %s", async (_, answer) => {
-  const { url: clientUrl, close } = await startHttpNode(answer);
+  ["never responds", () => undefined],
+  ["stalls in the middle of its response", (_, response) => void response.write("{")],
+])("cluster nodes times out when the leader %s", async (_, handler) => {
+  const { url: clientUrl, close } = await startHttpNode(handler);
   onTestFinished(close);
   const t = setUp();
   const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
@@ -16,10 +16,10 @@ test.each<[string, RequestListener]>([
   t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
   const { code, err } = await t.run("cluster", "nodes", "--timeout", "300ms");
   expect(code).toBe(4);
-  expect(err).toContain(`DEADLINE_EXCEEDED: ${clientUrl} did not answer in time\n`);
+  expect(err).toContain(`DEADLINE_EXCEEDED: ${clientUrl} did not respond in time\n`);
 });
 
-test("a leader that can't be reached from here is named, with the reason", async () => {
+test("the error for an unreachable leader names its address and the cause", async () => {
   const { url: clientUrl, close } = await startHttpNode(() => undefined);
   close();
   // Warm up fetch, whose first call in a process is slow.
@@ -30,10 +30,10 @@ test("a leader that can't be reached from here is named, with the reason", async
   t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
   const { code, err } = await t.run("cluster", "nodes", "--timeout", "1s");
   expect(code).toBe(4);
-  expect(err).toContain(`${clientUrl} leads, and gives no answer here: Error: connect`);
+  expect(err).toContain(`the leader ${clientUrl} is unreachable from this machine: Error: connect`);
 });
 
-test("who waits for a node to join ends when its invitation has run out", async () => {
+test("cluster invite --follow exits with 5 when the invitation expires", async () => {
   const { url: clientUrl, close } = await startHttpNode((request, response) => {
     const invitation = { token: "kqj_x", nodeId: 4, endsMs: 1_800_000_000_000 };
     response.end(JSON.stringify(request.method === "POST" ? invitation : { nodes: [] }));
@@ -52,5 +52,5 @@ test("who waits for a node to join ends when its invitation has run out", async 
   const { code, err } = await t.run("cluster", "invite", "--follow", "--expires", "1m");
   expect(code).toBe(5);
   expect(err).toContain("waiting for node 4 to join\n");
-  expect(err).toContain("the invitation has run out, and node 4 did not join");
+  expect(err).toContain("the invitation expired before node 4 joined");
 });

@@ -6,7 +6,7 @@ import { causeOf } from "./fetch-failure.ts";
 
 /** The default timeout. A membership change may have to wait for another change or for an election. */
 const TIMEOUT_MS = 30_000;
-const AGAIN_MS = 200;
+const RETRY_DELAY_MS = 200;
 
 /** A cluster member as the leader sees it. */
 export interface ClusterNode {
@@ -49,7 +49,7 @@ export async function listNodes(
 export async function askMembers(
   context: CliContext,
   options: ClusterOptions,
-  order: Readonly<Record<string, unknown>> | undefined,
+  request: Readonly<Record<string, unknown>> | undefined,
 ): Promise<Readonly<Record<string, unknown>>> {
   const untilMs = performance.now() + (options.timeout ?? TIMEOUT_MS);
   let within = options;
@@ -60,11 +60,13 @@ export async function askMembers(
     );
     const url = nodes.find(({ id }) => id === leader)?.clientUrl;
     if (url === undefined) failure.why = undefined;
-    const answer =
-      url === undefined ? undefined : await ask(url, { context, options, order, untilMs, failure });
-    if (answer !== undefined) return answer;
-    if (performance.now() + AGAIN_MS > untilMs) throw unavailable(failure);
-    await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+    const json =
+      url === undefined
+        ? undefined
+        : await sendRequest(url, { context, options, order: request, untilMs, failure });
+    if (json !== undefined) return json;
+    if (performance.now() + RETRY_DELAY_MS > untilMs) throw unavailable(failure);
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
     within = { ...options, timeout: leftMs(untilMs) };
   }
 }
@@ -75,7 +77,7 @@ interface Failure {
 }
 
 function unavailable({ why }: Failure): KQueueyError {
-  const text = why ?? "no node leads: see kqueuey cluster status";
+  const text = why ?? "the cluster has no leader: see kqueuey cluster status";
   return new KQueueyError("UNAVAILABLE", text);
 }
 
@@ -85,7 +87,7 @@ function leftMs(untilMs: number): number {
 }
 
 /** Sends one request. Returns undefined if the node is unreachable, unavailable or no longer the leader. */
-async function ask(
+async function sendRequest(
   clientUrl: string,
   call: {
     readonly context: CliContext;
@@ -95,35 +97,35 @@ async function ask(
     readonly failure: Failure;
   },
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const { context, options, order, untilMs, failure } = call;
+  const { context, options, order: request, untilMs, failure } = call;
   const url = new URL("/members", clientUrl);
   const headers = { "content-type": "application/json", ...identityFor(context, options) };
-  const init = order && { method: "POST", body: JSON.stringify(order) };
-  const late = AbortSignal.timeout(leftMs(untilMs));
-  const signal = AbortSignal.any([context.signal, late]);
-  const answered = await exchange(url, { headers, signal, ...init });
-  if (typeof answered === "string") {
+  const init = request && { method: "POST", body: JSON.stringify(request) };
+  const timeout = AbortSignal.timeout(leftMs(untilMs));
+  const signal = AbortSignal.any([context.signal, timeout]);
+  const result = await exchange(url, { headers, signal, ...init });
+  if (typeof result === "string") {
     // For a read, the earlier error is more useful than the timeout. For a change, the timeout matters, because it may
     // have taken effect.
-    if (late.aborted && order === undefined && failure.why !== undefined)
+    if (timeout.aborted && request === undefined && failure.why !== undefined)
       throw unavailable(failure);
-    if (late.aborted) {
-      throw new KQueueyError("DEADLINE_EXCEEDED", `${url.origin} did not answer in time`);
+    if (timeout.aborted) {
+      throw new KQueueyError("DEADLINE_EXCEEDED", `${url.origin} did not respond in time`);
     }
-    failure.why = `${url.origin} leads, and gives no answer here: ${answered}`;
+    failure.why = `the leader ${url.origin} is unreachable from this machine: ${result}`;
     return undefined;
   }
   failure.why = undefined;
-  if (answered.response.status === 421) return undefined;
-  const { response, text } = answered;
-  const answer = parse(text);
-  if (response.ok && answer !== undefined) return answer;
+  if (result.response.status === 421) return undefined;
+  const { response, text } = result;
+  const json = parse(text);
+  if (response.ok && json !== undefined) return json;
   // A plain-text 503 comes from the HTTP layer of a node that has just started or cannot serve now.
-  if (response.status === 503 && answer === undefined) return undefined;
-  const { code, message = text.trim() } = answer ?? {};
+  if (response.status === 503 && json === undefined) return undefined;
+  const { code, message = text.trim() } = json ?? {};
   if (response.status === 404) {
-    const why = "its program is older than this command: update all nodes first";
-    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not know ${url.pathname}: ${why}`);
+    const why = "the node is older than this command: upgrade all nodes first";
+    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
   }
   throw new KQueueyError(codeOf(code, response.status), String(message));
 }

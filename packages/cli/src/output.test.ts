@@ -17,30 +17,30 @@ function slowReader(): { readonly output: Writable; readonly take: (error?: Erro
 
 const never = new AbortController().signal;
 
-test("output is taken when its reader has the last piece", async () => {
+test("output counts as flushed only after the reader has consumed the last write", async () => {
   const { output, take } = slowReader();
   expect(await outputTaken(output, never)).toBe(true);
   output.write("one");
   output.write("two");
-  let isTaken = false;
-  const taken = outputTaken(output, never).then((is) => {
-    isTaken = is;
+  let isFlushed = false;
+  const flushed = outputTaken(output, never).then((is) => {
+    isFlushed = is;
   });
   for (let piece = 0; piece < 3; piece++) {
-    expect(isTaken).toBe(false);
+    expect(isFlushed).toBe(false);
     take();
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await taken;
-  expect(isTaken).toBe(true);
+  await flushed;
+  expect(isFlushed).toBe(true);
 });
 
-test("output is not taken when its reader goes away, or Ctrl-C comes first", async () => {
+test("output is not flushed if the reader closes the pipe or Ctrl-C comes first", async () => {
   const gone = slowReader();
   gone.output.write("one");
-  const taken = outputTaken(gone.output, never);
+  const flushed = outputTaken(gone.output, never);
   gone.take(new Error("EPIPE"));
-  expect(await taken).toBe(false);
+  expect(await flushed).toBe(false);
   expect(await outputTaken(gone.output, never)).toBe(false);
   const paused = slowReader();
   paused.output.write("one");
@@ -53,13 +53,13 @@ test("output is not taken when its reader goes away, or Ctrl-C comes first", asy
   ]);
 });
 
-test("output in a file is whole, or not taken: a full disk has room for a part", async () => {
-  let room = 7;
+test("file output completes partial writes and reports failure when the disk is full", async () => {
+  let freeBytes = 7;
   let file = "";
   const output = fileOutput((bytes, from) => {
-    if (room === 0) throw new Error("ENOSPC");
-    const some = bytes.subarray(from, from + Math.min(room, 4));
-    room -= some.length;
+    if (freeBytes === 0) throw new Error("ENOSPC");
+    const some = bytes.subarray(from, from + Math.min(freeBytes, 4));
+    freeBytes -= some.length;
     file += Buffer.from(some).toString();
     return some.length;
   });

@@ -27,11 +27,11 @@ export function outputTaken(output: Writable, signal: AbortSignal): Promise<bool
     return Promise.resolve(output.writableLength === 0 && output.errored === null);
   }
   return new Promise((resolve) => {
-    const giveUp = (): void => resolve(false);
-    signal.addEventListener("abort", giveUp, { once: true });
+    const onAbort = (): void => resolve(false);
+    signal.addEventListener("abort", onAbort, { once: true });
     // The callback of an empty write runs after all earlier writes have completed.
     output.write("", (error) => {
-      signal.removeEventListener("abort", giveUp);
+      signal.removeEventListener("abort", onAbort);
       resolve(error === null || error === undefined);
     });
   });

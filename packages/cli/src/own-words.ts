@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { formatDuration } from "./render/table.ts";
 
 /** Flags whose names differ from their API fields. */
-const OPTIONS: Readonly<Record<string, string>> = {
+const FLAG_BY_FIELD: Readonly<Record<string, string>> = {
   "group-id": "--group",
   "deduplication-id": "--dedup-id",
   "max-messages": "--max",
@@ -13,16 +13,16 @@ const FIELD =
   /\b([a-z]+(?:_[a-z]+|[A-Z][a-z]+)+)\b(?: is (\d+); it must be a(?: whole)? number from (\d+) to (\d+))?/g;
 
 /** Advice that is meant for users of the client library. The command line prints its own. */
-const OF_PROGRAMS = /: ensureQueue .*$/s;
+const LIBRARY_ADVICE = /: ensureQueue .*$/s;
 
 /** Replaces each API field name in the message with the matching flag, if the command has one. */
 export function inOwnWords(message: string, command: Command): string {
   return message
-    .replace(OF_PROGRAMS, "")
+    .replace(LIBRARY_ADVICE, "")
     .replace(FIELD, (found: string, field: string, ...numbers: unknown[]) => {
       const kebab = field.replace(/_|(?=[A-Z])/g, "-").toLowerCase();
       const name = kebab.replace(/-ms$/, "");
-      const option = OPTIONS[name] ?? `--${name}`;
+      const option = FLAG_BY_FIELD[name] ?? `--${name}`;
       if (!command.options.some(({ long }) => long === option)) return found;
       const [value, min, max] = numbers
         .slice(0, 3)

@@ -48,15 +48,15 @@ import { type OrderedWords, orderWords } from "./word-order.ts";
 
 /** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
-  const json = asksJson(args);
-  let call: Call = { program: new Command("kqueuey"), path: [], json };
+  const json = hasJsonFlag(args);
+  let invocation: Call = { program: new Command("kqueuey"), path: [], json };
   try {
-    const [program, { path, words }] = await understand(args, context);
-    call = { program, path, json };
+    const [program, { path, words }] = await prepareProgram(args, context);
+    invocation = { program, path, json };
     await program.parseAsync(words.length === 0 ? ["--help"] : words, { from: "user" });
     return EXIT_CODE.done;
   } catch (error) {
-    return reportEnd(context, error, call);
+    return reportEnd(context, error, invocation);
   }
 }
 
@@ -64,7 +64,7 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
  * Builds the command tree and reorders the arguments. Commands that import the server are loaded only when invoked, so
  * that the others start quickly.
  */
-async function understand(
+async function prepareProgram(
   args: readonly string[],
   context: CliContext,
 ): Promise<readonly [program: Command, ordered: OrderedWords]> {
@@ -73,27 +73,27 @@ async function understand(
   const { path, words, unknown } = ordered;
   const called = unknown === undefined ? [path[0], words[0] === "help" ? words[1] : ""] : args;
   if (!namesServerCommand(called)) return [program, ordered];
-  const whole = await buildWholeProgram(context);
-  return [whole, orderWords(whole, args)];
+  const full = await buildWholeProgram(context);
+  return [full, orderWords(full, args)];
 }
 
 function namesServerCommand(words: readonly (string | undefined)[]): boolean {
   return words.some((word) => Object.hasOwn(SERVER_COMMANDS, word ?? ""));
 }
 
-function asksJson(args: readonly string[]): boolean {
+function hasJsonFlag(args: readonly string[]): boolean {
   const end = args.indexOf("--");
   return args.slice(0, end === -1 ? args.length : end).includes("--json");
 }
 
 const SERVER_COMMANDS = {
   serve: "run one node of a cluster",
-  dev: "run a cluster of three nodes on this machine, to try things",
-  backup: "copy a running cluster into a file, a folder or a bucket",
-  backups: "list the backups in a folder or a bucket",
-  verify: "check copies, or the data directory of a stopped node",
-  restore: "make a node of a new cluster from a copy",
-  recover: "save what a stopped node has when most others are lost for good",
+  dev: "run a local three-node cluster for development",
+  backup: "back up a running cluster to a file, a folder or an S3 bucket",
+  backups: "list the backups in a folder or an S3 bucket",
+  verify: "check backups or a stopped node's data directory for corruption",
+  restore: "restore a backup into a node of a new cluster",
+  recover: "export a stopped node's data after a permanent loss of quorum",
 } as const;
 
 /** Builds the complete command tree, including the lazily loaded server commands. */
@@ -126,7 +126,7 @@ function buildProgram(
   serverCommands?: readonly ((program: Command, context: CliContext) => void)[],
 ): Command {
   const program = new Command("kqueuey")
-    .description("KQueuey: a replicated message queue with leases that survive failures.")
+    .description("KQueuey: a Raft-replicated, SQS-compatible message queue.")
     .version(packageVersion(), "-v, --version", "print the version")
     // Options after a command belong to that command, not to the program.
     .enablePositionalOptions()
@@ -176,18 +176,18 @@ function buildProgram(
 }
 
 function addDlq(program: Command, context: CliContext): void {
-  const letters = program
+  const dlq = program
     .command("dlq")
-    .summary("show dead letters, and give them back")
+    .summary("list and redrive dead letters")
     .addHelpText("after", exampleText(["kqueuey dlq list", "kqueuey dlq redrive orders"]));
-  addDlqList(letters, context);
-  addDlqRedrive(letters, context);
+  addDlqList(dlq, context);
+  addDlqRedrive(dlq, context);
 }
 
 function addMessage(program: Command, context: CliContext): void {
   const message = program
     .command("message")
-    .summary("look at messages without taking them, and why they wait")
+    .summary("inspect messages without receiving them")
     .addHelpText("after", exampleText(["kqueuey message peek orders"]));
   addMessagePeek(message, context);
   addMessageExplain(message, context);
@@ -196,7 +196,7 @@ function addMessage(program: Command, context: CliContext): void {
 function addCluster(program: Command, context: CliContext): void {
   const cluster = program
     .command("cluster")
-    .summary("show the cluster, and add, replace, remove nodes")
+    .summary("show cluster status; add, replace and remove nodes")
     .addHelpText("after", exampleText(["kqueuey cluster status", "kqueuey cluster replace 3"]));
   for (const add of [
     addClusterStatus,

@@ -27,7 +27,7 @@ export function mostSimilar(wanted: string, names: readonly string[]): string | 
   let least = Math.max(1, Math.floor(wanted.length / 3)) + 1;
   for (const name of names) {
     if (Math.abs(name.length - wanted.length) >= least) continue;
-    const distance = distanceOf(wanted.toLowerCase(), name.toLowerCase());
+    const distance = editDistance(wanted.toLowerCase(), name.toLowerCase());
     if (distance >= least) continue;
     best = name;
     least = distance;
@@ -36,7 +36,7 @@ export function mostSimilar(wanted: string, names: readonly string[]): string | 
 }
 
 /** The Damerau-Levenshtein distance, computed one row at a time. */
-function distanceOf(a: string, b: string): number {
+function editDistance(a: string, b: string): number {
   let before: readonly number[] = [];
   let row: readonly number[] = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i += 1) {

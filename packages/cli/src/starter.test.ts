@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type ProcessFacts, Starter } from "./starter.ts";
 
 /** A process tree: the user's shell (1) runs npm (2), which runs a shell (3), which runs the program (4). */
-function family(): Map<number, ProcessFacts> {
+function processTree(): Map<number, ProcessFacts> {
   return new Map([
     [4, { parent: 3, isUnderNpm: true }],
     [3, { parent: 2, isUnderNpm: true }],
@@ -14,21 +14,21 @@ function family(): Map<number, ProcessFacts> {
 test.each<[string, number, boolean]>([
   ["npm", 2, true],
   ["the shell that npm runs it in", 3, true],
-  ["the shell that npm was started in", 1, false],
-])("when %s is gone, so is the starter: %s %s", (_who, gone, isGone) => {
-  const processes = family();
-  const starter = new Starter(4, (pid) => processes.get(pid));
-  expect(starter.isGone).toBe(false);
-  processes.delete(gone);
-  for (const [pid, facts] of processes) {
-    if (facts.parent === gone) processes.set(pid, { ...facts, parent: 0 });
+  ["the user's shell", 1, false],
+])("when %s (pid %s) exits, the watch reports an exit: %s", (_who, exitedPid, expected) => {
+  const processes = processTree();
+  const watch = new Starter(4, (pid) => processes.get(pid));
+  expect(watch.isGone).toBe(false);
+  processes.delete(exitedPid);
+  for (const [pid, info] of processes) {
+    if (info.parent === exitedPid) processes.set(pid, { ...info, parent: 0 });
   }
-  expect(starter.isGone).toBe(isGone);
+  expect(watch.isGone).toBe(expected);
 });
 
-test("what a shell started has no starter that it would end with", () => {
+test("a program started directly from a shell ignores the exit of that shell", () => {
   const processes = new Map([[4, { parent: 3, isUnderNpm: false }]]);
-  const starter = new Starter(4, (pid) => processes.get(pid));
+  const watch = new Starter(4, (pid) => processes.get(pid));
   processes.set(4, { parent: 0, isUnderNpm: false });
-  expect(starter.isGone).toBe(false);
+  expect(watch.isGone).toBe(false);
 });

@@ -25,10 +25,10 @@ export class Starter {
   constructor(pid: number, read: ReadProcess = readProcess) {
     this.#read = read;
     for (let at = pid; !this.#parents.has(at); ) {
-      const facts = read(at);
-      if (facts?.isUnderNpm !== true) return;
-      this.#parents.set(at, facts.parent);
-      at = facts.parent;
+      const info = read(at);
+      if (info?.isUnderNpm !== true) return;
+      this.#parents.set(at, info.parent);
+      at = info.parent;
     }
   }
 
@@ -43,15 +43,15 @@ export class Starter {
 
 function readProcess(pid: number): ProcessFacts | undefined {
   try {
-    const isUnderNpm = readFileSync(`/proc/${pid}/environ`, "latin1").includes(MARK);
+    const isUnderNpm = readFileSync(`/proc/${pid}/environ`, "latin1").includes(NPM_VARIABLE_PREFIX);
     // The command name in parentheses may itself contain spaces and parentheses.
     const [parent] = readFileSync(`/proc/${pid}/stat`, "latin1").match(/(?<=.*\) \S )\d+/) ?? [];
     return { parent: Number(parent), isUnderNpm };
   } catch {
     const isSelf = pid === process.pid;
-    return isSelf ? { parent: process.ppid, isUnderNpm: MARK_NAME in process.env } : undefined;
+    return isSelf ? { parent: process.ppid, isUnderNpm: NPM_VARIABLE in process.env } : undefined;
   }
 }
 
-const MARK_NAME = "npm_lifecycle_event";
-const MARK = `${MARK_NAME}=`;
+const NPM_VARIABLE = "npm_lifecycle_event";
+const NPM_VARIABLE_PREFIX = `${NPM_VARIABLE}=`;

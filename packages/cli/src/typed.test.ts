@@ -4,19 +4,23 @@ import { once } from "node:events";
 import { describe, expect, it } from "vitest";
 import { isTyped, type ShellJob } from "./typed.ts";
 
-describe("a command", () => {
+describe("isInteractive", () => {
   it.each<readonly [how: string, job: ShellJob | undefined, typed: boolean]>([
-    ["in a shell", { leader: 7, command: "node /usr/bin/kqueuey queue delete q" }, true],
-    ["with npx", { leader: 5, command: "npm exec kqueuey queue delete q" }, true],
-    ["with npx that just started", { leader: 5, command: "node /usr/bin/npx kqueuey" }, true],
-    ["by a script", { leader: 5, command: "bash ./npx-clean.sh" }, false],
-    ["by a script of a package", { leader: 5, command: "npm run clean" }, false],
-    ["on a host that doesn't tell", undefined, false],
-  ])("%s is typed or not", (_, job, typed) => {
+    ["typed in a shell", { leader: 7, command: "node /usr/bin/kqueuey queue delete q" }, true],
+    ["run with npx", { leader: 5, command: "npm exec kqueuey queue delete q" }, true],
+    [
+      "run with an npx that has just started",
+      { leader: 5, command: "node /usr/bin/npx kqueuey" },
+      true,
+    ],
+    ["run by a script", { leader: 5, command: "bash ./npx-clean.sh" }, false],
+    ["run by a package script", { leader: 5, command: "npm run clean" }, false],
+    ["on a host without process information", undefined, false],
+  ])("a command is classified as interactive or not: %s", (_, job, typed) => {
     expect(isTyped(7, () => job)).toBe(typed);
   });
 
-  it("that leads its process group is typed, as this host tells it", async () => {
+  it("a real process that leads its process group is interactive", async () => {
     const child = spawn("cat", { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     await once(child, "spawn");
     expect(isTyped(child.pid)).toBe(true);

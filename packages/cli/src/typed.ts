@@ -32,11 +32,11 @@ function readJob(pid: number): ShellJob | undefined {
     const command = readFileSync(`/proc/${leader}/cmdline`, "latin1").replaceAll("\0", " ");
     return { leader, command };
   } catch {
-    return askPs(pid);
+    return readJobWithPs(pid);
   }
 }
 
-function askPs(pid: number): ShellJob | undefined {
+function readJobWithPs(pid: number): ShellJob | undefined {
   const ps = (column: string, of: number): string =>
     execFileSync("ps", ["-o", `${column}=`, "-p", String(of)], {
       encoding: "utf8",

@@ -5,7 +5,7 @@ import { formatBytes, formatDuration, visible } from "./render/table.ts";
 import { setUp } from "./testing/command-line.ts";
 import { collectPair, countParser, parseDuration, parseEndpoints, parseSize } from "./values.ts";
 
-describe("lengths of time", () => {
+describe("durations", () => {
   it.each([
     ["0", 0],
     ["500ms", 500],
@@ -16,15 +16,18 @@ describe("lengths of time", () => {
     ["1.1h", 3_960_000],
     ["2h", 7_200_000],
     ["4d", 345_600_000],
-  ])("%s is %i ms", (text, ms) => {
+  ])("the duration %s is parsed as %i ms", (text, ms) => {
     expect(parseDuration(text)).toBe(ms);
   });
 
-  it.each(["5", "s", "-1s", "1 s", "1.2345s", "", "9999999999999d"])("%s is none", (text) => {
-    expect(() => parseDuration(text)).toThrow(/must/);
-  });
+  it.each(["5", "s", "-1s", "1 s", "1.2345s", "", "9999999999999d"])(
+    "the invalid duration '%s' is rejected",
+    (text) => {
+      expect(() => parseDuration(text)).toThrow(/must/);
+    },
+  );
 
-  it.each(["0", "30d"])("%s is none that a call may take", async (time) => {
+  it.each(["0", "30d"])("--timeout %s is rejected as out of range", async (time) => {
     const words = ["--timeout", time, "--endpoint", "127.0.0.1:1"];
     for (const command of ["key", "queue"]) {
       expect(await setUp().run(command, "list", ...words)).toMatchObject({
@@ -34,7 +37,7 @@ describe("lengths of time", () => {
     }
   });
 
-  it("are shown in their largest whole unit", () => {
+  it("a duration is formatted in the largest unit that divides it", () => {
     expect([0, 1_500, 90_000, 345_600_000, 3_600_000].map(formatDuration)).toEqual([
       "0s",
       "1500ms",
@@ -46,7 +49,7 @@ describe("lengths of time", () => {
 });
 
 describe("sizes and counts", () => {
-  it("have units of 1,024", () => {
+  it("sizes are parsed and formatted in binary units", () => {
     expect([parseSize("1024"), parseSize("256KiB"), parseSize("1MiB")]).toEqual([
       1_024, 262_144, 1_048_576,
     ]);
@@ -58,21 +61,21 @@ describe("sizes and counts", () => {
     ]);
   });
 
-  it("have ranges", () => {
+  it("a count must be an integer within its range", () => {
     const parse = countParser(1, 10);
     expect(parse("10")).toBe(10);
     for (const text of ["0", "11", "1.5", "x", ""])
       expect(() => parse(text)).toThrow("from 1 to 10");
   });
 
-  it("come in pairs with the first equals sign between", () => {
+  it("a name=value pair is split at its first equals sign", () => {
     expect(collectPair("a=b=c", { x: "y" })).toEqual({ x: "y", a: "b=c" });
     expect(() => collectPair("=b", undefined)).toThrow("name=value");
   });
 });
 
 describe("endpoints", () => {
-  it("may leave out a host that stands before", () => {
+  it("a bare port reuses the host of the previous endpoint", () => {
     expect(parseEndpoints("127.0.0.1:9324,9334, 9344")).toEqual([
       "127.0.0.1:9324",
       "127.0.0.1:9334",
@@ -82,7 +85,7 @@ describe("endpoints", () => {
     expect(parseEndpoints("https://a.example:443/")).toEqual(["https://a.example:443/"]);
   });
 
-  it("have the https:// of the one before, so that no access key goes out in clear text", () => {
+  it("an endpoint without a scheme inherits a preceding https://", () => {
     expect(parseEndpoints("a:1,https://b:1,c:1,2,[::1]:1,http://d:1,e:1")).toEqual([
       "a:1",
       "https://b:1",
@@ -95,21 +98,21 @@ describe("endpoints", () => {
   });
 
   it.each(["", ",", "9324", "host", "host:", "ftp://h:1", "h:1/path", "h:99999"])(
-    "%s is none",
+    "the invalid endpoint list '%s' is rejected",
     (text) => {
       expect(() => parseEndpoints(text)).toThrow(/must/);
     },
   );
 });
 
-describe("text of others", () => {
-  it("can't steer the terminal", () => {
+describe("escapeControls", () => {
+  it("control characters in untrusted text are escaped", () => {
     expect(visible("a\n\t\u001b[2J\u0085é")).toBe("a\\n\\t\\u001b[2J\\u0085é");
   });
 });
 
 describe("latencies", () => {
-  it("are read by nearest rank", () => {
+  it("latency percentiles use the nearest rank", () => {
     const latencies = new Latencies();
     expect(latencies.percentile(50)).toBe(0);
     for (let ms = 3_000; ms >= 1; ms--) latencies.record(ms);

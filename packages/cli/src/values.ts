@@ -25,7 +25,8 @@ export function parseDuration(text: string): number {
   const product = Number(match[1]) * (DURATION_UNITS_MS[match[2] ?? ""] ?? 1);
   // Round away floating-point error: 1.1 hours would otherwise be 3,960,000.0000000005 ms.
   const ms = Number(product.toPrecision(15));
-  if (!Number.isSafeInteger(ms)) throw new InvalidArgumentError("It must be whole milliseconds.");
+  if (!Number.isSafeInteger(ms))
+    throw new InvalidArgumentError("It must be a whole number of milliseconds.");
   return ms;
 }
 
@@ -36,7 +37,7 @@ const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 export function parsePause(text: string): number {
   const ms = parseDuration(text);
   if (ms <= TIMEOUT_MS_MAX) return ms;
-  throw new InvalidArgumentError("It must be 24d at most.");
+  throw new InvalidArgumentError("It must be at most 24d.");
 }
 
 /** Parses a call timeout. */
@@ -51,7 +52,7 @@ export function parseSize(text: string): number {
   const match = /^(\d+)(B|KiB|MiB|GiB)?$/.exec(text.trim());
   const bytes = Number(match?.[1]) * (SIZE_UNITS[match?.[2] ?? "B"] ?? 1);
   if (Number.isSafeInteger(bytes)) return bytes;
-  throw new InvalidArgumentError("It must be bytes, such as 1024, 256KiB or 1MiB.");
+  throw new InvalidArgumentError("It must be a size, such as 1024, 256KiB or 1MiB.");
 }
 
 /** Returns a parser for integers from `min` to `max`. */
@@ -101,6 +102,7 @@ export function parseEndpoints(text: string): readonly string[] {
     before = endpoint.replace(/\d+\/?$/, "");
     endpoints.push(endpoint);
   }
-  if (endpoints.length === 0) throw new InvalidArgumentError("It must name a node.");
+  if (endpoints.length === 0)
+    throw new InvalidArgumentError("It must contain at least one address.");
   return endpoints;
 }

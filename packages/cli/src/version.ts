@@ -11,5 +11,5 @@ export function packageVersion(): string {
   if (typeof manifest === "object" && manifest !== null && "version" in manifest) {
     if (typeof manifest.version === "string") return manifest.version;
   }
-  throw new Error("package.json of @kqueuey/cli names no version: install it anew");
+  throw new Error("package.json of @kqueuey/cli has no version: reinstall the package");
 }

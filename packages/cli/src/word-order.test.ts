@@ -2,14 +2,14 @@
 import { describe, expect, it } from "vitest";
 import { setUp } from "./testing/command-line.ts";
 
-describe("options", () => {
+describe("argument order", () => {
   it.each([
     ["poll q --max 7 --json"],
     ["--max 7 --json poll q"],
     ["--json poll --max=7 q"],
     ["-m7 poll --json q"],
     ["-m 7 --json poll -- q"],
-  ])("stand before or after the command: %s", async (line) => {
+  ])("options are accepted before or after the command: %s", async (line) => {
     const t = setUp();
     expect(await t.run(...line.split(" "))).toEqual({ code: 0, out: "", err: "" });
     expect(t.cluster.calls).toEqual([
@@ -17,25 +17,27 @@ describe("options", () => {
     ]);
   });
 
-  it("stand between the words of a command", async () => {
+  it("options are accepted between the words of a command", async () => {
     const t = setUp();
     expect((await t.run("-e", "h:1", "queue", "--json", "list", "--names")).out).toBe("[]\n");
     expect(t.connected).toEqual([["h:1"]]);
   });
 
-  it("before a command that has no such option are that command's fault", async () => {
+  it("an unknown option before a command is reported with that command's suggestions", async () => {
     const { code, err } = await setUp().run("--mxa", "poll", "q");
     expect(code).toBe(2);
     expect(err).toContain("unknown option '--mxa'\n(Did you mean --max?)");
-    expect((await setUp().run("--max", "1", "pol", "q")).err).toContain("Did you mean poll?");
+    expect((await setUp().run("--max", "1", "recieve", "q")).err).toContain(
+      "Did you mean receive?",
+    );
   });
 
-  it("are help for the command that is named", async () => {
+  it("--help before a command shows that command's help", async () => {
     expect((await setUp().run("--help", "queue", "list")).out).toContain("queue list [options]");
     expect((await setUp().run("help", "poll")).out).toContain("--follow");
   });
 
-  it("after the command are the command's own", async () => {
+  it("-v after a command belongs to the command and does not print the version", async () => {
     const t = setUp();
     expect((await t.run("send", "q", "--", "-v")).code).toBe(0);
     expect((await t.run("send", "q", "-v")).err).toContain("unknown option '-v'");

@@ -23,22 +23,24 @@ export function orderWords(program: Command, args: readonly string[]): OrderedWo
   const known = optionsByFlag(program);
   const path: string[] = [];
   const options: string[] = [];
-  const asksHelp: string[] = [];
+  const helpFlags: string[] = [];
   let unknown: string | undefined;
   let command = program;
   let at = 0;
   for (; at < args.length && command.commands.length > 0; at += 1) {
     const word = args[at] ?? "";
-    const next = command.commands.find((each) => each.name() === word);
+    const next = command.commands.find(
+      (each) => each.name() === word || each.aliases().includes(word),
+    );
     if (next !== undefined) {
-      path.push(word);
+      path.push(next.name());
       command = next;
       continue;
     }
     if (!/^-./.test(word) || word === "--") break;
     if (path.length === 0 && VERSION.test(word)) return { path, words: ["--version"], unknown };
     const flag = flagOf(word);
-    if (HELP.test(word)) asksHelp.push(word);
+    if (HELP.test(word)) helpFlags.push(word);
     else if (known.has(flag)) options.push(word);
     else unknown ??= word;
     if (known.get(flag)?.required !== true || word !== flag || at + 1 === args.length) continue;
@@ -48,8 +50,8 @@ export function orderWords(program: Command, args: readonly string[]): OrderedWo
   const rest = args.slice(at);
   if (unknown !== undefined) return { path, words: [...path, unknown], unknown };
   // If the command is incomplete, drop the options, so that the error is about the command.
-  const isWhole = command.commands.length === 0;
-  return { path, words: [...path, ...asksHelp, ...(isWhole ? options : []), ...rest], unknown };
+  const isComplete = command.commands.length === 0;
+  return { path, words: [...path, ...helpFlags, ...(isComplete ? options : []), ...rest], unknown };
 }
 
 /** Returns the flag without its value: `--wait` for `--wait=5s`, `-w` for `-w5s`. */

@@ -38,14 +38,15 @@ export function complete(program: Command, words: readonly string[]): Completion
     const begin = current.slice(flag.length + 1);
     return option === undefined ? listed([]) : valuesOf(option, `${flag}=`, begin);
   }
-  if (!ended && current.startsWith("-")) return listed(optionsOf(command).filter(begins(current)));
-  if (command.commands.length > 0) return listed(commandsOf(command).filter(begins(current)));
+  if (!ended && current.startsWith("-"))
+    return listed(optionsOf(command).filter(startsWith(current)));
+  if (command.commands.length > 0) return listed(commandsOf(command).filter(startsWith(current)));
   const { registeredArguments: all } = command;
   const last = all.at(-1);
   const count = countArguments(options, ordered.slice(path.length));
   const argument = all[count] ?? (last?.variadic === true ? last : undefined);
   if (argument === undefined) return listed([]);
-  return known({ name: argument.name(), choices: argument.argChoices }, "", current);
+  return completeValue({ name: argument.name(), choices: argument.argChoices }, "", current);
 }
 
 function commandOf(program: Command, path: readonly string[]): Command {
@@ -68,18 +69,18 @@ function countArguments(options: ReadonlyMap<string, Option>, words: readonly st
 
 function valuesOf(option: Option, before: string, begin: string): Completion {
   const name = /<(.+)>/.exec(option.flags)?.[1] ?? "";
-  return known({ name, choices: option.argChoices }, before, begin);
+  return completeValue({ name, choices: option.argChoices }, before, begin);
 }
 
-function known(
-  place: { readonly name: string; readonly choices: readonly string[] | undefined },
+function completeValue(
+  slot: { readonly name: string; readonly choices: readonly string[] | undefined },
   before: string,
   begin: string,
 ): Completion {
-  const { name, choices } = place;
+  const { name, choices } = slot;
   if (choices !== undefined) {
     const candidates = choices.map((value) => ({ value: `${before}${value}`, description: "" }));
-    return listed(candidates.filter(begins(`${before}${begin}`)));
+    return listed(candidates.filter(startsWith(`${before}${begin}`)));
   }
   const isName = name === "queue" || name === "context" || name === "path";
   return { candidates: [], names: isName ? name : undefined, before, begin };
@@ -89,7 +90,7 @@ function listed(candidates: readonly Candidate[]): Completion {
   return { candidates, names: undefined, before: "", begin: "" };
 }
 
-function begins(text: string): (candidate: Candidate) => boolean {
+function startsWith(text: string): (candidate: Candidate) => boolean {
   return ({ value }) => value.startsWith(text);
 }
 

@@ -39,11 +39,11 @@ describe("completion", () => {
     ["ack orders r1 ", []],
     // File names are left to the shell.
     ["send orders --file b", [":files"]],
-  ])("%s", async (typed, expected) => {
+  ])("`%s` completes to the expected candidates", async (typed, expected) => {
     expect(await values(...typed.split(" "))).toEqual(expected);
   });
 
-  it("says nothing about a cluster that doesn't answer", async () => {
+  it("completion prints nothing when the cluster is unreachable", async () => {
     const t = setUp({
       connect: () => {
         throw new Error("no cluster");
@@ -56,18 +56,18 @@ describe("completion", () => {
     });
   });
 
-  it("gives each shell what it reads", async () => {
+  it("candidates are printed in each shell's format", async () => {
     const t = withQueues();
     const line = "A=1 kqueuey queue redrive 'late' --to=o";
     expect((await t.run("complete", "bash", "--", line)).out).toBe("orders\n");
     expect((await t.run("complete", "bash", "--", "kqueuey poll ")).out).toBe("late\norders\n");
-    expect((await t.run("complete", "zsh", "--", "pol")).out).toBe("poll:receive messages\n");
+    expect((await t.run("complete", "zsh", "--", "rece")).out).toBe("receive:receive messages\n");
     for (const shell of ["bash", "zsh", "fish"] as const) {
       expect((await t.run("completion", shell)).out).toBe(SCRIPTS[shell]);
     }
   });
 
-  it("is a script that bash runs", () => {
+  it("the bash script passes the line up to the cursor and collects the candidates", () => {
     const program = `kqueuey() { [[ $4 == "kqueuey poll o" ]] && printf 'one\\ntwo\\n'; }`;
     // biome-ignore lint/suspicious/noTemplateCurlyInString: this is bash syntax.
     const call = 'COMP_LINE="kqueuey poll orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';

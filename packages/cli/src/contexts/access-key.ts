@@ -13,8 +13,8 @@ import type { Target } from "./target.ts";
 /** Returns the access key of the target's context if it has one, otherwise that of KQUEUEY_ACCESS_KEY. */
 export function accessKeyOf(context: CliContext, target: Target): AccessKey | undefined {
   if (target.context !== undefined) {
-    const ofContext = readContexts(context).accessKeys.get(target.context);
-    if (ofContext !== undefined) return ofContext;
+    const saved = readContexts(context).accessKeys.get(target.context);
+    if (saved !== undefined) return saved;
   }
   const { KQUEUEY_ACCESS_KEY: text } = context.env;
   return text === undefined || text === "" ? undefined : parseAccessKey("KQUEUEY_ACCESS_KEY", text);
@@ -24,5 +24,5 @@ export function accessKeyOf(context: CliContext, target: Target): AccessKey | un
 export function parseAccessKey(source: string, text: string): AccessKey {
   const [, id, secret] = /^\s*(\w+):\s*(\S+)\s*$/.exec(text) ?? [];
   if (isAccessKeyId(id) && isAccessKeySecret(secret)) return { id, secret };
-  throw new UsageError(`${source} must hold ID:SECRET: ${ACCESS_KEY_RULE}`);
+  throw new UsageError(`${source} must contain ID:SECRET: ${ACCESS_KEY_RULE}`);
 }

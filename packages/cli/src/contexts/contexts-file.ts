@@ -41,7 +41,8 @@ export function readContexts(context: CliContext): SavedContexts {
     return { current: undefined, contexts: new Map(), accessKeys: new Map() };
   }
   const { current } = raw;
-  if (current !== undefined && typeof current !== "string") throw wrong(path, "current is no name");
+  if (current !== undefined && typeof current !== "string")
+    throw invalidFile(path, "current must be a context name");
   const contexts = new Map<string, readonly string[]>();
   const accessKeys = new Map<string, AccessKey>();
   for (const [name, entry] of Object.entries(entriesOf(path, raw))) {
@@ -58,7 +59,7 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
   if (path === undefined) {
     throw new KQueueyError(
       "CONFIG_INVALID",
-      "there is no home directory for contexts: name a file in KQUEUEY_CONTEXTS",
+      "there is no home directory to store contexts in: set KQUEUEY_CONTEXTS to a file path",
     );
   }
   const raw = readRaw(path) ?? {};
@@ -78,16 +79,16 @@ export function writeContexts(context: CliContext, saved: SavedContexts): void {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const target = realPath(path);
     // The name is random, not the pid: in a container pids repeat, and an earlier run may have left its file behind.
-    const draft = `${target}.${randomBytes(4).toString("hex")}.tmp`;
+    const temporaryPath = `${target}.${randomBytes(4).toString("hex")}.tmp`;
     try {
-      writeFileSync(draft, `${text}\n`, { mode: 0o600, flag: "wx" });
-      renameSync(draft, target);
+      writeFileSync(temporaryPath, `${text}\n`, { mode: 0o600, flag: "wx" });
+      renameSync(temporaryPath, target);
     } catch (error) {
-      rmSync(draft, { force: true });
+      rmSync(temporaryPath, { force: true });
       throw error;
     }
   } catch (error) {
-    throw wrong(path, `it can't be written: ${textOf(error)}`);
+    throw invalidFile(path, `it cannot be written: ${textOf(error)}`);
   }
 }
 
@@ -106,18 +107,21 @@ function readRaw(path: string): Readonly<Record<string, unknown>> | undefined {
     text = readText(path);
   } catch (error) {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
-    throw wrong(path, `it can't be read: ${textOf(error)}`);
+    throw invalidFile(path, `it cannot be read: ${textOf(error)}`);
   }
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw wrong(path, `no JSON: ${textOf(error)}`);
+    throw invalidFile(path, `invalid JSON: ${textOf(error)}`);
   }
-  if (!isRecord(value)) throw wrong(path, "it must be an object");
+  if (!isRecord(value)) throw invalidFile(path, "it must be an object");
   const { version } = value;
   if (version === VERSION) return value;
-  throw wrong(path, `its version is ${JSON.stringify(version)}, and this program knows ${VERSION}`);
+  throw invalidFile(
+    path,
+    `its version is ${JSON.stringify(version)}, but this program supports only ${VERSION}`,
+  );
 }
 
 function entriesOf(
@@ -126,17 +130,17 @@ function entriesOf(
 ): Readonly<Record<string, unknown>> {
   const { contexts = {} } = raw;
   if (isRecord(contexts)) return contexts;
-  throw wrong(path, "contexts must be an object");
+  throw invalidFile(path, "contexts must be an object");
 }
 
 function endpointsOf(path: string, name: string, entry: unknown): readonly string[] {
   const endpoints = isRecord(entry) ? entry["endpoints"] : undefined;
-  if (!Array.isArray(endpoints)) throw wrong(path, `${name} has no list of endpoints`);
+  if (!Array.isArray(endpoints)) throw invalidFile(path, `${name} has no list of endpoints`);
   try {
     return parseEndpoints(endpoints.map(String).join(","));
   } catch (error) {
     if (!(error instanceof InvalidArgumentError)) throw error;
-    throw wrong(path, `${name}: ${error.message}`);
+    throw invalidFile(path, `${name}: ${error.message}`);
   }
 }
 
@@ -145,7 +149,7 @@ function accessKeyIn(path: string, name: string, entry: unknown): AccessKey | un
   if (accessKey === undefined) return undefined;
   const { id, secret } = isRecord(accessKey) ? accessKey : {};
   if (isAccessKeyId(id) && isAccessKeySecret(secret)) return { id, secret };
-  throw wrong(path, `the accessKey of ${name} has no id and secret that can be`);
+  throw invalidFile(path, `the accessKey of ${name} needs a valid id and secret`);
 }
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -156,6 +160,6 @@ function textOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-function wrong(path: string, what: string): KQueueyError {
-  return new KQueueyError("CONFIG_INVALID", `the contexts in ${path} can't be used: ${what}`);
+function invalidFile(path: string, what: string): KQueueyError {
+  return new KQueueyError("CONFIG_INVALID", `the contexts file ${path} cannot be used: ${what}`);
 }

@@ -26,7 +26,7 @@ function write(text: string): string {
 }
 
 describe("contexts", () => {
-  it("keep a cluster's access key, which goes with its commands and is never shown", async () => {
+  it("a context's access key is used by its commands and never printed", async () => {
     const key = join(folder, "key");
     writeFileSync(key, "ORDERS: its-secret\r\n");
     const t = inFolder({
@@ -48,14 +48,14 @@ describe("contexts", () => {
     expect(JSON.stringify(printed)).not.toContain("its-secret");
   });
 
-  it("can be changed after a process of the same number broke off", async () => {
+  it("a temporary file left by an earlier process with the same pid does not block an update", async () => {
     const t = inFolder();
     await t.run("context", "add", "prod", "-e", "h:1");
     writeFileSync(`${file}.${process.pid}.tmp`, "{");
     expect(await t.run("context", "add", "prod", "-e", "h:2")).toMatchObject({ code: 0, err: "" });
   });
 
-  it("show an access key to other addresses only when told to", async () => {
+  it("a saved access key is sent to entirely new addresses only with --keep-access-key", async () => {
     const key = join(folder, "key");
     writeFileSync(key, "ORDERS:its-secret");
     const t = inFolder({ readFile: (path) => readFileSync(path) });
@@ -71,14 +71,14 @@ describe("contexts", () => {
     expect(t.accessKeys).toEqual([known, known]);
   });
 
-  it("are added, listed, used and removed, in a file that nobody else reads", async () => {
+  it("contexts can be added, listed, selected and removed, in a file that only the owner can read", async () => {
     const t = inFolder();
     expect((await t.run("context", "add", "prod", "-e", "10.0.0.1:9324,9334")).out).toBe(
       "added context prod\n",
     );
     expect(statSync(file).mode & 0o777).toBe(0o600);
     expect((await t.run("context", "add", "prod", "-e", "h:1", "--use")).out).toBe(
-      "changed context prod, which was 10.0.0.1:9324,10.0.0.1:9334\n",
+      "changed context prod (previously 10.0.0.1:9324,10.0.0.1:9334)\n",
     );
     await t.run("context", "add", "test", "--endpoint", "h:2");
     expect((await t.run("context", "list")).out).toBe(
@@ -102,13 +102,13 @@ describe("contexts", () => {
       current: null,
       here: {
         endpoints: ["127.0.0.1:9324", "127.0.0.1:9334", "127.0.0.1:9344"],
-        because: "nothing names another",
+        because: "the default addresses",
       },
       contexts: [{ name: "test", endpoints: ["h:2"] }],
     });
   });
 
-  it("are chosen by what is nearest", async () => {
+  it("flags take precedence over variables, then a local dev cluster, then the default context", async () => {
     const t = inFolder();
     for (const name of ["used", "named", "asked"]) {
       await t.run("context", "add", name, "-e", `${name}:1`);
@@ -131,34 +131,36 @@ describe("contexts", () => {
       await goesTo(inFolder()),
     ]).toEqual(["option:1", "asked:1", "address:1", "named:1", "dev:1", "used:1"]);
     expect((await inFolder({ devCluster }).run("context", "use", "asked")).err).toBe(
-      "kqueuey: but commands from here go to dev:1: `kqueuey dev` runs in this folder\n",
+      "kqueuey: but commands from here go to dev:1: `kqueuey dev` is running in this folder\n",
     );
   });
 
-  it("that nobody added are refused with those that there are", async () => {
+  it("an unknown context is rejected with a list of the existing ones", async () => {
     const t = inFolder();
     expect((await t.run("context", "use", "x")).err).toBe(
-      "kqueuey: there is no context x: `kqueuey context add` makes one\n",
+      "kqueuey: context x does not exist: create it with `kqueuey context add`\n",
     );
     await t.run("context", "add", "prod", "-e", "h:1");
     const wrong = inFolder({ env: { KQUEUEY_CONTEXT: "prdo" } });
     expect(await wrong.run("queue", "list")).toEqual({
       code: 2,
       out: "",
-      err: "kqueuey: there is no context prdo (KQUEUEY_CONTEXT): there are prod\n",
+      err: "kqueuey: context prdo (KQUEUEY_CONTEXT) does not exist: the contexts are prod\n",
     });
-    expect((await wrong.run("context", "list")).out).toContain("commands from here fail: there is");
+    expect((await wrong.run("context", "list")).out).toContain(
+      "commands from here fail: context prdo",
+    );
     const both = await t.run("queue", "list", "--context", "prod", "-e", "h:1");
-    expect(both).toMatchObject({ code: 2, err: expect.stringContaining("give one of them") });
+    expect(both).toMatchObject({ code: 2, err: expect.stringContaining("not both") });
   });
 
   it.each([
-    ["no JSON", '{"version":1'],
+    ["invalid JSON", '{"version":1'],
     ["it must be an object", "[]"],
-    ["its version is 2, and this program knows 1", '{"version":2}'],
+    ["its version is 2, but this program supports only 1", '{"version":2}'],
     ["a has no list of endpoints", '{"version":1,"contexts":{"a":{}}}'],
     ['a: "h" must be host:port', '{"version":1,"contexts":{"a":{"endpoints":["h"]}}}'],
-  ])("in a broken file are told and left as they are: %s", async (what, text) => {
+  ])("a malformed contexts file is reported and not overwritten: %s", async (what, text) => {
     const path = write(text);
     const t = setUp({ env: { KQUEUEY_CONTEXTS: path } });
     const added = await t.run("context", "add", "prod", "-e", "h:1");
@@ -169,7 +171,7 @@ describe("contexts", () => {
     expect(readFileSync(path, "utf8")).toBe(text);
   });
 
-  it("keep what a newer program wrote beside them", async () => {
+  it("fields that a newer version wrote to the contexts file are preserved", async () => {
     const path = write(
       '{"version":1,"theme":"dark","contexts":{"a":{"endpoints":["h:1"],"key":"k"}}}',
     );
@@ -184,9 +186,9 @@ describe("contexts", () => {
     });
   });
 
-  it("need a place", async () => {
+  it("adding a context without a home directory asks for KQUEUEY_CONTEXTS", async () => {
     expect((await setUp().run("context", "add", "a", "-e", "h:1")).err).toContain(
-      "name a file in KQUEUEY_CONTEXTS",
+      "set KQUEUEY_CONTEXTS to a file path",
     );
   });
 });

@@ -27,13 +27,13 @@ export interface Target {
 export function targetOf(context: CliContext, options: TargetOptions): Target {
   const { endpoint, context: name } = options;
   if (endpoint !== undefined && name !== undefined) {
-    throw new UsageError("--endpoint and --context are both given; give one of them");
+    throw new UsageError("give either --endpoint or --context, not both");
   }
   if (endpoint !== undefined) {
     return { endpoints: endpoint, context: undefined, because: "--endpoint" };
   }
   if (name !== undefined) return namedTarget(readContexts(context), name, "--context");
-  return fromVariables(context) ?? fromHere(context);
+  return fromVariables(context) ?? defaultTarget(context);
 }
 
 function fromVariables(context: CliContext): Target | undefined {
@@ -44,24 +44,28 @@ function fromVariables(context: CliContext): Target | undefined {
       return { endpoints, context: undefined, because: "KQUEUEY_ENDPOINT" };
     } catch (error) {
       if (!(error instanceof InvalidArgumentError)) throw error;
-      throw new UsageError(`KQUEUEY_ENDPOINT is wrong: ${error.message}`);
+      throw new UsageError(`KQUEUEY_ENDPOINT is invalid: ${error.message}`);
     }
   }
   if (name === undefined || name === "") return undefined;
   return namedTarget(readContexts(context), name, "KQUEUEY_CONTEXT");
 }
 
-function fromHere(context: CliContext): Target {
+function defaultTarget(context: CliContext): Target {
   const dev = context.devCluster?.();
   if (dev !== undefined) {
-    return { endpoints: dev, context: undefined, because: "`kqueuey dev` runs in this folder" };
+    return {
+      endpoints: dev,
+      context: undefined,
+      because: "`kqueuey dev` is running in this folder",
+    };
   }
   const saved = readContexts(context);
   if (saved.current !== undefined) {
     return namedTarget(saved, saved.current, "`kqueuey context use`");
   }
   const endpoints = parseEndpoints(DEFAULT_ENDPOINTS);
-  return { endpoints, context: undefined, because: "nothing names another" };
+  return { endpoints, context: undefined, because: "the default addresses" };
 }
 
 function namedTarget(saved: SavedContexts, name: string, because: string): Target {
@@ -77,7 +81,7 @@ export function savedEndpoints(
   const endpoints = contexts.get(name);
   if (endpoints !== undefined) return endpoints;
   const names = [...contexts.keys()].join(", ");
-  const there = names === "" ? "`kqueuey context add` makes one" : `there are ${names}`;
-  const whose = because === undefined ? "" : ` (${because})`;
-  throw new UsageError(`there is no context ${name}${whose}: ${there}`);
+  const hint = names === "" ? "create it with `kqueuey context add`" : `the contexts are ${names}`;
+  const source = because === undefined ? "" : ` (${because})`;
+  throw new UsageError(`context ${name}${source} does not exist: ${hint}`);
 }

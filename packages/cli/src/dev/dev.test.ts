@@ -43,8 +43,8 @@ const OPTIONS = {
   logLevel: "info",
 };
 
-describe("the plan", () => {
-  it("is three nodes on ports that are easy to tell", () => {
+describe("planDev", () => {
+  it("the default plan has three nodes with ports ten apart", () => {
     const plan = planDev(OPTIONS, "/work/.kqueuey");
     expect(
       plan.nodes.map(({ id, clientUrl, peerAddress }) => [id, clientUrl, peerAddress]),
@@ -60,7 +60,7 @@ describe("the plan", () => {
     );
   });
 
-  it("refuses ports that clash by name", () => {
+  it("a plan with clashing ports is rejected, and the error names them", () => {
     expect(() => planDev({ ...OPTIONS, peerPortBase: 9_334 }, "/x")).toThrow(
       "127.0.0.1:9334 stands twice, for nodes 1 and 2",
     );
@@ -70,10 +70,10 @@ describe("the plan", () => {
   });
 });
 
-describe("the state file", () => {
+describe("the dev state file", () => {
   const launcher = { pid: process.pid, startedAt: processStart(process.pid) };
 
-  it("tells whether its dev still runs", () => {
+  it("the state file identifies a running launcher and ignores stale or malformed contents", () => {
     const path = join(directory, "dev.json");
     expect(runningLauncher(path)).toBeUndefined();
     writeState(path, { clusterId: "dev", launcher, nodes: [] });
@@ -106,8 +106,8 @@ describe("the state file", () => {
   });
 });
 
-describe("the end of a log", () => {
-  it("is its last lines", () => {
+describe("logTail", () => {
+  it("logTail returns the last lines of a log, or a note if it is empty", () => {
     const path = join(directory, "node.log");
     expect(logTail(path, 3)).toBe("    (the log is empty)\n");
     writeFileSync(path, Array.from({ length: 5_000 }, (_, line) => `line ${line}\n`).join(""));
@@ -115,17 +115,17 @@ describe("the end of a log", () => {
   });
 });
 
-describe("the welcome", () => {
-  it("has the endpoints, the leader and a first message to copy", () => {
+describe("welcomeText", () => {
+  it("the welcome text shows the endpoints, the leader and example commands", () => {
     const text = welcomeText(planDev(OPTIONS, "/x"), { leader: 2, dataDir: ".kqueuey" });
-    expect(text).toContain('cluster "dev", 3 nodes, node 2 leads');
-    expect(text).toContain("  node 2  http://127.0.0.1:9334  leads\n");
+    expect(text).toContain('cluster "dev", 3 nodes, node 2 is the leader');
+    expect(text).toContain("  node 2  http://127.0.0.1:9334  leader\n");
     expect(text).toContain("curl -s http://127.0.0.1:9324/kqueuey.v1.QueueService/Send ");
     expect(text).toContain('  npx kqueuey send hello "hi"\n');
     expect(text).toContain('new SQSClient({ endpoint: "http://127.0.0.1:9324", region');
   });
 
-  it("names the endpoint where it is not the usual one", () => {
+  it("the examples include --endpoint when the ports are not the defaults", () => {
     const plan = planDev({ ...OPTIONS, clientPortBase: 19_324, peerPortBase: 19_325 }, "/x");
     expect(welcomeText(plan, { leader: undefined, dataDir: "d" })).toContain(
       'send hello "hi" --endpoint 127.0.0.1:19324,19334,19344\n',
@@ -211,11 +211,13 @@ function readState(): DevState {
 }
 
 describe("dev", () => {
-  it("starts the nodes, says so, and stops them all", { timeout: 30_000 }, async () => {
+  it("dev starts the nodes, prints the welcome text and stops them all on Ctrl-C", {
+    timeout: 30_000,
+  }, async () => {
     const base = await freeBase();
     const dev = launch(base);
     await dev.printed("KQueuey is running");
-    expect(dev.out()).toContain(`node 3  http://127.0.0.1:${base + 20}  leads`);
+    expect(dev.out()).toContain(`node 3  http://127.0.0.1:${base + 20}  leader`);
     const state = readState();
     expect(state).toMatchObject({ clusterId: "dev", launcher: { pid: process.pid } });
     expect(state.nodes.map(({ id, clientUrl }) => [id, clientUrl])).toEqual([
@@ -239,37 +241,41 @@ describe("dev", () => {
     expect(existsSync(join(directory, "dev.json"))).toBe(false);
   });
 
-  it("reports a node that ends, and goes on with the others", { timeout: 30_000 }, async () => {
+  it("dev reports a node that exits and keeps the others running", {
+    timeout: 30_000,
+  }, async () => {
     const dev = launch(await freeBase(), "--log-level", "warn");
     await dev.printed("the disk is on fire");
     await dev.printed("KQueuey is running");
     expect(dev.err()).toMatch(
-      /node 2 \(pid \d+\) ended: exit code 1\. The end of .*node-2\.log:\n/,
+      /node 2 \(pid \d+\) exited: exit code 1\. Last lines of .*node-2\.log:\n/,
     );
-    expect(dev.err()).toContain("The other nodes go on.");
+    expect(dev.err()).toContain("The other nodes keep running.");
     expect(dev.err()).toContain(` --storage-directory '${join(directory, "node-2")}' `);
     expect(readState().nodes.map(({ pid }) => pid === null)).toEqual([false, true, false]);
     dev.stop();
     expect(await dev.ended).toBe(0);
   });
 
-  it("ends when no node is left", { timeout: 30_000 }, async () => {
+  it("dev exits with 1 when all nodes have exited", { timeout: 30_000 }, async () => {
     const dev = launch(await freeBase(), "--log-level", "error");
     expect(await dev.ended).toBe(1);
     expect(dev.err()).toContain("    the disk is on fire\n");
-    expect(dev.err()).toContain("kqueuey: no node is left\n");
+    expect(dev.err()).toContain("kqueuey: all nodes have exited\n");
   });
 
-  it("stops all when a node refuses its data, and says why", { timeout: 30_000 }, async () => {
+  it("dev stops all nodes and prints the reason when one rejects its data directory", {
+    timeout: 30_000,
+  }, async () => {
     const dev = launch(await freeBase(), "--log-level", "debug");
     expect(await dev.ended).toBe(2);
-    expect(dev.err()).toContain("node 1 does not start: it belongs to a cluster of nodes 1, 2,");
-    expect(dev.err()).toContain("`kqueuey dev --nodes 2`; or delete it and begin empty: --fresh");
-    expect(dev.err()).not.toContain("The other nodes go on");
+    expect(dev.err()).toContain("node 1 failed to start: it belongs to a cluster of nodes 1, 2,");
+    expect(dev.err()).toContain("`kqueuey dev --nodes 2`; to delete it, add --fresh");
+    expect(dev.err()).not.toContain("The other nodes keep running");
     expect(existsSync(join(directory, "dev.json"))).toBe(false);
   });
 
-  it("names a port in use and the flag that moves it, and deletes nothing", async () => {
+  it("dev names a port that is in use and the flag that changes it, and deletes nothing", async () => {
     const base = await freeBase();
     const taken = await listen(base + 11);
     writeFileSync(join(directory, "node-1.log"), "old\n");
@@ -277,8 +283,8 @@ describe("dev", () => {
       const dev = launch(base, "--fresh");
       expect(await dev.ended).toBe(2);
       expect(dev.err()).toContain(
-        `port ${base + 11} of 127.0.0.1 is in use by another process; stop that process, ` +
-          "or move the cluster with --peer-port-base",
+        `port ${base + 11} of 127.0.0.1 is in use by another process; stop that process, or choose ` +
+          "other ports with --peer-port-base",
       );
       expect(existsSync(join(directory, "dev.json"))).toBe(false);
       expect(readFileSync(join(directory, "node-1.log"), "utf8")).toBe("old\n");
@@ -288,13 +294,13 @@ describe("dev", () => {
   });
 
   it.runIf(process.platform === "linux")(
-    "deletes nothing with --fresh while a node that joined runs by hand",
+    "dev --fresh deletes nothing while a manually started node uses the data",
     async () => {
       const joined = join(directory, "node-4");
       mkdirSync(joined);
-      const place = { directory: "d", clientListen: "127.0.0.1:1", peerListen: "127.0.0.1:2" };
+      const addresses = { directory: "d", clientListen: "127.0.0.1:1", peerListen: "127.0.0.1:2" };
       const welcome = { clusterId: "dev", nodeId: 4, members: [] };
-      writeFileSync(join(joined, "joined.json"), JSON.stringify({ ...place, welcome }));
+      writeFileSync(join(joined, "joined.json"), JSON.stringify({ ...addresses, welcome }));
       const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
       const space = `${boot} ${readlinkSync("/proc/self/ns/pid")}`;
       const { pid } = process;
@@ -303,13 +309,15 @@ describe("dev", () => {
       writeFileSync(join(directory, "node-1.log"), "old\n");
       const dev = launch(await freeBase(), "--fresh", "--nodes", "1");
       expect(await Promise.race([dev.ended, dev.printed("KQueuey is running")])).toBe(2);
-      expect(dev.err()).toContain(`node-4 is in use by process ${pid}, and nothing was deleted`);
+      expect(dev.err()).toContain(`node-4 is in use by process ${pid}, so nothing was deleted`);
       expect(existsSync(join(joined, "joined.json"))).toBe(true);
       expect(readFileSync(join(directory, "node-1.log"), "utf8")).toBe("old\n");
     },
   );
 
-  it("begins empty with --fresh, and touches nothing else", { timeout: 30_000 }, async () => {
+  it("dev --fresh deletes the nodes' data and leaves other files alone", {
+    timeout: 30_000,
+  }, async () => {
     const base = await freeBase();
     writeFileSync(join(directory, "mine.txt"), "mine");
     writeFileSync(join(directory, "node-1.log"), "old\n");

@@ -43,7 +43,7 @@ export async function runDev(
 ): Promise<void> {
   const statePath = `${plan.directory}/${DEV_STATE}`;
   mkdirSync(plan.directory, { recursive: true });
-  refuseSecondLauncher(statePath, options.dataDir);
+  requireNoLauncher(statePath, options.dataDir);
   // Check the ports before deleting data: their owner may be a manually started node that uses this data.
   await checkPorts(plan);
   if (options.fresh) await removeData(plan);
@@ -59,22 +59,22 @@ export async function runDev(
     child.ended.then((how) => {
       if (stopping) return;
       publish();
-      if (serving || !hasRefused(child)) reportEnd(context, child, how);
+      if (serving || !hasConfigError(child)) reportExit(context, child, how);
     }),
   );
-  const refused = new Promise<NodeProcess>((resolve) => {
+  const configFailure = new Promise<NodeProcess>((resolve) => {
     for (const child of processes) {
       void child.ended.then(() => {
-        if (hasRefused(child)) resolve(child);
+        if (hasConfigError(child)) resolve(child);
       });
     }
   });
   const allEnded = Promise.all(watches).then(() => "ended" as const);
-  const told = whenAborted(context.signal).then(() => "told" as const);
+  const interrupted = whenAborted(context.signal).then(() => "interrupted" as const);
   try {
     const ready = whenReady(processes, context.signal);
-    const first = await Promise.race([refused, ready, allEnded, told]);
-    if (typeof first === "object") throw refusalOf(first);
+    const first = await Promise.race([configFailure, ready, allEnded, interrupted]);
+    if (typeof first === "object") throw startupErrorOf(first);
     if (first === "ready") {
       serving = true;
       if (options.json) context.out(renderJson(stateOf(plan, processes)));
@@ -82,10 +82,10 @@ export async function runDev(
         const leader = await leaderOf(context, plan);
         context.out(welcomeText(plan, { leader, dataDir: options.dataDir }));
       }
-      await Promise.race([allEnded, told]);
+      await Promise.race([allEnded, interrupted]);
     } else if (first === "late") throw notReady(plan);
     if (!context.signal.aborted) {
-      context.err("kqueuey: no node is left\n");
+      context.err("kqueuey: all nodes have exited\n");
       throw new Finished(EXIT_CODE.fault);
     }
     context.err("\nstopping\n");
@@ -96,13 +96,13 @@ export async function runDev(
   }
 }
 
-function refuseSecondLauncher(statePath: string, dataDir: string): void {
+function requireNoLauncher(statePath: string, dataDir: string): void {
   const pid = runningLauncher(statePath);
   if (pid === undefined) return;
   throw new KQueueyError(
     "CONFIG_INVALID",
-    `the data in ${dataDir} is in use by kqueuey dev with pid ${pid}; stop that one, or give this one ` +
-      "a directory and ports of its own with --data-dir and --port",
+    `the data in ${dataDir} is in use by kqueuey dev with pid ${pid}; stop that process, or ` +
+      "choose another directory and ports with --data-dir and --port",
     { details: { pid } },
   );
 }
@@ -111,19 +111,19 @@ function refuseSecondLauncher(statePath: string, dataDir: string): void {
 async function removeData(plan: DevPlan): Promise<void> {
   const nodes = [...plan.nodes, ...joinedNodes(plan, "info")];
   // The port check misses a node that joined later or was started manually on other ports.
-  await Promise.all(nodes.map(({ dataDirectory }) => refuseUsed(dataDirectory)));
+  await Promise.all(nodes.map(({ dataDirectory }) => requireUnused(dataDirectory)));
   for (const node of nodes) {
     rmSync(node.dataDirectory, { recursive: true, force: true });
     rmSync(node.logFile, { force: true });
   }
 }
 
-async function refuseUsed(dataDirectory: string): Promise<void> {
+async function requireUnused(dataDirectory: string): Promise<void> {
   const pid = existsSync(dataDirectory) ? await findUser(dataDirectory) : undefined;
   if (pid === undefined) return;
   throw new KQueueyError(
     "CONFIG_INVALID",
-    `${dataDirectory} is in use by process ${pid}, and nothing was deleted: stop that one first`,
+    `${dataDirectory} is in use by process ${pid}, so nothing was deleted: stop that process first`,
     { details: { pid } },
   );
 }
@@ -147,13 +147,13 @@ function stateOf(
   };
 }
 
-function reportEnd(context: CliContext, child: NodeProcess, how: string): void {
+function reportExit(context: CliContext, child: NodeProcess, how: string): void {
   const { node } = child;
   context.err(
-    `\nkqueuey: node ${node.id} (pid ${child.pid ?? "none"}) ended: ${how}. The end of ${node.logFile}:\n` +
-      `${logTail(node.logFile, LOG_LINES_SHOWN)}` +
-      `  The other nodes go on. Ctrl-C and \`kqueuey dev\` bring all back; node ${node.id} alone:\n` +
-      `    ${child.command.map(quoted).join(" ")}\n`,
+    `\nkqueuey: node ${node.id} (pid ${child.pid ?? "none"}) exited: ${how}. Last lines of ` +
+      `${node.logFile}:\n${logTail(node.logFile, LOG_LINES_SHOWN)}  The other nodes keep running. ` +
+      "To restart all nodes, press Ctrl-C and run `kqueuey dev`. To restart only node " +
+      `${node.id}:\n    ${child.command.map(quoted).join(" ")}\n`,
   );
 }
 
@@ -163,20 +163,20 @@ function quoted(word: string): string {
 }
 
 /** Whether the node exited because its configuration or data is unusable, which a restart would not fix. */
-function hasRefused(child: NodeProcess): boolean {
+function hasConfigError(child: NodeProcess): boolean {
   return child.exitCode === EXIT_CODE.usage;
 }
 
 /** Builds an error from the node's last message. For a membership mismatch it adds the `dev` flags that resolve it. */
-function refusalOf({ node }: NodeProcess): KQueueyError {
+function startupErrorOf({ node }: NodeProcess): KQueueyError {
   const why = lastWords(node.logFile).replace(/^CONFIG_INVALID: /, "");
   const [, members] = why.match(/ belongs to a cluster of nodes? ([\d, ]*\d)/) ?? [];
   const count = members?.split(",").length;
   const next =
     count === undefined
       ? ""
-      : `\n  Go on with that data: \`kqueuey dev --nodes ${count}\`; or delete it and begin empty: --fresh.`;
-  return new KQueueyError("CONFIG_INVALID", `node ${node.id} does not start: ${why}${next}`);
+      : `\n  To keep the data, run \`kqueuey dev --nodes ${count}\`; to delete it, add --fresh.`;
+  return new KQueueyError("CONFIG_INVALID", `node ${node.id} failed to start: ${why}${next}`);
 }
 
 /** Resolves with "ready" once every running node passes `/readyz`, or with "late" on a timeout or Ctrl-C. */
@@ -188,7 +188,7 @@ async function whenReady(
   while (performance.now() < untilMs && !signal.aborted) {
     const running = processes.filter((child) => child.running);
     const ready = await Promise.all(running.map((child) => isReady(child.node.clientUrl)));
-    if (ready.length > 0 && ready.every((answer) => answer)) return "ready";
+    if (ready.length > 0 && ready.every((isNodeReady) => isNodeReady)) return "ready";
     await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
   }
   return "late";
@@ -225,7 +225,7 @@ function notReady(plan: DevPlan): KQueueyError {
   );
   return new KQueueyError(
     "UNAVAILABLE",
-    `no leader served within ${READY_TIMEOUT_MS / 1_000} s. The ends of the logs:\n${tails.join("")}`,
+    `the cluster did not become ready within ${READY_TIMEOUT_MS / 1_000} s. Last lines of the logs:\n${tails.join("")}`,
   );
 }
 
@@ -235,7 +235,7 @@ async function stopAll(context: CliContext, processes: readonly NodeProcess[]): 
   const kill = setTimeout(() => {
     for (const child of processes) {
       if (!child.running) continue;
-      context.err(`kqueuey: node ${child.node.id} did not stop in time and is killed\n`);
+      context.err(`kqueuey: node ${child.node.id} did not stop in time; killing it\n`);
       child.kill("SIGKILL");
     }
   }, STOP_TIMEOUT_MS);

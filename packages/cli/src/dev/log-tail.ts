@@ -19,11 +19,11 @@ export function lastWords(path: string): string {
   const lines = readEnd(path)
     .split("\n")
     .filter((line) => line !== "");
-  const said = lines.filter((line) => line.startsWith(SPEAKER)).at(-1);
-  return said?.slice(SPEAKER.length) ?? lines.at(-1) ?? "";
+  const errorLine = lines.filter((line) => line.startsWith(ERROR_PREFIX)).at(-1);
+  return errorLine?.slice(ERROR_PREFIX.length) ?? lines.at(-1) ?? "";
 }
 
-const SPEAKER = "kqueuey: ";
+const ERROR_PREFIX = "kqueuey: ";
 
 function readEnd(path: string): string {
   let file: number;

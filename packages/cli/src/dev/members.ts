@@ -22,9 +22,9 @@ export function joinedNodes(plan: DevPlan, logLevel: string): readonly PlannedNo
 
 function joinedNode(directory: string, name: string, logLevel: string): readonly PlannedNode[] {
   const dataDirectory = join(directory, name);
-  const place = readPlace(dataDirectory);
-  if (place === undefined) return [];
-  const { clientListen, nodeId: id, peerListen } = place;
+  const joined = readPlace(dataDirectory);
+  if (joined === undefined) return [];
+  const { clientListen, nodeId: id, peerListen } = joined;
   const flags = {
     "--client-listen": clientListen,
     "--peer-listen": peerListen,

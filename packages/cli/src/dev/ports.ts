@@ -21,7 +21,7 @@ function checkPort(port: number, flag: string): Promise<void> {
       reject(
         new KQueueyError(
           "CONFIG_INVALID",
-          `port ${port} of ${DEV_HOST} ${why}; stop that process, or move the cluster with ${flag}`,
+          `port ${port} of ${DEV_HOST} ${why}; stop that process, or choose other ports with ${flag}`,
           { details: { port } },
         ),
       );

@@ -31,9 +31,9 @@ export interface DevState {
 
 /** Writes the state file atomically. */
 export function writeState(path: string, state: DevState): void {
-  const draft = `${path}.${process.pid}.tmp`;
-  writeFileSync(draft, `${JSON.stringify(state, undefined, 2)}\n`);
-  renameSync(draft, path);
+  const temporaryPath = `${path}.${process.pid}.tmp`;
+  writeFileSync(temporaryPath, `${JSON.stringify(state, undefined, 2)}\n`);
+  renameSync(temporaryPath, path);
 }
 
 /** Deletes the state file after all nodes have stopped. */

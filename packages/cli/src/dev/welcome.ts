@@ -15,20 +15,20 @@ export function welcomeText(
   const endpoints = `${DEV_HOST}:${plan.nodes.map((node) => node.clientPort).join(",")}`;
   const flag = endpoints === DEFAULT_ENDPOINTS ? "" : ` --endpoint ${endpoints}`;
   const nodes = plan.nodes.map(
-    (node) => `  node ${node.id}  ${node.clientUrl}${node.id === leader ? "  leads" : ""}`,
+    (node) => `  node ${node.id}  ${node.clientUrl}${node.id === leader ? "  leader" : ""}`,
   );
   const call = `curl -s ${url}/kqueuey.v1.QueueService`;
   const json = "-H 'content-type: application/json' -d";
   return `
 KQueuey is running: cluster "${plan.clusterId}", ${plan.nodes.length} nodes, ${
-    leader === undefined ? "no leader yet" : `node ${leader} leads`
+    leader === undefined ? "no leader yet" : `node ${leader} is the leader`
   }.
 
 ${nodes.join("\n")}
 
-See it in a browser: ${url}/console
+Web console: ${url}/console
 
-A first message, with curl:
+Send a first message with curl:
 
   ${call}/CreateQueue ${json} '{"queue":"hello"}'
   ${call}/Send ${json} '{"queue":"hello","messages":[{"text":"hi"}]}'
@@ -48,6 +48,6 @@ with the AWS SDK (npm install @aws-sdk/client-sqs):
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "hello" }));
   await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: "hi" }));
 
-Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data stays (--fresh begins empty).
+Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fresh deletes it).
 `;
 }

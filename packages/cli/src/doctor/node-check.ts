@@ -21,35 +21,40 @@ export interface NodeToCheck {
 }
 
 const ROUNDS = 3;
-const SLOW_ANSWER_MS = 100;
+const SLOW_RESPONSE_MS = 100;
 const SLOW_SYNC_MS = 50;
-const SLOW_TURN_MS = 500;
+const SLOW_ITERATION_MS = 500;
 const GIB = 1_073_741_824;
 
 /** Checks a node. An unreachable node is a finding, not an error. */
 export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
-  const told = node.conditions.map((condition) => findingOf(condition, where));
+  const conditionFindings = node.conditions.map((condition) => findingOf(condition, where));
   try {
-    const { tookMs, clockMs } = await timeAnswers(node);
-    const answers = `answers within ${tookMs.toFixed(0)} ms`;
+    const { tookMs, clockMs } = await measureLatency(node);
+    const latencyText = `responds in ${tookMs.toFixed(0)} ms`;
     const speed: Finding =
-      tookMs <= SLOW_ANSWER_MS
-        ? { level: "fine", where, what: answers }
-        : { level: "look", where, what: answers, next: "see whether it is busy, or far from here" };
+      tookMs <= SLOW_RESPONSE_MS
+        ? { level: "fine", where, what: latencyText }
+        : {
+            level: "look",
+            where,
+            what: latencyText,
+            next: "check whether it is overloaded or far from this machine",
+          };
     const { findings, version } = await readMetrics(node, where);
-    return { findings: [...told, speed, ...findings], clockMs, version };
+    return { findings: [...conditionFindings, speed, ...findings], clockMs, version };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    const what = `${node.clientUrl} can't be reached from here: ${why}`;
-    const next = "see whether the node runs, and whether a firewall is between";
+    const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
+    const next = "check that the node is running and that no firewall blocks it";
     const finding: Finding = { level: "act", where, what, next };
-    return { findings: [...told, finding], clockMs: undefined, version: undefined };
+    return { findings: [...conditionFindings, finding], clockMs: undefined, version: undefined };
   }
 }
 
 /** Measures latency and clock offset. The fastest of several responses best approximates the round-trip time. */
-async function timeAnswers({
+async function measureLatency({
   clientUrl,
   signal,
 }: NodeToCheck): Promise<{ readonly tookMs: number; readonly clockMs: number | undefined }> {
@@ -75,15 +80,15 @@ async function readMetrics(
   const response = await fetch(url, { headers: identity, signal });
   const text = await response.text();
   if (!response.ok) {
-    const what = `its metrics can't be read (${response.status}): disk and memory were not looked at`;
-    const next = "use an access key with the right watch";
+    const what = `its metrics cannot be read (HTTP ${response.status}): disk and memory were not checked`;
+    const next = "use an access key that has the watch right";
     return { findings: [{ level: "look", where, what, next }], version: undefined };
   }
   const value = readingOf(text);
   const findings = [
-    diskOf(value, where),
-    syncOf(value, where),
-    turnOf(value, where),
+    checkDiskSpace(value, where),
+    checkFsyncLatency(value, where),
+    checkEventLoop(value, where),
     memoryOf(value, where),
     roundTripsOf(text, where),
   ];
@@ -91,29 +96,34 @@ async function readMetrics(
   return { findings: findings.flatMap((finding) => finding ?? []), version };
 }
 
-function diskOf(value: Values, where: string): Finding | undefined {
+function checkDiskSpace(value: Values, where: string): Finding | undefined {
   const free = value("kqueuey_disk_free_bytes");
   if (free === undefined) return undefined;
-  const what = `${(free / GIB).toFixed(1)} GiB free on its disk`;
+  const what = `${(free / GIB).toFixed(1)} GiB of free disk space`;
   if (free >= 2 * GIB) return { level: "fine", where, what };
-  return { level: "look", where, what, next: "free space, or drain queues, before it is full" };
+  return {
+    level: "look",
+    where,
+    what,
+    next: "free disk space or drain queues before the disk is full",
+  };
 }
 
-function syncOf(value: Values, where: string): Finding | undefined {
+function checkFsyncLatency(value: Values, where: string): Finding | undefined {
   const count = value("kqueuey_log_sync_seconds_count") ?? 0;
   const seconds = value("kqueuey_log_sync_seconds_sum");
   if (count === 0 || seconds === undefined) return undefined;
   const ms = (seconds * 1_000) / count;
-  const what = `a write is on its disk after ${ms.toFixed(1)} ms on average`;
+  const what = `average fsync latency is ${ms.toFixed(1)} ms`;
   if (ms <= SLOW_SYNC_MS) return { level: "fine", where, what };
-  const next = "every send waits for it: give the node a disk of its own, an SSD or NVMe";
+  const next = "every send waits for an fsync: give the node a dedicated SSD or NVMe disk";
   return { level: "look", where, what, next };
 }
 
-function turnOf(value: Values, where: string): Finding | undefined {
+function checkEventLoop(value: Values, where: string): Finding | undefined {
   const ms = (value("kqueuey_longest_turn_seconds") ?? 0) * 1_000;
-  if (ms <= SLOW_TURN_MS) return undefined;
-  const what = `it stood still for ${formatRemaining(ms)} within the last two minutes`;
-  const next = "give it more processor time and memory, and no neighbours that take them";
+  if (ms <= SLOW_ITERATION_MS) return undefined;
+  const what = `its event loop stalled for ${formatRemaining(ms)} within the last two minutes`;
+  const next = "give it more CPU and memory, and move competing workloads off its machine";
   return { level: "look", where, what, next };
 }

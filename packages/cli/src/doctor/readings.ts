@@ -6,7 +6,7 @@ export type Values = (name: string) => number | undefined;
 
 const MIB = 1_048_576;
 /** Above this round-trip time every send is slow, and the election timeouts need tuning. */
-const FAR_MS = 20;
+const ROUND_TRIP_MAX_MS = 20;
 
 /** Returns a lookup function for metrics in the Prometheus text format. */
 export function readingOf(text: string): Values {
@@ -19,41 +19,40 @@ export function readingOf(text: string): Values {
 /** Compares memory use and budgets with the limit. Returns undefined for older nodes, which report no limit. */
 export function memoryOf(value: Values, where: string): Finding | undefined {
   const limit = value("kqueuey_memory_limit_bytes");
-  const held = value("process_resident_memory_bytes");
-  if (limit === undefined || held === undefined) return undefined;
+  const resident = value("process_resident_memory_bytes");
+  if (limit === undefined || resident === undefined) return undefined;
   const budget = value("kqueuey_memory_budget_bytes") ?? 0;
   const heap = value("kqueuey_heap_limit_bytes") ?? 0;
-  if (held > 0.9 * limit) {
-    const what = `it holds ${mib(held)} of memory and is killed when it needs more than ${mib(limit)}`;
-    const next = "raise its memory limit, or drain queues: each waiting message takes a place";
+  if (resident > 0.9 * limit) {
+    const what = `uses ${mib(resident)} of memory and will be killed above its limit of ${mib(limit)}`;
+    const next = "raise its memory limit or drain queues: every stored message uses memory";
     return { level: "act", where, what, next };
   }
   if (heap > limit) {
-    const what = `Node may take ${mib(heap)} for objects alone, and the process is killed past ${mib(limit)}`;
-    const next = `leave --max-old-space-size out of NODE_OPTIONS, or set it to ${Math.floor(limit / 2 / MIB)}`;
+    const what = `the Node.js heap may grow to ${mib(heap)}, but the process is killed above ${mib(limit)}`;
+    const next = `remove --max-old-space-size from NODE_OPTIONS, or set it to ${Math.floor(limit / 2 / MIB)}`;
     return { level: "look", where, what, next };
   }
   if (budget > limit) {
-    const what = `it may have ${mib(limit)} of memory, and takes up to ${mib(budget)} when it is busy`;
-    const next = `give it ${mib(budget * 1.25)}, or lower recentBodiesBytesMax and proposedBytesMax`;
+    const what = `its memory limit is ${mib(limit)}, but it may use up to ${mib(budget)} under load`;
+    const next = `raise the limit to ${mib(budget * 1.25)}, or lower recentBodiesBytesMax and proposedBytesMax`;
     return { level: "look", where, what, next };
   }
-  return { level: "fine", where, what: `holds ${mib(held)} of memory and may have ${mib(limit)}` };
+  return { level: "fine", where, what: `uses ${mib(resident)} of its ${mib(limit)} memory limit` };
 }
 
 /** Checks the round-trip times to the followers. Only the leader reports them; other nodes yield undefined. */
 export function roundTripsOf(text: string, where: string): Finding | undefined {
-  const ways = [...text.matchAll(/^kqueuey_peer_round_trip_seconds\{peer="(\d+)"\} (\S+)$/gm)]
+  const roundTrips = [...text.matchAll(/^kqueuey_peer_round_trip_seconds\{peer="(\d+)"\} (\S+)$/gm)]
     .map(([, peer = "", seconds]) => ({ peer, ms: Number(seconds) * 1_000 }))
     .sort((a, b) => a.ms - b.ms);
-  if (ways.length === 0) return undefined;
-  const told = ways.map(({ peer, ms }) => `node ${peer} in ${ms.toFixed(1)} ms`).join(", ");
-  const what = `reaches ${told}, there and back`;
+  if (roundTrips.length === 0) return undefined;
+  const list = roundTrips.map(({ peer, ms }) => `node ${peer} ${ms.toFixed(1)} ms`).join(", ");
+  const what = `round-trip times: ${list}`;
   // A commit waits only for the nearest followers that form a quorum together with the leader.
-  const needed = ways[Math.ceil(ways.length / 2) - 1];
-  if (needed === undefined || needed.ms <= FAR_MS) return { level: "fine", where, what };
-  const next =
-    "every send waits for it: run the nodes in one region, in zones that are near each other";
+  const needed = roundTrips[Math.ceil(roundTrips.length / 2) - 1];
+  if (needed === undefined || needed.ms <= ROUND_TRIP_MAX_MS) return { level: "fine", where, what };
+  const next = "every send waits for this round trip: run the nodes in nearby zones of one region";
   return { level: "look", where, what, next };
 }
 

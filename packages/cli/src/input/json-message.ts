@@ -5,7 +5,7 @@ import { KQueueyError } from "@kqueuey/contract";
 type MessageObject = Exclude<NewMessage, string | Uint8Array>;
 
 /** Fields that `receive --json` prints about a delivery. They do not apply to a new message and are ignored. */
-const OF_THE_DELIVERY: ReadonlySet<string> = new Set([
+const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "messageId",
   "receiptHandle",
   "sender",
@@ -34,14 +34,15 @@ export function messageOfJson(line: string | Uint8Array): MessageObject {
   };
   const message = {
     body: bodyOf(take("body"), take("bodyBase64")),
-    attributes: typed(attributesOf(take("attributes")), take("attributeTypes")),
+    attributes: withTypes(attributesOf(take("attributes")), take("attributeTypes")),
     delayMs: numberOf("delayMs", take("delayMs")),
     groupId: textOf("groupId", take("groupId")),
     deduplicationId: textOf("deduplicationId", take("deduplicationId")),
     traceHeader: textOf("traceHeader", take("traceHeader")),
   };
   for (const name of fields.keys()) {
-    if (!OF_THE_DELIVERY.has(name)) throw wrong(`there is no field ${name}, only ${FIELDS}`);
+    if (!DELIVERY_FIELDS.has(name))
+      throw invalidMessage(`unknown field ${name}; the fields are ${FIELDS}`);
   }
   return message;
 }
@@ -51,51 +52,53 @@ function parse(line: string | Uint8Array): object {
   try {
     value = JSON.parse(typeof line === "string" ? line : decoder.decode(line));
   } catch (error) {
-    throw wrong(`no JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw invalidMessage(`invalid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
-  throw wrong('a message is an object, such as {"body":"hello"}');
+  throw invalidMessage('a message must be a JSON object, such as {"body":"hello"}');
 }
 
 function bodyOf(body: unknown, base64: unknown): string | Uint8Array {
   if ((body === undefined) === (base64 === undefined)) {
-    throw wrong("a message has body, a text, or bodyBase64");
+    throw invalidMessage("a message must have exactly one of body and bodyBase64");
   }
   if (base64 !== undefined) return bytesOf("bodyBase64", base64);
   if (typeof body === "string") return body;
-  throw wrong("body must be a text; write JSON in it as a text, too");
+  throw invalidMessage("body must be a string; encode a JSON body as a string");
 }
 
 function attributesOf(value: unknown): Readonly<Record<string, string | Uint8Array>> | undefined {
   if (value === undefined) return undefined;
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw wrong('attributes must be an object, such as {"type":"order"}');
+    throw invalidMessage('attributes must be an object, such as {"type":"order"}');
   }
   const entries = Object.entries(value).map(([name, attribute]: [string, unknown]) => {
     if (typeof attribute === "string") return [name, attribute] as const;
     if (typeof attribute === "object" && attribute !== null && "base64" in attribute) {
       return [name, bytesOf(`the attribute ${name}`, attribute.base64)] as const;
     }
-    throw wrong(`the attribute ${name} must be a text or {"base64":"…"}`);
+    throw invalidMessage(`the attribute ${name} must be a string or {"base64":"…"}`);
   });
   return Object.fromEntries(entries);
 }
 
 /** Applies the explicit types in `types`. The other attributes keep the types that their values imply. */
-function typed(
+function withTypes(
   attributes: Readonly<Record<string, string | Uint8Array>> | undefined,
   types: unknown,
 ): Readonly<Record<string, AttributeValue>> | undefined {
   if (types === undefined) return attributes;
   if (typeof types !== "object" || types === null || Array.isArray(types)) {
-    throw wrong('attributeTypes must be an object, such as {"count":"Number"}');
+    throw invalidMessage('attributeTypes must be an object, such as {"count":"Number"}');
   }
   const all = new Map(Object.entries(attributes ?? {}));
   const result = new Map<string, AttributeValue>(all);
   for (const [name, type] of Object.entries<unknown>({ ...types })) {
     const value = all.get(name);
-    if (value === undefined) throw wrong(`attributeTypes has ${name}, which is no attribute`);
-    if (typeof type !== "string") throw wrong(`the type of the attribute ${name} must be a text`);
+    if (value === undefined)
+      throw invalidMessage(`attributeTypes has ${name}, which is not an attribute`);
+    if (typeof type !== "string")
+      throw invalidMessage(`the type of the attribute ${name} must be a string`);
     result.set(name, { type, value });
   }
   return Object.fromEntries(result);
@@ -104,19 +107,19 @@ function typed(
 function bytesOf(name: string, value: unknown): Uint8Array {
   const isBase64 = typeof value === "string" && /^[A-Za-z0-9+/]*={0,2}$/.test(value);
   if (isBase64 && value.length % 4 === 0) return Buffer.from(value, "base64");
-  throw wrong(`${name} must be bytes in Base64`);
+  throw invalidMessage(`${name} must be valid Base64`);
 }
 
 function numberOf(name: string, value: unknown): number | undefined {
   if (value === undefined || typeof value === "number") return value;
-  throw wrong(`${name} must be a number`);
+  throw invalidMessage(`${name} must be a number`);
 }
 
 function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined || typeof value === "string") return value;
-  throw wrong(`${name} must be a text`);
+  throw invalidMessage(`${name} must be a string`);
 }
 
-function wrong(text: string): KQueueyError {
+function invalidMessage(text: string): KQueueyError {
   return new KQueueyError("INVALID_MESSAGE", text);
 }

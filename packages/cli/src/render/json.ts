@@ -54,13 +54,15 @@ function attributesToJson(
 function attributeTypesOf(message: Message): { readonly attributeTypes?: Record<string, string> } {
   const typed: unknown = "typedAttributes" in message ? message.typedAttributes : undefined;
   const types = (Array.isArray(typed) ? typed : [])
-    .filter(isTyped)
+    .filter(isTypedAttribute)
     .filter(({ type }) => type !== "String" && type !== "Binary")
     .map(({ name, type }) => [name, type]);
   return types.length === 0 ? {} : { attributeTypes: Object.fromEntries(types) };
 }
 
-function isTyped(value: unknown): value is { readonly name: string; readonly type: string } {
+function isTypedAttribute(
+  value: unknown,
+): value is { readonly name: string; readonly type: string } {
   if (typeof value !== "object" || value === null || !("name" in value)) return false;
   return typeof value.name === "string" && "type" in value && typeof value.type === "string";
 }

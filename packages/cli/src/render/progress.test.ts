@@ -37,37 +37,37 @@ function setUp(
 }
 
 describe("progress", () => {
-  it("says how far, how fast and how long, and goes away", () => {
+  it("the progress line shows count, rate and remaining time, and is erased at the end", () => {
     const { at, end } = setUp(true);
     expect(at(500, 1_000, 0.01)).toBe("");
     expect(at(2_000, 4_000, 0.04)).toBe(
-      `${CLEAR_LINE}sent 4,000 messages, 2,000 a second, 4%, 48s left`,
+      `${CLEAR_LINE}sent 4,000 messages, 2,000 per second, 4%, 48s left`,
     );
     expect(at(2_050, 4_100, 0.041)).toBe("");
-    expect(at(3_000, 6_000)).toBe(`${CLEAR_LINE}sent 6,000 messages, 2,000 a second`);
+    expect(at(3_000, 6_000)).toBe(`${CLEAR_LINE}sent 6,000 messages, 2,000 per second`);
     expect([end(), end()]).toEqual([CLEAR_LINE, ""]);
   });
 
-  it("stays in one line of a narrow terminal", () => {
+  it("the progress line is truncated to the width of a narrow terminal", () => {
     const { at } = setUp(true, { rows: 24, columns: 30 });
-    expect(at(2_000, 4_000, 0.04)).toBe(`${CLEAR_LINE}sent 4,000 messages, 2,000 a `);
+    expect(at(2_000, 4_000, 0.04)).toBe(`${CLEAR_LINE}sent 4,000 messages, 2,000 pe`);
   });
 
-  it("tells the rate of now", () => {
+  it("the rate reflects only recent progress", () => {
     const { at } = setUp(true);
     at(10_000, 10_000, 0.5);
     at(20_000, 10_000, 0.5);
-    expect(at(30_000, 10_000, 0.5)).toContain("10,000 messages, 0 a second, 50%");
+    expect(at(30_000, 10_000, 0.5)).toContain("10,000 messages, 0 per second, 50%");
   });
 
-  it("is nothing for a pipe, and for work that was quick", () => {
+  it("no progress is shown on a pipe or for a quick operation", () => {
     const pipe = setUp(false);
     expect([pipe.at(5_000, 9, 0.5), pipe.end()]).toEqual(["", ""]);
     const quick = setUp(true);
     expect([quick.at(900, 9, 0.9), quick.end()]).toEqual(["", ""]);
   });
 
-  it("says times in two units at most", () => {
+  it("durations are formatted in at most two units", () => {
     expect([40_000, 200_000, 7_500_000].map(formatRemaining)).toEqual(["40s", "3m 20s", "2h 5m"]);
     expect(formatRemaining(-5_000)).toBe("0s");
   });

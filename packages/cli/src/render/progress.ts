@@ -72,7 +72,7 @@ export class Progress {
     const first = this.#samples[0] ?? { atMs: this.#beganMs, done: 0, part: 0 };
     const tookMs = atMs - first.atMs;
     const rate = formatCount(((done - first.done) * 1_000) / tookMs);
-    const head = `${formatCount(done)} ${this.#unit}, ${rate} a second`;
+    const head = `${formatCount(done)} ${this.#unit}, ${rate} per second`;
     if (part === undefined) return head;
     const grown = part - (first.part ?? 0);
     const percent = `${Math.floor(part * 100)}%`;

@@ -35,8 +35,11 @@ const OTHER_LINES = 9;
 /** Renders the view. With a `size`, the output is cut to fit the terminal. */
 export function renderTop(view: TopView, size: ScreenSize | undefined): string {
   const { status, figures, sort } = view;
-  const room = size === undefined ? undefined : size.rows - OTHER_LINES - status.nodes.length;
-  const queues = figures.queues.slice(0, room === undefined ? undefined : Math.max(1, room));
+  const queueRows = size === undefined ? undefined : size.rows - OTHER_LINES - status.nodes.length;
+  const queues = figures.queues.slice(
+    0,
+    queueRows === undefined ? undefined : Math.max(1, queueRows),
+  );
   const hidden = figures.found - queues.length;
   const lines = [
     headOf(status),
@@ -53,7 +56,7 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
 
   function footOf({ stale }: TopView, of: ScreenSize | undefined): readonly string[] {
     if (stale !== undefined) {
-      return ["", `no news for ${formatRemaining(stale.forMs)}: ${stale.why}; trying again`];
+      return ["", `no update for ${formatRemaining(stale.forMs)}: ${stale.why}; trying again`];
     }
     if (of === undefined) return [];
     const keys = Object.entries(SORT_KEYS).map(([key, name]) => `${key} ${name.replace("_", " ")}`);
@@ -63,8 +66,8 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
 
 function headOf({ clusterId, leader, nodes }: ClusterStatus): string {
   const healthy = nodes.filter((node) => node.healthy).length;
-  const leads = leader === undefined ? "NOBODY LEADS" : `node ${leader} leads`;
-  return `cluster ${clusterId}: ${leads}, ${healthy} of ${nodes.length} nodes healthy`;
+  const leaderText = leader === undefined ? "NO LEADER" : `node ${leader} is the leader`;
+  return `cluster ${clusterId}: ${leaderText}, ${healthy} of ${nodes.length} nodes healthy`;
 }
 
 function totalsOf({ total, queueCount }: QueueFiguresPage): readonly string[] {
@@ -74,7 +77,7 @@ function totalsOf({ total, queueCount }: QueueFiguresPage): readonly string[] {
   const oldest = oldestMs === 0 ? "" : `, the oldest ${formatRemaining(oldestMs)} old`;
   return [
     `${formatCount(queueCount)} ${queueCount === 1 ? "queue" : "queues"}: ${formatCount(available)} messages available, ${formatCount(inFlight)} in flight, ${formatCount(delayed)} delayed${oldest}`,
-    `a second: ${sent} sent, ${received} received, ${deleted} deleted; ${formatCount(receivesWaiting)} receives wait`,
+    `per second: ${sent} sent, ${received} received, ${deleted} deleted; ${formatCount(receivesWaiting)} receives waiting`,
   ];
 }
 

@@ -9,8 +9,8 @@ export interface HttpNode {
 }
 
 /** Starts a server on a free local port that passes every request to `handler`. */
-export async function startHttpNode(answer: RequestListener): Promise<HttpNode> {
-  const server = createServer(answer);
+export async function startHttpNode(handler: RequestListener): Promise<HttpNode> {
+  const server = createServer(handler);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const address = server.address();
   if (address === null || typeof address === "string") throw new Error("the node has no port");

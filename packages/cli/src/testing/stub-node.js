@@ -8,7 +8,7 @@ for (let at = 3; at < process.argv.length; at += 2)
   flags.set(process.argv[at], process.argv[at + 1]);
 const [host, port] = flags.get("--client-listen").split(":");
 const level = flags.get("--log-level");
-const last = flags.get("--node-id") === "2";
+const isSecondNode = flags.get("--node-id") === "2";
 process.stdout.write(`node ${flags.get("--node-id")} starts\n`);
 if (level === "error") {
   process.stderr.write("the disk is on fire\n");
@@ -18,11 +18,11 @@ if (level === "debug" && flags.get("--node-id") === "1") {
   process.stderr.write("kqueuey: CONFIG_INVALID: it belongs to a cluster of nodes 1, 2, but …\n");
   process.exit(2);
 }
-let asked = 0;
+let requests = 0;
 const server = createServer((_request, response) => {
-  asked += 1;
+  requests += 1;
   response.end("{}\n");
-  if (level === "warn" && last && asked === 1) {
+  if (level === "warn" && isSecondNode && requests === 1) {
     process.stderr.write("the disk is on fire\n");
     setImmediate(() => process.exit(1));
   }
