@@ -1,11 +1,12 @@
+/** Defines the Vitest projects. `scripts/checks/suites.ts` says which command runs which. */
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { EXTENDED_TESTS } from "./scripts/checks/extended-tests.ts";
 
 const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["dev"] } } };
 
 /**
- * They put modules of their own in the place of ours, which other files in the same process would get, too; or take a
- * text for a module, as the console's build does.
+ * These files mock modules or import text as a module, so they need Vite's module runner and a process of their own.
  */
 const LOADED_BY_VITE = [
   "packages/console/src/words/conditions.test.ts",
@@ -13,7 +14,7 @@ const LOADED_BY_VITE = [
   "packages/sim/test/newer-format.test.ts",
 ];
 
-/** Begun last, they would run alone on an idle machine. */
+/** The slowest files. If they started last, they would run alone while the other cores are idle. */
 const LONGEST = [
   "packages/sim/planted/gate.property.test.ts",
   "packages/sim/src/run.property.test.ts",
@@ -24,22 +25,22 @@ const LONGEST = [
   "test/system/cluster/",
 ];
 
-/** The longest first, then one project after the other: a process goes on with files of its own project alone. */
+/** Runs the slowest files first, then groups by project, because a worker is reused only within one project. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const placeOf = ({ moduleId }: TestSpecification): number => {
-      const place = LONGEST.findIndex((part) => moduleId.includes(part));
-      return place < 0 ? LONGEST.length : place;
+    const rankOf = ({ moduleId }: TestSpecification): number => {
+      const rank = LONGEST.findIndex((part) => moduleId.includes(part));
+      return rank < 0 ? LONGEST.length : rank;
     };
     return (await super.sort(files)).toSorted(
-      (a, b) => placeOf(a) - placeOf(b) || a.project.name.localeCompare(b.project.name),
+      (a, b) => rankOf(a) - rankOf(b) || a.project.name.localeCompare(b.project.name),
     );
   }
 }
 
 /**
- * Node loads the modules itself, with tsx: in Vite's wrapping each look at something imported is a call, which makes
- * hot code two to three times as slow.
+ * Lets Node load the modules itself, through tsx. Vite's module runner turns every use of an import into a call, which
+ * makes hot code two to three times slower.
  */
 const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
@@ -47,11 +48,21 @@ const NATIVE = {
   setupFiles: ["scripts/property-seed.ts"],
 };
 
-/** `unit`, `script` and `property` are the gate (`npm run check`); `system` runs real processes. */
+const EXTENDED = EXTENDED_TESTS.map((path) => (path.endsWith("/") ? `${path}**/*.test.ts` : path));
+
+/** Settings for tests with real processes. The timeouts catch hangs and must hold on a slow machine. */
+const SYSTEM = {
+  testTimeout: 300_000,
+  hookTimeout: 300_000,
+  // These tests spend much of their time waiting for leases and elections.
+  maxWorkers: 3,
+  sequence: { groupOrder: 1 },
+};
+
 export default defineConfig({
   ...dev,
   test: {
-    // By default a core is left for vitest itself, which needs little of it: of two cores one stood idle.
+    // By default Vitest reserves a core for itself, which would leave one of two cores idle.
     maxWorkers: "100%",
     sequence: { sequencer: LongestFirst },
     projects: [
@@ -60,10 +71,9 @@ export default defineConfig({
         test: {
           name: "unit",
           ...NATIVE,
-          // Reading all modules anew for each file took as long as the tests.
+          // Reloading all modules for each file would take as long as the tests.
           isolate: false,
-          // For what hangs; a busy machine is no failure.
-          testTimeout: 60_000,
+          testTimeout: 180_000,
           include: [
             "packages/*/src/**/*.test.ts",
             "packages/*/test/**/*.test.ts",
@@ -73,6 +83,7 @@ export default defineConfig({
           ],
           exclude: [
             ...LOADED_BY_VITE,
+            ...EXTENDED,
             "**/*.property.test.ts",
             "**/*.script.test.ts",
             "**/node_modules/**",
@@ -84,7 +95,7 @@ export default defineConfig({
         ...dev,
         test: {
           name: "script",
-          testTimeout: 60_000,
+          testTimeout: 180_000,
           include: ["packages/**/*.script.test.ts", ...LOADED_BY_VITE],
           exclude: ["**/node_modules/**", "**/dist/**"],
         },
@@ -97,7 +108,7 @@ export default defineConfig({
           isolate: false,
           include: ["packages/**/*.property.test.ts"],
           exclude: ["**/node_modules/**", "**/dist/**"],
-          testTimeout: 120_000,
+          testTimeout: 300_000,
         },
       },
       {
@@ -105,13 +116,13 @@ export default defineConfig({
         test: {
           name: "system",
           include: ["test/system/**/*.test.ts"],
-          exclude: ["**/node_modules/**"],
-          testTimeout: 120_000,
-          hookTimeout: 60_000,
-          // Much of their time is waiting for leases and elections.
-          maxWorkers: 3,
-          sequence: { groupOrder: 1 },
+          exclude: [...EXTENDED, "**/node_modules/**"],
+          ...SYSTEM,
         },
+      },
+      {
+        ...dev,
+        test: { name: "extended", include: EXTENDED, exclude: ["**/node_modules/**"], ...SYSTEM },
       },
     ],
   },

@@ -54,12 +54,20 @@ function readLock(path) {
  * lacks the optional binaries of other platforms, which npm leaves out when it wrote the lock file on one that
  * was not offered them. `--no-save` keeps the lock file as it is.
  */
-export async function ensureInstalled() {
-  if (isInstalled(ROOT)) return;
+export async function ensureInstalled(root = ROOT) {
+  if (isInstalled(root)) return;
   console.log("Installing dependencies (npm install), once …");
   // With what the build needs, whatever NODE_ENV or the user's settings leave out.
   const all = ["--include=dev", "--include=optional"];
-  const status = await runNpm(["install", "--no-save", "--no-fund", "--no-audit", ...all]);
+  const status = await runNpm([
+    "install",
+    "--prefix",
+    root,
+    "--no-save",
+    "--no-fund",
+    "--no-audit",
+    ...all,
+  ]);
   if (status !== 0) {
     console.error("npm install failed; its output is above.");
     process.exit(status);

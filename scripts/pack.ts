@@ -7,16 +7,16 @@ import { mkdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./bootstrap.mjs";
-import { readiness } from "./release/readiness.ts";
 import { stageClient, stageCommand } from "./release/staging.ts";
+import { uncommittedChanges } from "./release/uncommitted.ts";
 
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: { dirty: { type: "boolean", default: false }, to: { type: "string" } },
   });
-  const refusal = readiness({ dirty: values.dirty });
-  if (refusal !== undefined) {
-    console.error(`npm run pack: ${refusal}`);
+  const problem = values.dirty ? undefined : uncommittedChanges();
+  if (problem !== undefined) {
+    console.error(`npm run pack: ${problem}`);
     process.exitCode = 1;
     return;
   }

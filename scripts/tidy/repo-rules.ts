@@ -1,9 +1,9 @@
 /** Rules about the repository as a whole: packages, documents, promises. */
 import { posix } from "node:path";
-import { headingsOf } from "../pages/anchors.ts";
+import { anchorsOf } from "./anchors.ts";
 import { type Finding, matchingLines, type Repo, type RepoFile, type Rule } from "./rule.ts";
 
-const GUARANTEES = "docs/guarantees.md";
+const GUARANTEES = "docs/internals/guarantee-tests.md";
 
 /** Every promise names a test that is there. */
 const promisesHaveTests: Rule = {
@@ -41,7 +41,7 @@ const deadLinks: Rule = {
     const hasAnchor = (path: string, anchor: string): boolean => {
       const text = repo.files.find((file) => file.path === path)?.text;
       if (text === undefined || !path.endsWith(".md")) return true;
-      const known = anchors.get(path) ?? new Set(headingsOf(text).map(({ id }) => id));
+      const known = anchors.get(path) ?? new Set(anchorsOf(text));
       anchors.set(path, known);
       return known.has(anchor);
     };

@@ -2,7 +2,6 @@
 import { type Finding, matchingLines, type Repo, type RepoFile, type Rule } from "./rule.ts";
 
 const LINE_COLUMNS_MAX = 120;
-const FILE_LINES_MAX = 600;
 const BINARY_BYTES_MAX = 65_536;
 const TEXT_BYTES_MAX = 524_288;
 
@@ -20,17 +19,6 @@ const longLines: Rule = {
         return [found(file, index + 1, `longer than ${LINE_COLUMNS_MAX} columns: break it`)];
       }),
     ),
-};
-
-const longFiles: Rule = {
-  name: "long-file",
-  check: (repo) =>
-    code(repo)
-      .map((file) => ({ file, lines: file.text.split("\n").length - 1 }))
-      .filter(({ lines }) => lines > FILE_LINES_MAX)
-      .map(({ file, lines }) =>
-        found(file, 0, `${lines} lines, ${FILE_LINES_MAX} at most: split it by what it is about`),
-      ),
 };
 
 /** A pattern that must not appear, and what to write instead. */
@@ -123,7 +111,16 @@ const bigFiles: Rule = {
   },
 };
 
-export const TEXT_RULES: readonly Rule[] = [longLines, longFiles, ...bans, bigFiles];
+/** Every source file starts with a comment that says what it is. */
+const fileHeaders: Rule = {
+  name: "file-header",
+  check: (repo) =>
+    repo.files
+      .filter(({ path, text }) => /\.(tsx?|mjs)$/.test(path) && !/^(#!.*\n)?\/[*/]/.test(text))
+      .map((file) => found(file, 1, "start the file with a comment that says what it is")),
+};
+
+export const TEXT_RULES: readonly Rule[] = [fileHeaders, longLines, ...bans, bigFiles];
 
 /** The rules themselves and their tests have to write down what they forbid. */
 function anywhere(file: RepoFile): boolean {

@@ -1,42 +1,44 @@
-/** The documents as a site, in a real browser and from a folder, as `npm run site` makes it. */
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** Opens the documentation site, as `npm run site` built it, in a real browser. */
+import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { barriersOn, browserPath, NO_BROWSER, openBrowser, visit } from "../console/browser.ts";
+import { browserPath, NO_BROWSER, openBrowser, visit } from "../console/browser.ts";
+import { until } from "../harness/condition.ts";
+import { freePorts } from "../harness/ports.ts";
 
-test("a reader searches, finds and reads, in the light and in the dark", async (context) => {
-  context.skip(browserPath === undefined, NO_BROWSER);
-  const folder = mkdtempSync(join(tmpdir(), "kqueuey-site-"));
+const DOCS = fileURLToPath(new URL("../../../docs", import.meta.url));
+
+test("search finds a guide and the API reference, and no other host is contacted", async ({ skip }) => {
+  skip(browserPath === undefined, NO_BROWSER);
+  skip(!existsSync(join(DOCS, "../site/index.html")), "the site is not built; run npm run site");
+  const [port = 0] = await freePorts(1);
+  const vitepress = join(DOCS, "node_modules/vitepress/bin/vitepress.js");
+  const server = spawn(process.execPath, [vitepress, "preview", DOCS, "--port", String(port)], { stdio: "ignore" });
+  onTestFinished(() => void server.kill());
+  const url = `http://127.0.0.1:${port}/`;
+  await until(async () => (await fetch(url)).ok, { what: "the preview server" });
   const browser = await openBrowser();
-  onTestFinished(async () => {
-    await browser.close();
-    rmSync(folder, { recursive: true, force: true });
-  });
-  const root = fileURLToPath(new URL("../../..", import.meta.url));
-  execFileSync(process.execPath, ["--import", "tsx", "scripts/site.ts", folder], { cwd: root });
-  const start = pathToFileURL(join(folder, "index.html")).href;
-  const { page, complaints } = await visit(browser, start);
+  onTestFinished(() => browser.close());
+  const { page, complaints } = await visit(browser, url);
 
-  await page.keyboard.press("/");
-  await page.keyboard.type("replace dead node");
-  const found = page.locator("#found a");
-  await found.first().waitFor();
-  expect(await found.first().textContent()).toMatch(/replace/i);
-  const target = await found.first().getAttribute("href");
-  await page.keyboard.press("Enter");
-  await page.waitForURL((url) => target !== null && url.href.endsWith(target));
-  await page.locator("h1").waitFor();
-  const href = page.url();
-
-  await page.getByRole("searchbox").fill("xyzzy");
-  await page.getByText("Nothing has all these words.").waitFor();
-  expect(complaints).toEqual([]);
-
-  // Apart from the reader: axe asks for files that a page from a folder may not read.
-  for (const url of [start, href]) {
-    expect(await barriersOn((await visit(browser, url)).page)).toEqual([]);
+  for (const [query, path] of [
+    ["rolling upgrade", "/operate/upgrade.html"],
+    ["startTestCluster", "/reference/"],
+  ] as const) {
+    const input = page.locator("#localsearch-input");
+    // The button works only once the page's script has loaded.
+    await until(
+      async () => {
+        if (!(await input.isVisible())) await page.locator("#local-search button").click({ timeout: 1_000 });
+        return input.isVisible();
+      },
+      { what: "the search box" },
+    );
+    await input.fill(query);
+    await page.locator(`#localsearch-list a[href^="${path}"]`).first().click();
+    await page.waitForURL((current) => current.pathname.startsWith(path));
   }
+  expect(complaints).toEqual([]);
 });

@@ -28,7 +28,7 @@ describe("what a test report counts as", () => {
       failed: 1,
       skipped: 1,
       failures: ["/r/packages/raft/src/a.test.ts: divides: by zero"],
-      complaints: [],
+      problems: [],
     });
   });
 
@@ -41,7 +41,7 @@ describe("what a test report counts as", () => {
     expect(countFiles([good], ["unit", "property"])).toMatchObject({
       passed: 2,
       failed: 1,
-      complaints: ["no property test ran"],
+      problems: ["no property test ran"],
     });
   });
 
@@ -71,6 +71,7 @@ describe("what a test report counts as", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
     expect(kindOf("/r/test/system/cluster/kill.test.ts")).toBe("system");
-    expect(kindOf("/r/scripts/gate/report.test.ts")).toBe("unit");
+    expect(kindOf("/r/test/system/faults/power.test.ts")).toBe("extended");
+    expect(kindOf("/r/scripts/checks/report.test.ts")).toBe("unit");
   });
 });

@@ -1,6 +1,7 @@
 /** Reads vitest's JSON report and says what it counts as. */
 import { existsSync, readFileSync } from "node:fs";
-import type { TestKind } from "./part.ts";
+import type { TestKind } from "./check.ts";
+import { EXTENDED_TESTS } from "./extended-tests.ts";
 
 export interface Counts {
   readonly passed: number;
@@ -9,7 +10,7 @@ export interface Counts {
   /** The tests that failed, each with its file and the first line of why. */
   readonly failures: readonly string[];
   /** Why the report is no pass although no single test failed; empty when there is no such reason. */
-  readonly complaints: readonly string[];
+  readonly problems: readonly string[];
 }
 
 interface ReportedFile {
@@ -42,7 +43,7 @@ export function countFiles(files: readonly ReportedFile[], kinds: readonly TestK
   let passed = 0;
   let skipped = 0;
   const failures: string[] = [];
-  const complaints: string[] = [];
+  const problems: string[] = [];
   const seen = new Set<TestKind>();
   for (const file of files) {
     const good = file.tests.filter(({ status }) => status === "passed").length;
@@ -52,23 +53,24 @@ export function countFiles(files: readonly ReportedFile[], kinds: readonly TestK
     passed += good;
     skipped += file.tests.length - good - bad.length;
     if (file.status !== "passed" && bad.length === 0) {
-      complaints.push(`${file.name} did not load: ${file.message}`);
+      problems.push(`${file.name} did not load: ${file.message}`);
     }
   }
-  for (const kind of kinds) if (!seen.has(kind)) complaints.push(`no ${kind} test ran`);
-  const failed = failures.length + complaints.length;
-  return { passed, failed, skipped, failures, complaints };
+  for (const kind of kinds) if (!seen.has(kind)) problems.push(`no ${kind} test ran`);
+  const failed = failures.length + problems.length;
+  return { passed, failed, skipped, failures, problems };
 }
 
-/** Which vitest project a file belongs to, by its name. */
+/** Returns the Vitest project of a file. The report does not name it, so it is derived from the path. */
 export function kindOf(name: string): TestKind {
+  if (EXTENDED_TESTS.some((path) => name.includes(`/${path}`))) return "extended";
   if (name.endsWith(".script.test.ts")) return "script";
   if (name.endsWith(".property.test.ts")) return "property";
   return name.includes("/test/system/") ? "system" : "unit";
 }
 
-function failure(complaint: string): Counts {
-  return { passed: 0, failed: 1, skipped: 0, failures: [], complaints: [complaint] };
+function failure(problem: string): Counts {
+  return { passed: 0, failed: 1, skipped: 0, failures: [], problems: [problem] };
 }
 
 function parseReport(value: unknown): ReportedFile[] {

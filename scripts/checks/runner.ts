@@ -1,13 +1,13 @@
-/** Runs parts, goes on after one that failed, and ends with the sum. */
-import { killRunning, type Part, runPart } from "./part.ts";
+/** Runs stages of checks, continues after a failure, and prints a summary. */
+import { type Check, killRunning, runCheck } from "./check.ts";
 import { readReport } from "./report.ts";
 
-export interface GateResult {
+export interface Totals {
   readonly passed: number;
   readonly failed: number;
 }
 
-interface PartResult extends GateResult {
+interface CheckResult extends Totals {
   readonly name: string;
   readonly durationMs: number;
   readonly note: string;
@@ -16,11 +16,11 @@ interface PartResult extends GateResult {
 
 const HEARTBEAT_MS = 20_000;
 
-/** Runs `waves` one after another, the parts of a wave `concurrency` at a time. Prints as it goes. */
-export async function runGate(
-  waves: readonly (readonly Part[])[],
+/** Runs `stages` one after another, the checks of a stage `concurrency` at a time. Prints as it goes. */
+export async function runStages(
+  stages: readonly (readonly Check[])[],
   options: { readonly root: string; readonly concurrency: number },
-): Promise<GateResult> {
+): Promise<Totals> {
   const startedMs = performance.now();
   const current = new Map<string, number>();
   const heartbeat = setInterval(() => {
@@ -34,14 +34,14 @@ export async function runGate(
   };
   process.once("SIGINT", onSignal);
   process.once("SIGTERM", onSignal);
-  const results: PartResult[] = [];
-  for (const wave of waves) {
-    const waiting = [...wave];
+  const results: CheckResult[] = [];
+  for (const stage of stages) {
+    const waiting = [...stage];
     const work = async (): Promise<void> => {
-      for (let part = waiting.shift(); part !== undefined; part = waiting.shift()) {
-        current.set(part.name, performance.now());
-        results.push(await judge(part, options.root));
-        current.delete(part.name);
+      for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
+        current.set(check.name, performance.now());
+        results.push(await runAndReport(check, options.root));
+        current.delete(check.name);
       }
     };
     await Promise.all(Array.from({ length: options.concurrency }, work));
@@ -52,28 +52,28 @@ export async function runGate(
   return summarise(results, performance.now() - startedMs);
 }
 
-async function judge(part: Part, root: string): Promise<PartResult> {
-  const run = await runPart(part, root);
-  const result = count(part, run.exitedWell);
+async function runAndReport(check: Check, root: string): Promise<CheckResult> {
+  const run = await runCheck(check, root);
+  const result = count(check, run.outcome === "passed");
   const ok = result.failed === 0;
-  const note = run.timedOut ? `stopped after ${seconds(part.timeoutMs)}` : result.note;
+  const note = run.outcome === "hung" ? "killed, because it stopped producing output" : result.note;
   console.log(
-    `  ${ok ? "ok    " : "FAILED"} ${part.name} ${seconds(run.durationMs)}${note && ` (${note})`}`,
+    `  ${ok ? "ok    " : "FAILED"} ${check.name} ${seconds(run.durationMs)}${note && ` (${note})`}`,
   );
-  if (!ok && part.live !== true) console.log(indent(run.output));
-  return { ...result, name: part.name, durationMs: run.durationMs, note };
+  if (!ok && check.live !== true) console.log(indent(run.output));
+  return { ...result, name: check.name, durationMs: run.durationMs, note };
 }
 
-/** A part with a test report counts its tests; any other part counts as one test. */
-function count(part: Part, exitedWell: boolean): Omit<PartResult, "name" | "durationMs"> {
-  if (part.reportPath === undefined) {
-    return { passed: exitedWell ? 1 : 0, failed: exitedWell ? 0 : 1, note: "", failures: [] };
+/** A check with a test report counts its tests; any other check counts as one test. */
+function count(check: Check, succeeded: boolean): Omit<CheckResult, "name" | "durationMs"> {
+  if (check.reportPath === undefined) {
+    return { passed: succeeded ? 1 : 0, failed: succeeded ? 0 : 1, note: "", failures: [] };
   }
-  const counts = readReport(part.reportPath, part.kinds ?? []);
-  const notes = [`${counts.passed} passed`, ...counts.complaints];
+  const counts = readReport(check.reportPath, check.kinds ?? []);
+  const notes = [`${counts.passed} passed`, ...counts.problems];
   if (counts.skipped > 0) notes.push(`${counts.skipped} skipped`);
   let { failed } = counts;
-  if (!exitedWell && failed === 0) {
+  if (!succeeded && failed === 0) {
     failed = 1;
     notes.push("the test runner itself failed");
   }
@@ -81,7 +81,7 @@ function count(part: Part, exitedWell: boolean): Omit<PartResult, "name" | "dura
   return { passed: counts.passed, failed, note: notes.join(", "), failures: counts.failures };
 }
 
-function summarise(results: readonly PartResult[], durationMs: number): GateResult {
+function summarise(results: readonly CheckResult[], durationMs: number): Totals {
   let passed = 0;
   let failed = 0;
   for (const result of results) {
@@ -90,9 +90,9 @@ function summarise(results: readonly PartResult[], durationMs: number): GateResu
   }
   const bad = results.filter((result) => result.failed > 0);
   if (bad.length > 0) console.log(`\nFailed: ${bad.map(({ name }) => name).join(", ")}`);
-  // Named here again: whoever has only the end of a log looks for them.
+  // The failures are repeated here, because a reader may have only the end of the log.
   for (const failure of bad.flatMap(({ failures }) => failures)) console.log(`  ${failure}`);
-  console.log(`\n${results.length} parts in ${seconds(durationMs)}`);
+  console.log(`\n${results.length} checks in ${seconds(durationMs)}`);
   return { passed, failed };
 }
 

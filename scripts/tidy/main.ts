@@ -3,31 +3,18 @@ import { execFileSync } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CODE_RULES } from "./tidy/code-rules.ts";
-import { REPO_RULES } from "./tidy/repo-rules.ts";
-import { judge, type Repo, type RepoFile } from "./tidy/rule.ts";
-import { TEXT_RULES } from "./tidy/text-rules.ts";
+import { REPO_RULES } from "./repo-rules.ts";
+import { judge, type Repo, type RepoFile } from "./rule.ts";
+import { TEXT_RULES } from "./text-rules.ts";
 
-const LINES_WISHED = 400;
-
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = fileURLToPath(new URL("../..", import.meta.url));
 const repo = readRepo();
-const findings = judge(repo, [...TEXT_RULES, ...CODE_RULES, ...REPO_RULES]);
+const findings = judge(repo, [...TEXT_RULES, ...REPO_RULES]);
 for (const { path, line, rule, message } of findings) {
   console.log(`${path}${line > 0 ? `:${line}` : ""}  ${rule}: ${message}`);
 }
-if (process.argv.includes("--wishes")) showWishes();
 console.log(`${repo.files.length} files, ${findings.length} findings`);
 process.exitCode = findings.length === 0 ? 0 : 1;
-
-/** Files that are within the limit but longer than they should be. */
-function showWishes(): void {
-  for (const file of repo.files) {
-    const lines = file.text.split("\n").length - 1;
-    if (!file.path.endsWith(".ts") || lines <= LINES_WISHED) continue;
-    console.log(`${file.path}  wish: ${lines} lines, ${LINES_WISHED} would be better`);
-  }
-}
 
 function readRepo(): Repo {
   const sizes = new Map<string, number>();

@@ -1,0 +1,22 @@
+/** Lists the test files and folders that `npm test` leaves to `npm run test:full`. */
+
+/** Paths from the repository root. A path that ends in a slash is a folder. */
+export const EXTENDED_TESTS: readonly string[] = [
+  // These need another program: a browser, a language toolchain, a database, an S3 server or Helm.
+  "packages/client/test/effects-once.test.ts",
+  "test/system/cluster/backup-contents.test.ts",
+  "test/system/console/",
+  "test/system/deploy/",
+  "test/system/install/",
+  "test/system/sdk/boto3.test.ts",
+  "test/system/sdk/celery.test.ts",
+  "test/system/sdk/go-v2.test.ts",
+  "test/system/sdk/java-v2.test.ts",
+  "test/system/site/",
+  // These are slow, and most need root for network namespaces and disk images.
+  "test/system/examples/",
+  "test/system/faults/",
+  "test/system/lab/",
+  // This one builds earlier releases from the git history.
+  "test/system/versions/",
+];

@@ -1,0 +1,105 @@
+/** Defines which checks `npm run check`, `npm test` and `npm run test:full` run. */
+import { join } from "node:path";
+import type { Check, TestKind } from "./check.ts";
+
+/** Checks that may run at the same time. */
+export type Stage = readonly Check[];
+
+const bin = {
+  tsc: "node_modules/typescript-native/bin/tsc",
+  biome: "node_modules/@biomejs/biome/bin/biome",
+  oxlint: "node_modules/oxlint/bin/oxlint",
+  depcruise: "node_modules/dependency-cruiser/bin/dependency-cruise.mjs",
+  knip: "node_modules/knip/bin/knip.js",
+  vitest: "node_modules/vitest/vitest.mjs",
+} as const;
+
+const TSX = ["--conditions=dev", "--import", "tsx"] as const;
+const SIM = [...TSX, "packages/sim/src/main.ts"] as const;
+
+const BUILD = check("build", [bin.tsc, "-b"], ["scripts/bundle.mjs"]);
+
+/** Everything that reads the code without running it. Some of these need the build. */
+const STATIC: Stage = [
+  check(
+    "types of tests and console",
+    [bin.tsc, "-p", "tsconfig.tests.json"],
+    [bin.tsc, "-p", "packages/console"],
+  ),
+  check("format and lint", [bin.biome, "check", "--error-on-warnings", "."]),
+  check("lint with types", [bin.oxlint, "--type-aware", "--max-warnings", "0"]),
+  check("layers", [
+    bin.depcruise,
+    "--config",
+    ".dependency-cruiser.mjs",
+    "packages",
+    "test",
+    "bench",
+    "scripts",
+    "examples",
+  ]),
+  check("unused code", [bin.knip, "--no-config-hints"]),
+  check("repository rules", [...TSX, "scripts/tidy/main.ts"]),
+  check("generated docs", [...TSX, "scripts/docs/main.ts", "--check"]),
+];
+
+/** Runs every fuzz target briefly with fixed inputs. The canary target must fail. */
+const FUZZ_SMOKE = check("fuzz smoke test", [...TSX, "test/fuzz/src/main.ts", "smoke"]);
+
+/** A few mutants that the tests are known to kill, and must keep killing. */
+const MUTANT_SAMPLE = check("known mutants", [...TSX, "test/mutation/src/main.ts", "--sample"]);
+
+/** The seeds are fixed, so a failure comes from the change under test. Each runs twice, to prove determinism. */
+const FIXED_SEEDS = live(
+  check("simulation, fixed seeds", [...SIM, "--first", "1", "--seeds", "60", "--twice"]),
+);
+
+/** The seeds derive from the commit: each commit tries new ones, and a commit that passed passes again. */
+const FRESH_SEEDS = live(
+  check("simulation, fresh seeds", [...SIM, "--first", "commit", "--seeds", "200"]),
+);
+
+const PREPARE_TOOLS = live(check("external tools", [...TSX, "test/system/tools/prepare.ts"]));
+
+const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
+
+/**
+ * Returns the suites by name. Test reports are written to `folder`.
+ *
+ * - `check` is for quick feedback, and starts no cluster.
+ * - `core` is `npm test`. It needs only Node and npm, and compiles no outside program.
+ * - `extended` is what `npm run test:full` adds: linters, slow tests, and tests that need other programs.
+ */
+export function suites(folder: string): ReadonlyMap<string, readonly Stage[]> {
+  const vitest = (name: string, ...kinds: readonly TestKind[]): Check => {
+    const reportPath = join(folder, `${kinds.join("-")}.json`);
+    const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${reportPath}`];
+    const projects = kinds.flatMap((kind) => ["--project", kind]);
+    return { ...check(name, [bin.vitest, "run", ...reporters, ...projects]), kinds, reportPath };
+  };
+  const inProcess = vitest("unit, script and property tests", "unit", "script", "property");
+  const system = live(vitest("core system tests", "system"));
+  const extended = live(vitest("extended system tests", "extended"));
+  return new Map([
+    ["check", [[BUILD], STATIC, [inProcess]]],
+    ["core", [[BUILD], [inProcess], [FIXED_SEEDS], [system]]],
+    [
+      "extended",
+      [
+        [BUILD],
+        [...STATIC, FUZZ_SMOKE, MUTANT_SAMPLE],
+        [FRESH_SEEDS],
+        [PREPARE_TOOLS, DOCS_SITE],
+        [extended],
+      ],
+    ],
+  ]);
+}
+
+function check(name: string, ...steps: (readonly string[])[]): Check {
+  return { name, steps };
+}
+
+function live(quiet: Check): Check {
+  return { ...quiet, live: true };
+}

@@ -1,0 +1,16 @@
+/** Checks that a release would contain exactly what the current commit says. */
+import { execFileSync } from "node:child_process";
+import { ROOT } from "../bootstrap.mjs";
+
+/** Returns an error message that names the uncommitted files, or undefined when there are none. */
+export function uncommittedChanges(): string | undefined {
+  const status = execFileSync("git", ["status", "--porcelain", "--", "."], {
+    cwd: ROOT,
+    encoding: "utf8",
+  });
+  const changed = status.split("\n").filter(Boolean);
+  if (changed.length === 0) return undefined;
+  const names = changed.slice(0, 3).map((line) => line.slice(3));
+  const more = changed.length > names.length ? ` and ${changed.length - names.length} more` : "";
+  return `uncommitted changes in ${names.join(", ")}${more}; commit them, or add -- --dirty`;
+}
