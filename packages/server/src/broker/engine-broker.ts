@@ -26,17 +26,17 @@ import type {
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { callEngine, unexpectedReply } from "./engine-call.ts";
 import { Inspector } from "./inspector.ts";
-import { MoveCalls } from "./move-calls.ts";
-import { Pausing } from "./pausing.ts";
+import { MoveTasks } from "./move-calls.ts";
+import { QueuePauses } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { Receiving, type ReceivingPorts } from "./receiving.ts";
-import { Sending, type SendingPorts } from "./sending.ts";
+import { Receiver, type ReceiverPorts } from "./receiving.ts";
+import { Sender, type SenderPorts } from "./sending.ts";
 import { Settling } from "./settling.ts";
 
 /** Dependencies of `EngineBroker`. */
-export interface EngineBrokerDeps extends SendingPorts, ReceivingPorts {
+export interface EngineBrokerDeps extends SenderPorts, ReceiverPorts {
   readonly clusterId: string;
   /** The replicated settings, which record the paused queues. */
   readonly settings: ClusterSettings;
@@ -47,23 +47,23 @@ export class EngineBroker implements Broker {
   readonly #engine: NodeEngine;
   readonly #deps: EngineBrokerDeps;
   readonly #admin: QueueAdmin;
-  readonly #moves: MoveCalls;
-  readonly #sender: Sending;
-  readonly #receiver: Receiving;
+  readonly #moves: MoveTasks;
+  readonly #sender: Sender;
+  readonly #receiver: Receiver;
   readonly #receiptActions: Settling;
-  readonly #pauses: Pausing;
+  readonly #pauses: QueuePauses;
   readonly #inspector: Inspector;
 
   constructor(engine: NodeEngine, options: EngineBrokerDeps) {
     this.#engine = engine;
     this.#deps = options;
     const calls = new QueueCalls(engine);
-    this.#pauses = new Pausing({ engine, calls }, options);
+    this.#pauses = new QueuePauses({ engine, calls }, options);
     this.#inspector = new Inspector(calls, this.#pauses, options);
     this.#admin = new QueueAdmin(calls, this.#pauses);
-    this.#moves = new MoveCalls(calls);
-    this.#sender = new Sending(calls, options);
-    this.#receiver = new Receiving(calls, options);
+    this.#moves = new MoveTasks(calls);
+    this.#sender = new Sender(calls, options);
+    this.#receiver = new Receiver(calls, options);
     this.#receiptActions = new Settling(calls);
   }
 

@@ -10,7 +10,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { Inspector } from "./inspector.ts";
-import { Pausing } from "./pausing.ts";
+import { QueuePauses } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 
@@ -238,7 +238,7 @@ test("peek flags a message with a lost body, and shows no remaining time for an 
   const { engine, settings } = cluster.node;
   const calls = new QueueCalls(engine);
   const ports = { monotonicMs: () => monotonic(cluster.time.nowMs), wallMs: () => wallTime(0) };
-  const pausing = new Pausing({ engine, calls }, { settings, ...ports });
+  const pausing = new QueuePauses({ engine, calls }, { settings, ...ports });
   const { messages } = await new Inspector(calls, pausing, ports).peekMessages(call, "q", ALL);
   const lost = { isLost: true, body: new Uint8Array(0), bodyLength: 7, sentAtMs: 0, sender: "" };
   expect(messages).toMatchObject([{ ...lost, remainingMs: 0, receiveCount: 1 }]);

@@ -27,7 +27,7 @@ import type {
   QueueStatsPage,
   QueueStatsQuery,
 } from "./inspect-api.ts";
-import type { Pausing } from "./pausing.ts";
+import type { QueuePauses } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE, type QueueLocation } from "./queue-directory.ts";
 
@@ -52,10 +52,10 @@ export interface InspectorPorts {
 /** Serves peek, explain and queue statistics. */
 export class Inspector implements InspectApi {
   readonly #calls: QueueCalls;
-  readonly #pauses: Pausing;
+  readonly #pauses: QueuePauses;
   readonly #ports: InspectorPorts;
 
-  constructor(calls: QueueCalls, pauses: Pausing, ports: InspectorPorts) {
+  constructor(calls: QueueCalls, pauses: QueuePauses, ports: InspectorPorts) {
     this.#calls = calls;
     this.#pauses = pauses;
     this.#ports = ports;

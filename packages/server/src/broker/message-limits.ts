@@ -7,7 +7,7 @@ import type { NewMessage } from "./broker.ts";
 const SQS_DELAY_MAX_MS = 900_000;
 
 /** Returns an error if the message with its attributes exceeds the queue's maximum message size. */
-export function tooLarge(
+export function validateMessageSize(
   message: NewMessage,
   attributes: QueueAttributes,
 ): KQueueyError | undefined {
@@ -26,7 +26,7 @@ export function tooLarge(
 /**
  * Returns whether the delay exceeds the SQS maximum, in which case it must be validated against the retention period.
  */
-export function isDelayedForLong({ delayMs = 0 }: NewMessage): boolean {
+export function hasLongDelay({ delayMs = 0 }: NewMessage): boolean {
   return delayMs > SQS_DELAY_MAX_MS;
 }
 
@@ -34,12 +34,12 @@ export function isDelayedForLong({ delayMs = 0 }: NewMessage): boolean {
  * Returns an error if a long delay would outlast the retention period, which would lose the message silently. Delays of
  * up to 15 minutes are exempt, as in Amazon SQS.
  */
-export function tooLate(
+export function validateMessageDelay(
   message: NewMessage,
   attributes: QueueAttributes,
 ): KQueueyError | undefined {
   const { delayMs = 0 } = message;
-  if (!isDelayedForLong(message) || delayMs < attributes.retentionMs) return undefined;
+  if (!hasLongDelay(message) || delayMs < attributes.retentionMs) return undefined;
   return new KQueueyError(
     "INVALID_ARGUMENT",
     `the message would be delayed for ${delayMs} ms, but the queue retains messages for only ${attributes.retentionMs} ms: set a longer retention`,

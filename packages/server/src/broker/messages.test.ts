@@ -10,7 +10,7 @@ import {
   sequenceNumberOf,
   validateFifoMessages,
 } from "./fifo-messages.ts";
-import { tooLarge, tooLate } from "./message-limits.ts";
+import { validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
@@ -24,7 +24,7 @@ test("attributes count towards the maximum message size", () => {
   const attributes = [{ name: "ü", type: "Binary", value: new Uint8Array(10) }];
   const message = { ...MESSAGE, attributes };
   const errors = [22, 23].map((maximumMessageBytes) =>
-    tooLarge(message, { ...DEFAULT_ATTRIBUTES, maximumMessageBytes }),
+    validateMessageSize(message, { ...DEFAULT_ATTRIBUTES, maximumMessageBytes }),
   );
   expect(errors).toMatchObject([
     { code: "MESSAGE_TOO_LARGE", details: { bytes: 23, maximum: 22 } },
@@ -35,7 +35,7 @@ test("attributes count towards the maximum message size", () => {
 test("a delay over 15 minutes must be shorter than the retention period", () => {
   const isLate = (delayMs: number | undefined, retentionMs: number): boolean => {
     const message = delayMs === undefined ? MESSAGE : { ...MESSAGE, delayMs };
-    return tooLate(message, { ...DEFAULT_ATTRIBUTES, retentionMs }) !== undefined;
+    return validateMessageDelay(message, { ...DEFAULT_ATTRIBUTES, retentionMs }) !== undefined;
   };
   expect([isLate(undefined, 0), isLate(900_000, 60_000), isLate(900_001, 60_000)]).toEqual([
     false,

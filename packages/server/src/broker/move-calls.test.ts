@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
-import { MoveCalls } from "./move-calls.ts";
+import { MoveTasks } from "./move-calls.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -29,7 +29,7 @@ async function setUp(): Promise<MemoryCluster> {
 test("a move task without a destination returns dead letters to their source queue", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
-  const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const named = { ...call, requestId: "r" };
   const { taskId } = await moves.start(named, "dead", {});
   expect(taskId).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
@@ -51,7 +51,7 @@ test("a move task without a destination returns dead letters to their source que
 test("only one task runs per queue, and a cancelled task still names its deleted destination", async () => {
   const cluster = await setUp();
   const { broker } = cluster;
-  const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const options = { destination: "other", messagesPerSecond: 1 };
   const { taskId } = await moves.start(call, "dead", options);
   await expect(moves.start(call, "dead", {})).rejects.toMatchObject({
@@ -74,7 +74,7 @@ test("only one task runs per queue, and a cancelled task still names its deleted
 test("a destination's name is stored only once for repeated tasks", async () => {
   const cluster = await setUp();
   const spy = new HeardEngine(cluster.node.engine);
-  const moves = new MoveCalls(new QueueCalls(cluster.node.engine));
+  const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const startAndCancel = async (): Promise<string> => {
     const { taskId } = await moves.start(call, "dead", {
       destination: "other",
@@ -93,7 +93,7 @@ test("a move task fails if the source queue is gone or the destination is in ano
   const cluster = await setUp();
   const spy = new HeardEngine(cluster.node.engine);
   const calls = new QueueCalls(cluster.node.engine);
-  const moves = new MoveCalls(calls);
+  const moves = new MoveTasks(calls);
   const start = (): Promise<unknown> => moves.start(call, "dead", { destination: "other" });
   spy.answer = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;

@@ -27,7 +27,7 @@ interface NamedLocation extends QueueLocation {
 }
 
 /** Implements the broker's move task calls. */
-export class MoveCalls {
+export class MoveTasks {
   readonly #calls: QueueCalls;
 
   constructor(calls: QueueCalls) {
@@ -52,7 +52,7 @@ export class MoveCalls {
       }
       const location = { group, queueId };
       if (target !== undefined)
-        await this.#storeDestinationName(context, { place: location, queue }, target);
+        await this.#storeDestinationName(context, { location, queue }, target);
       const writer = new ByteWriter();
       encodeStartMove(writer, {
         requestId,
@@ -79,7 +79,7 @@ export class MoveCalls {
         `${taskId} is not a valid task id: expected a UUID`,
       );
     }
-    return this.#calls.onPresentQueue(caller, queue, async ({ group, queueId }, context) => {
+    return this.#calls.onCurrentQueue(caller, queue, async ({ group, queueId }, context) => {
       const requestId = this.#calls.ids.make(context, "cancelMove", queue);
       const writer = new ByteWriter();
       encodeCancelMove(writer, { requestId, queueId, taskId: bytes });
@@ -104,7 +104,7 @@ export class MoveCalls {
   /** Stores the destination's name. This runs before the task starts, so no task exists without it. */
   async #storeDestinationName(
     context: CallContext,
-    { place: location, queue }: { readonly place: QueueLocation; readonly queue: string },
+    { location, queue }: { readonly location: QueueLocation; readonly queue: string },
     target: NamedLocation,
   ): Promise<void> {
     const view = await this.#calls.directory.viewAtLeader(location, context.signal);
@@ -145,11 +145,11 @@ export class MoveCalls {
   }
 
   async #toMoveTask(
-    from: { readonly context: CallContext; readonly group: GroupId; readonly kept: string },
+    from: { readonly context: CallContext; readonly group: GroupId; readonly storedNames: string },
     task: MoveTaskView,
   ): Promise<MoveTask> {
     const { status, moved, toMove, startedAtMs, destination: queueId } = task;
-    const { context, group, kept: storedNames } = from;
+    const { context, group, storedNames } = from;
     return {
       taskId: formatUuid(task.taskId),
       status,

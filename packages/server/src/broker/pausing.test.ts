@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
-import { Pausing } from "./pausing.ts";
+import { QueuePauses } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
@@ -18,7 +18,7 @@ test("existing pause settings apply at startup, and those with an invalid queue 
   for (const invalidId of ["0", "-1", "1.5", "x"]) await settings.put(`paused/${invalidId}`, "5");
   await settings.put("paused/1", "7");
   const calls = new QueueCalls(engine);
-  const pausing = new Pausing({ engine, calls }, { settings, wallMs: () => wallTime(9) });
+  const pausing = new QueuePauses({ engine, calls }, { settings, wallMs: () => wallTime(9) });
   expect([pausing.names, pausing.pausedAtMs(queueId(1))]).toEqual([["q"], 7]);
   await settings.delete("paused/1");
   expect(pausing.names).toEqual([]);

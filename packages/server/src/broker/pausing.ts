@@ -12,7 +12,7 @@ import type { QueueCalls } from "./queue-calls.ts";
 const PREFIX = "paused/";
 
 /** Tracks the paused queues and keeps the engine in sync with the settings. */
-export class Pausing {
+export class QueuePauses {
   readonly #engine: NodeEngine;
   readonly #settings: ClusterSettings;
   readonly #calls: QueueCalls;
@@ -46,7 +46,7 @@ export class Pausing {
   set(context: CallContext, queue: string, isPaused: boolean): Promise<boolean> {
     return this.#calls.onQueue(context, queue, async (location) => {
       // The local replica may be stale and still list a queue that was deleted.
-      await this.#calls.checkPlace(context, queue, location);
+      await this.#calls.confirmLocation(context, queue, location);
       const name = `${PREFIX}${location.queueId}`;
       const isChanged = isPaused
         ? await this.#settings.put(name, String(this.#wallMs()), { from: undefined })

@@ -31,7 +31,7 @@ import {
   queueNotFound,
 } from "./engine-call.ts";
 import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
-import type { Pausing } from "./pausing.ts";
+import type { QueuePauses } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import { CATALOGUE } from "./queue-directory.ts";
@@ -50,10 +50,10 @@ const SELF_QUEUE_ID = queueIdOf(2 ** 48 - 1);
 /** Implements the broker's queue administration calls. */
 export class QueueAdmin {
   readonly #calls: QueueCalls;
-  readonly #pauses: Pausing | undefined;
+  readonly #pauses: QueuePauses | undefined;
 
   /** Omit `pauses` for queues that are never paused. */
-  constructor(calls: QueueCalls, pauses?: Pausing) {
+  constructor(calls: QueueCalls, pauses?: QueuePauses) {
     this.#calls = calls;
     this.#pauses = pauses;
   }

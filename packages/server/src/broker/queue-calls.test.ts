@@ -9,11 +9,11 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
-import { Pausing } from "./pausing.ts";
+import { QueuePauses } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { Sending } from "./sending.ts";
+import { Sender } from "./sending.ts";
 import { Settling } from "./settling.ts";
 
 const call: CallContext = { principal: "tester", signal: new CallAborter() };
@@ -73,9 +73,9 @@ test("calls reach a recreated queue even if the local replica still lists the de
   const { engine } = node;
   calls.directory.findLocal = () => OLD;
   const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
-  const sender = new Sending(calls, ports);
+  const sender = new Sender(calls, ports);
   const actions = new Settling(calls);
-  const pauses = new Pausing({ engine, calls }, { ...ports, settings: memorySettings() });
+  const pauses = new QueuePauses({ engine, calls }, { ...ports, settings: memorySettings() });
   const admin = new QueueAdmin(calls, pauses);
   const sent = await sender.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);
   expect(sent).toMatchObject([{ ok: true }, { ok: true }, { ok: true }]);
@@ -112,8 +112,10 @@ test("a call is retried only if the name now refers to a different queue", async
   expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[2], "find"]);
   calls.directory.findLocal = () => OLD;
   expect(await attempt("QUEUE_NOT_FOUND")).toEqual([[1, 2], "find"]);
-  await expect(calls.checkPlace(call, "q", OLD)).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  await calls.checkPlace(call, "q", { ...OLD, queueId: queueId(2) });
+  await expect(calls.confirmLocation(call, "q", OLD)).rejects.toMatchObject({
+    code: "QUEUE_NOT_FOUND",
+  });
+  await calls.confirmLocation(call, "q", { ...OLD, queueId: queueId(2) });
 });
 
 test("an unexpected reply to a queue lookup is an INTERNAL error", async () => {

@@ -22,7 +22,7 @@ export type CommandOutcome = Exclude<Outcome, GrantedOutcome>;
 type Done = Exclude<CommandOutcome, { kind: "refused" }>;
 
 /** The command was not proposed, because the queue's attributes differ from those that it was validated against. */
-export interface Misjudged {
+export interface PreconditionFailed {
   readonly kind: "misjudged";
   readonly attributes: QueueAttributes;
 }
@@ -53,7 +53,7 @@ export class QueueCalls {
     queue: string,
     call: (location: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
-    return this.#runOnQueue(context, queue, { call, isForPresent: false });
+    return this.#runOnQueue(context, queue, { call, isForCurrent: false });
   }
 
   /**
@@ -61,12 +61,12 @@ export class QueueCalls {
    * queue of the same name. In that case `call` runs again with a request id derived from the current queue's id, which
    * is the same for all further retries.
    */
-  onPresentQueue<T>(
+  onCurrentQueue<T>(
     context: CallContext,
     queue: string,
     call: (location: QueueLocation, context: CallContext) => Promise<T>,
   ): Promise<T> {
-    return this.#runOnQueue(context, queue, { call, isForPresent: true });
+    return this.#runOnQueue(context, queue, { call, isForCurrent: true });
   }
 
   /** Implements both variants with a single async function, because every message takes this path. */
@@ -75,10 +75,10 @@ export class QueueCalls {
     queue: string,
     {
       call,
-      isForPresent: isForCurrent,
+      isForCurrent,
     }: {
       readonly call: (location: QueueLocation, context: CallContext) => Promise<T>;
-      readonly isForPresent: boolean;
+      readonly isForCurrent: boolean;
     },
   ): Promise<T> {
     let context = caller;
@@ -107,7 +107,11 @@ export class QueueCalls {
    * Confirms a location with the leader before reporting an error that depends on it. If the name now refers to another
    * queue, this rejects with QUEUE_NOT_FOUND, which makes `onQueue` retry.
    */
-  async checkPlace(context: CallContext, queue: string, location: QueueLocation): Promise<void> {
+  async confirmLocation(
+    context: CallContext,
+    queue: string,
+    location: QueueLocation,
+  ): Promise<void> {
     const { queueId } = await this.directory.findAtLeader(queue, context.signal);
     if (queueId !== location.queueId) throw queueNotFound(queue);
   }
@@ -135,11 +139,11 @@ export class QueueCalls {
    * Proposes a command only if the queue's attributes still match the precondition that the command was validated
    * against.
    */
-  async judgedCommand(
+  async conditionalCommand(
     context: CallContext,
     { group, queue }: Target,
     conditional: { readonly command: Uint8Array; readonly terms: number },
-  ): Promise<Done | Misjudged> {
+  ): Promise<Done | PreconditionFailed> {
     const { command, terms } = conditional;
     const request = { kind: "command", command, terms, caller: context.signal } as const;
     const reply = await callEngine(this.engine, group, request);

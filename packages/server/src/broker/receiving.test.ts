@@ -8,14 +8,14 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { ReceiveOptions } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { Receiving } from "./receiving.ts";
+import { Receiver } from "./receiving.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
 interface Fixture {
   readonly cluster: MemoryCluster;
   readonly calls: QueueCalls;
-  readonly heard: HeardEngine;
+  readonly spy: HeardEngine;
   /** Resolves with the number of messages received, or with the error. */
   receive(options?: Partial<ReceiveOptions>): Promise<unknown>;
 }
@@ -30,13 +30,13 @@ async function setUp(receiveWaitMs = 0): Promise<Fixture> {
   const spy = new HeardEngine(node.engine);
   const calls = new QueueCalls(node.engine);
   const monotonicMs = () => monotonic(cluster.time.nowMs);
-  const receiver = new Receiving(calls, { crc32: nodeCrc32, monotonicMs });
+  const receiver = new Receiver(calls, { crc32: nodeCrc32, monotonicMs });
   const receive = (options: Partial<ReceiveOptions> = {}): Promise<unknown> =>
     receiver.receive(call, "q", { maxMessages: 1, ...options }).then(
       ({ count }) => count,
       (error: unknown) => error,
     );
-  return { cluster, calls, heard: spy, receive };
+  return { cluster, calls, spy, receive };
 }
 
 function nextIteration(): Promise<"still waiting"> {
@@ -48,7 +48,7 @@ afterEach(() => {
 });
 
 test("a receive without maxBytes is limited to 4 MiB of bodies", async () => {
-  const { calls, heard: spy, receive } = await setUp();
+  const { calls, spy, receive } = await setUp();
   calls.ids.make = () => NO_REQUEST_ID;
   await receive();
   const writer = new ByteWriter();
@@ -77,7 +77,7 @@ test("a receive uses the queue's current wait time even if the local replica is 
 });
 
 test("a rejected receive is not retried, even with wait time left", async () => {
-  const { heard: spy, receive } = await setUp();
+  const { spy, receive } = await setUp();
   spy.answer = () => ({
     kind: "outcome",
     outcome: { kind: "refused", reason: "limit-reached" },
@@ -89,7 +89,7 @@ test("a rejected receive is not retried, even with wait time left", async () => 
 
 test("at the in-flight limit, a receive retries every second using the default timer", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
-  const { cluster, heard: spy, receive } = await setUp();
+  const { cluster, spy, receive } = await setUp();
   expect(await receive()).toBe(1);
   expect(await receive({ inFlightMax: 1 })).not.toHaveProperty("details.waitMs");
   spy.take();

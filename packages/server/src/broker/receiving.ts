@@ -16,7 +16,7 @@ import type { QueueLocation } from "./queue-directory.ts";
 import { ReceiveContents } from "./request-ids.ts";
 
 /** The checksum, clock and timer that `Receiver` uses. */
-export interface ReceivingPorts {
+export interface ReceiverPorts {
   readonly crc32: Crc32;
   monotonicMs(): MonotonicMs;
   /** Calls `run` once after `delayMs`. Defaults to `setTimeout`. */
@@ -33,7 +33,7 @@ const RECEIVE_BYTES_DEFAULT = 4 * 1024 * 1024;
 /** A receive request that is retried until it is granted or its wait time elapses. */
 interface Poll {
   readonly queue: string;
-  readonly place: QueueLocation;
+  readonly location: QueueLocation;
   readonly command: Uint8Array;
   /** When the call arrived. The queue may have been deleted and recreated since then. */
   readonly startedMs: MonotonicMs;
@@ -47,12 +47,12 @@ interface WaitTime {
 }
 
 /** Serves the broker's receive call. */
-export class Receiving {
+export class Receiver {
   readonly #calls: QueueCalls;
-  readonly #ports: ReceivingPorts;
+  readonly #ports: ReceiverPorts;
   readonly #contents = new ReceiveContents();
 
-  constructor(calls: QueueCalls, ports: ReceivingPorts) {
+  constructor(calls: QueueCalls, ports: ReceiverPorts) {
     this.#calls = calls;
     this.#ports = ports;
   }
@@ -60,7 +60,7 @@ export class Receiving {
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
     const startedMs = this.#ports.monotonicMs();
-    return this.#calls.onPresentQueue(caller, queue, async (location, context) => {
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const writer = new ByteWriter(64);
       encodeReceive(writer, {
         requestId: this.#calls.ids.make(context, "receive", queue, (crc) =>
@@ -91,7 +91,7 @@ export class Receiving {
   }
 
   async #waitTime(
-    { queue, place: location, signal }: Poll,
+    { queue, location, signal }: Poll,
     waitMs: number | undefined,
   ): Promise<WaitTime> {
     if (waitMs !== undefined) return { waitMs, terms: undefined };
@@ -106,7 +106,7 @@ export class Receiving {
    * the leader, because the leader wakes polls only when messages arrive, and this queue already has messages.
    */
   async #poll(poll: Poll, waitTime: WaitTime): Promise<Granted> {
-    const { place: location, queue, command, startedMs, signal } = poll;
+    const { location, queue, command, startedMs, signal } = poll;
     let { waitMs, terms } = waitTime;
     let isLast = false;
     for (;;) {

@@ -48,11 +48,11 @@ export class RequestIds {
   /** Returns whether the local replica has applied an earlier attempt of the call. */
   tookEffect(context: CallContext, action: string, queue: string): boolean {
     if (context.requestId === undefined || context.isFirstTry === true) return false;
-    return this.isOfRetry(this.make(context, action, queue));
+    return this.isRetry(this.make(context, action, queue));
   }
 
   /** Returns whether the local replica has applied a call with this id. A retry then gets the original result. */
-  isOfRetry(id: RequestId): boolean {
+  isRetry(id: RequestId): boolean {
     return id.kind === "hash" && this.#isKnown(id.hash);
   }
 
@@ -67,7 +67,7 @@ export class RequestIds {
 }
 
 /** Returns the id for a deduplication key. It depends only on the queue and the key, not on the sender or the body. */
-export function keyedId(queueId: QueueId, key: string): RequestId {
+export function deduplicationRequestId(queueId: QueueId, key: string): RequestId {
   const hash = digestOf(`${queueId}\0${key}`, ID_BYTES);
   return { kind: "hash", hash: asKeyHash(hash) };
 }

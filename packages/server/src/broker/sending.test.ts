@@ -13,20 +13,20 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { Sending } from "./sending.ts";
+import { Sender } from "./sending.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
 interface Fixture {
   readonly broker: Broker;
-  readonly sending: Sending;
+  readonly sender: Sender;
   readonly calls: QueueCalls;
 }
 
 function fixtureOf(cluster: MemoryCluster, { broker, engine } = cluster.node): Fixture {
   const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
   const calls = new QueueCalls(engine);
-  return { broker, calls, sending: new Sending(calls, ports) };
+  return { broker, calls, sender: new Sender(calls, ports) };
 }
 
 async function setUp(name = "q", more = {}): Promise<Fixture> {
@@ -51,7 +51,7 @@ async function idsIn(broker: Broker): Promise<string[]> {
 }
 
 test("oversized messages are rejected individually, and the others are stored in order", async () => {
-  const { broker, sending: sender } = await setUp();
+  const { broker, sender } = await setUp();
   const results = await sender.send(
     call,
     "q",
@@ -72,7 +72,7 @@ function pack(...lengths: number[]): PackedBodies {
 }
 
 test("packed bodies are stored together, or validated individually if one is too large", async () => {
-  const { broker, sending: sender } = await setUp();
+  const { broker, sender } = await setUp();
   const sent = await sender.sendPacked(call, "q", pack(5, 1));
   if (!("messageIds" in sent)) throw new Error("they were not stored together");
   expect([sent.firstSequence, sent.count]).toEqual([1, 2]);
@@ -83,7 +83,7 @@ test("packed bodies are stored together, or validated individually if one is too
 });
 
 test("a retried send stores its messages once, with all their fields intact", async () => {
-  const { broker, sending: sender } = await setUp("q", {
+  const { broker, sender } = await setUp("q", {
     maximumMessageBytes: 100,
     retentionMs: 1_000_000,
   });
@@ -104,7 +104,7 @@ test("a retried send stores its messages once, with all their fields intact", as
 });
 
 test("a retry of a partly stored batch fails with OUTCOME_UNKNOWN if the size limit has changed", async () => {
-  const { broker, sending: sender } = await setUp();
+  const { broker, sender } = await setUp();
   const setMaximum = (maximumMessageBytes: number): Promise<void> =>
     broker.setQueueAttributes(call, "q", { attributes: { maximumMessageBytes }, extra: {} });
   const named = { ...call, requestId: "r" };
@@ -121,7 +121,7 @@ test("a retry of a partly stored batch fails with OUTCOME_UNKNOWN if the size li
 });
 
 test("a retry reports a stored message as stored, even if the queue would now reject it", async () => {
-  const { broker, sending: sender } = await setUp();
+  const { broker, sender } = await setUp();
   const named = { ...call, requestId: "r" };
   const first = await sender.send(named, "q", [message("12345")]);
   const changes = { attributes: { maximumMessageBytes: 1 }, extra: {} };
@@ -133,7 +133,7 @@ test("a retry reports a stored message as stored, even if the queue would now re
 });
 
 test("a retry reports a fully stored batch as stored, even if the queue would now reject part of it", async () => {
-  const { broker, sending: sender } = await setUp();
+  const { broker, sender } = await setUp();
   const named = { ...call, requestId: "r" };
   const messages = [message("12345"), message("1")];
   const first = await sender.send(named, "q", messages);
@@ -144,7 +144,7 @@ test("a retry reports a fully stored batch as stored, even if the queue would no
 
 test("a FIFO batch is all or nothing, and its messages get sequence numbers", async () => {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
-  const { sending: sender } = await setUp("q.fifo", { fifo });
+  const { sender } = await setUp("q.fifo", { fifo });
   const send = (...messages: NewMessage[]): Promise<readonly SendResult[]> =>
     sender.send(call, "q.fifo", messages);
   const group = { groupId: "g" };
@@ -164,7 +164,7 @@ test("a follower with a stale replica validates against the leader's attributes"
   const { leader, follower } = cluster;
   const options = { attributes: {}, extra: {}, tags: {} };
   await leader.broker.createQueue(call, "q", options);
-  const { sending: sender } = fixtureOf(cluster, follower);
+  const { sender } = fixtureOf(cluster, follower);
   const delayed = [message("a", { delayMs: 1_000_000 })];
   // The follower has not applied the queue's creation yet.
   expect(show(await sender.send(call, "q", delayed))).toEqual([1]);
@@ -179,7 +179,7 @@ test("a follower with a stale replica validates against the leader's attributes"
 });
 
 test("a packed send accepts many bodies or a large one", async () => {
-  const { sending: sender } = await setUp("q", { maximumMessageBytes: 100_000 });
+  const { sender } = await setUp("q", { maximumMessageBytes: 100_000 });
   for (const lengths of [Array.from({ length: 200 }, () => 1), [100_000]]) {
     const sent = await sender.sendPacked(call, "q", pack(...lengths));
     expect(sent).toMatchObject({ count: lengths.length });
@@ -187,7 +187,7 @@ test("a packed send accepts many bodies or a large one", async () => {
 });
 
 test("the leader's size limit applies when the local replica has a higher or lower one", async () => {
-  const { calls, sending: sender } = await setUp();
+  const { calls, sender } = await setUp();
   const setLocalLimit = (maximumMessageBytes: number): void => {
     const attributes: QueueAttributes = { ...DEFAULT_ATTRIBUTES, maximumMessageBytes };
     calls.directory.localAttributes = () => attributes;
@@ -200,7 +200,7 @@ test("the leader's size limit applies when the local replica has a higher or low
 });
 
 test("a send fails with UNAVAILABLE if the queue's attributes keep changing", async () => {
-  const { broker, calls, sending: sender } = await setUp();
+  const { broker, calls, sender } = await setUp();
   const location = must(calls.directory.findLocal("q"), "a queue");
   const view = await calls.directory.viewAtLeader(location, undefined);
   const spy = new HeardEngine(calls.engine);
@@ -212,7 +212,7 @@ test("a send fails with UNAVAILABLE if the queue's attributes keep changing", as
 });
 
 test("a batch may mix messages with and without a deduplication key", async () => {
-  const { sending: sender } = await setUp();
+  const { sender } = await setUp();
   const some = [message("a", { deduplicationId: "1" }), message("b")];
   const results = await sender.send(call, "q", some);
   expect(show(results).sort()).toEqual([1, 2]);
@@ -220,7 +220,7 @@ test("a batch may mix messages with and without a deduplication key", async () =
 
 test("a FIFO batch with explicit deduplication ids is all or nothing", async () => {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
-  const { broker, sending: sender } = await setUp("q.fifo", { fifo });
+  const { broker, sender } = await setUp("q.fifo", { fifo });
   const whole = message("a", { groupId: "g", deduplicationId: "1" });
   const sent = sender.send(call, "q.fifo", [whole, message("b", { deduplicationId: "2" })]);
   await expect(sent).rejects.toThrow("MessageGroupId");
@@ -229,7 +229,7 @@ test("a FIFO batch with explicit deduplication ids is all or nothing", async () 
 });
 
 test("a batch uses the grouped send command only if a message has a group id", async () => {
-  const { calls, sending: sender } = await setUp();
+  const { calls, sender } = await setUp();
   const spy = new HeardEngine(calls.engine);
   await sender.send(call, "q", [message("a"), message("b")]);
   await sender.send(call, "q", [message("a"), message("b", { groupId: "g" })]);

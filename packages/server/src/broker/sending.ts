@@ -26,13 +26,13 @@ import {
   sequenceNumberOf,
   validateFifoMessages,
 } from "./fifo-messages.ts";
-import { isDelayedForLong, tooLarge, tooLate } from "./message-limits.ts";
+import { hasLongDelay, validateMessageDelay, validateMessageSize } from "./message-limits.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
-import { contentOfBodies, contentOfMessages, keyedId } from "./request-ids.ts";
+import { contentOfBodies, contentOfMessages, deduplicationRequestId } from "./request-ids.ts";
 
 /** The checksum and clock that `Sender` uses. */
-export interface SendingPorts {
+export interface SenderPorts {
   readonly crc32: Crc32;
   wallMs(): WallTimeMs;
 }
@@ -46,25 +46,25 @@ const VALIDATIONS_MAX = 100;
 interface Validation {
   readonly attributes: QueueAttributes;
   /** The error that rejects the whole batch. FIFO batches are all or nothing. */
-  readonly refusal: KQueueyError | undefined;
+  readonly batchError: KQueueyError | undefined;
   /** The errors of individual messages by index, or undefined if all are valid. */
-  readonly refusals: ReadonlyMap<number, KQueueyError> | undefined;
+  readonly messageErrors: ReadonlyMap<number, KQueueyError> | undefined;
 }
 
 interface SendCall {
   readonly context: CallContext;
   readonly queue: string;
-  readonly place: QueueLocation;
+  readonly location: QueueLocation;
   readonly requestId: RequestId;
 }
 
 /** Serves the broker's send calls. */
-export class Sending {
+export class Sender {
   readonly #calls: QueueCalls;
-  readonly #ports: SendingPorts;
+  readonly #ports: SenderPorts;
   readonly #writers = new CommandWriterPool();
 
-  constructor(calls: QueueCalls, ports: SendingPorts) {
+  constructor(calls: QueueCalls, ports: SenderPorts) {
     this.#calls = calls;
     this.#ports = ports;
   }
@@ -75,11 +75,11 @@ export class Sending {
     messages: readonly NewMessage[],
   ): Promise<readonly SendResult[]> {
     this.#calls.secret.get();
-    return this.#calls.onPresentQueue(caller, queue, (location, context) => {
+    return this.#calls.onCurrentQueue(caller, queue, (location, context) => {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfMessages(messages, crc),
       );
-      return this.#send({ context, queue, place: location, requestId }, messages);
+      return this.#send({ context, queue, location, requestId }, messages);
     });
   }
 
@@ -89,7 +89,7 @@ export class Sending {
     bodies: PackedBodies,
   ): Promise<PackedSent | readonly SendResult[]> {
     const { bytes: secret } = this.#calls.secret.get();
-    return this.#calls.onPresentQueue(caller, queue, async (location, context) => {
+    return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       const requestId = this.#calls.ids.make(context, "send", queue, (crc) =>
         contentOfBodies(bodies, crc),
       );
@@ -111,7 +111,7 @@ export class Sending {
       encodePackedSend(writer, command, this.#ports.crc32);
       const conditional = { command: writer.view(), terms: sendTerms(attributes) };
       const outcome = await this.#calls
-        .judgedCommand(context, { group: location.group, queue }, conditional)
+        .conditionalCommand(context, { group: location.group, queue }, conditional)
         .finally(() => this.#writers.recycle(writer));
       if (outcome.kind === "misjudged") return this.#send(sent, unpackBodies(bodies));
       if (outcome.kind !== "sent")
@@ -143,7 +143,7 @@ export class Sending {
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Promise<readonly SendResult[]> {
-    const { queueId } = sent.place;
+    const { queueId } = sent.location;
     const store = (
       requestId: RequestId,
       some: readonly NewMessage[],
@@ -153,7 +153,7 @@ export class Sending {
     const ofOthers = others.length > 0 ? store(sent.requestId, others) : Promise.resolve([]);
     const ofEach = messages.flatMap((message) => {
       const { deduplicationId: key } = message;
-      return key === undefined ? [] : [store(keyedId(queueId, key), [message])];
+      return key === undefined ? [] : [store(deduplicationRequestId(queueId, key), [message])];
     });
     const [plain, ...keyed] = await Promise.all([ofOthers, ...ofEach]);
     const results = { plain: plain.values(), keyed: keyed.flat().values() };
@@ -172,23 +172,23 @@ export class Sending {
   ): Promise<readonly SendResult[]> {
     let validation = initial;
     for (let attempts = 0; attempts < VALIDATIONS_MAX; attempts++) {
-      const { attributes, refusal: batchError, refusals: messageErrors } = validation;
+      const { attributes, batchError, messageErrors } = validation;
       const accepted =
         messageErrors === undefined ? messages : messages.filter((_, at) => !messageErrors.has(at));
       const isRejected = batchError !== undefined || accepted.length === 0;
       // For a retry, the engine reports what the earlier attempt stored, regardless of the current attributes.
-      if (isRejected && !this.#calls.ids.isOfRetry(sent.requestId)) {
+      if (isRejected && !this.#calls.ids.isRetry(sent.requestId)) {
         if (batchError !== undefined) throw batchError;
         return this.#results(messages, validation, undefined);
       }
       const command = this.#encode(sent, isRejected ? messages : accepted, attributes);
-      const to = { group: sent.place.group, queue: sent.queue };
+      const to = { group: sent.location.group, queue: sent.queue };
       const terms = sendTerms(attributes);
-      const outcome = await this.#calls.judgedCommand(sent.context, to, { command, terms });
+      const outcome = await this.#calls.conditionalCommand(sent.context, to, { command, terms });
       if (outcome.kind === "sent") {
         // An earlier attempt, validated against different attributes, may have stored more or fewer messages.
         if (outcome.count === messages.length) {
-          return this.#results(messages, { ...validation, refusals: undefined }, outcome);
+          return this.#results(messages, { ...validation, messageErrors: undefined }, outcome);
         }
         if (outcome.count !== accepted.length) throw partiallyStoredError(sent.queue);
         return this.#results(messages, validation, outcome);
@@ -205,13 +205,13 @@ export class Sending {
    * delay depends on the retention, which the precondition does not cover.
    */
   async #validate(
-    { context, queue, place: location }: SendCall,
+    { context, queue, location }: SendCall,
     messages: readonly NewMessage[],
   ): Promise<Validation> {
     const local = this.#calls.directory.localAttributes(location);
-    if (local !== undefined && !messages.some(isDelayedForLong)) {
+    if (local !== undefined && !messages.some(hasLongDelay)) {
       const validation = validateBatch(messages, local);
-      if ((validation.refusal ?? validation.refusals) === undefined) return validation;
+      if ((validation.batchError ?? validation.messageErrors) === undefined) return validation;
     }
     return validateBatch(
       messages,
@@ -220,7 +220,7 @@ export class Sending {
   }
 
   #encode(
-    { context, place: location, requestId }: SendCall,
+    { context, location, requestId }: SendCall,
     messages: readonly NewMessage[],
     attributes: QueueAttributes,
   ): Uint8Array {
@@ -244,7 +244,7 @@ export class Sending {
   /** Returns one result per message, in order. */
   #results(
     messages: readonly NewMessage[],
-    { attributes, refusals: messageErrors }: Validation,
+    { attributes, messageErrors }: Validation,
     outcome: SentOutcome | undefined,
   ): readonly SendResult[] {
     const { bytes: secret } = this.#calls.secret.get();
@@ -273,12 +273,13 @@ function validateBatch(messages: readonly NewMessage[], attributes: QueueAttribu
   const batchError = fifo === undefined ? undefined : validateFifoMessages(messages, fifo);
   let messageErrors: Map<number, KQueueyError> | undefined;
   messages.forEach((message, at) => {
-    const error = tooLarge(message, attributes) ?? tooLate(message, attributes);
+    const error =
+      validateMessageSize(message, attributes) ?? validateMessageDelay(message, attributes);
     if (error === undefined) return;
     messageErrors ??= new Map();
     messageErrors.set(at, error);
   });
-  return { attributes, refusal: batchError, refusals: messageErrors };
+  return { attributes, batchError, messageErrors };
 }
 
 /**

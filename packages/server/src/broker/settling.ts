@@ -157,7 +157,7 @@ export class Settling {
     return this.#calls.onQueue(context, queue, async (place) => {
       const read = runs.map((run) => receipts.readRun(run, place.queueId));
       if (read.some((each) => typeof each !== "number")) {
-        await this.#calls.checkPlace(context, queue, place);
+        await this.#calls.confirmLocation(context, queue, place);
       }
       const good: LeaseRun[] = [];
       read.forEach((grantFirst, at) => {
@@ -214,7 +214,7 @@ export class Settling {
           positions.push(at);
         }
       });
-      if (leases.length < handles.length) await this.#calls.checkPlace(context, queue, place);
+      if (leases.length < handles.length) await this.#calls.confirmLocation(context, queue, place);
       if (leases.length === 0) return results;
       const requestId = this.#calls.ids.make(context, action, queue, (crc) =>
         contentOfValues(asked, crc),
