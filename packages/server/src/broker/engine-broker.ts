@@ -26,13 +26,13 @@ import type {
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { callEngine, unexpectedReply } from "./engine-call.ts";
 import { Inspector } from "./inspector.ts";
-import { MoveTasks } from "./move-calls.ts";
-import { QueuePauses } from "./pausing.ts";
+import { MoveTasks } from "./move-tasks.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { Receiver, type ReceiverPorts } from "./receiving.ts";
-import { Sender, type SenderPorts } from "./sending.ts";
+import { QueuePauses } from "./queue-pauses.ts";
+import { Receiver, type ReceiverPorts } from "./receiver.ts";
+import { Sender, type SenderPorts } from "./sender.ts";
 import { Settling } from "./settling.ts";
 
 /** Dependencies of `EngineBroker`. */

@@ -10,9 +10,9 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { Inspector } from "./inspector.ts";
-import { QueuePauses } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
+import { QueuePauses } from "./queue-pauses.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const ALL = { state: "all", after: 0, limit: 100, bodyBytes: 1_000 } as const;

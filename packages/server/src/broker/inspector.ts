@@ -27,9 +27,9 @@ import type {
   QueueStatsPage,
   QueueStatsQuery,
 } from "./inspect-api.ts";
-import type { QueuePauses } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE, type QueueLocation } from "./queue-directory.ts";
+import type { QueuePauses } from "./queue-pauses.ts";
 
 const ORDERS: Readonly<Record<PeekedState, PeekOrder>> = {
   next: "next",

@@ -31,10 +31,10 @@ import {
   queueNotFound,
 } from "./engine-call.ts";
 import { differingAttribute, NUMERIC_ATTRIBUTES } from "./existing-queue.ts";
-import type { QueuePauses } from "./pausing.ts";
 import type { QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import { CATALOGUE } from "./queue-directory.ts";
+import type { QueuePauses } from "./queue-pauses.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 type CreateOptions = Parameters<Broker["createQueue"]>[2];

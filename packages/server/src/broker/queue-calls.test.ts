@@ -9,11 +9,11 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
-import { QueuePauses } from "./pausing.ts";
 import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
-import { Sender } from "./sending.ts";
+import { QueuePauses } from "./queue-pauses.ts";
+import { Sender } from "./sender.ts";
 import { Settling } from "./settling.ts";
 
 const call: CallContext = { principal: "tester", signal: new CallAborter() };

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { HeardEngine } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
-import { MoveTasks } from "./move-calls.ts";
+import { MoveTasks } from "./move-tasks.ts";
 import { QueueCalls } from "./queue-calls.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
-import { QueuePauses } from "./pausing.ts";
 import { QueueCalls } from "./queue-calls.ts";
+import { QueuePauses } from "./queue-pauses.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 

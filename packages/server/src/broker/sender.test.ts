@@ -13,7 +13,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { Sender } from "./sending.ts";
+import { Sender } from "./sender.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 

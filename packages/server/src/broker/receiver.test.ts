@@ -8,7 +8,7 @@ import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { ReceiveOptions } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
-import { Receiver } from "./receiving.ts";
+import { Receiver } from "./receiver.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 
