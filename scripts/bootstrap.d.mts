@@ -1,4 +1,4 @@
-/** Types of bootstrap.mjs, which has to be plain JavaScript. */
+/** Type declarations for bootstrap.mjs, which must be plain JavaScript. */
 
 /** The folder of the root package.json. */
 export const ROOT: string;

@@ -1,6 +1,6 @@
 /**
- * What has to work before anything is installed: plain JavaScript, `node:` modules only. The npm
- * scripts go through here, so that a fresh clone needs Node and npm and nothing else.
+ * Installs dependencies and builds the packages. It runs before anything is installed, so it is plain JavaScript and
+ * imports only `node:` modules. The npm scripts use it, so that a fresh clone needs only Node and npm.
  */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ export const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
 const NODE_MINIMUM = [20, 19];
 
-/** Ends with a sentence, not a stack trace, on a Node that cannot run this. */
+/** Exits with a clear message, instead of a stack trace, when this Node version is too old. */
 export function requireNode() {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
   const [majorMinimum, minorMinimum] = NODE_MINIMUM;
@@ -25,15 +25,15 @@ export function requireNode() {
 }
 
 /**
- * True when node_modules holds what package-lock.json asks for. npm leaves a list of what it
- * installed behind as its last act, so a broken-off install counts as none.
+ * Whether node_modules matches package-lock.json. npm writes its list of installed packages last, so an interrupted
+ * installation counts as not installed.
  */
 export function isInstalled(root) {
   const wanted = readLock(join(root, "package-lock.json"));
   const present = readLock(join(root, "node_modules", ".package-lock.json"));
   if (wanted === undefined || present === undefined) return false;
   for (const [path, entry] of Object.entries(wanted)) {
-    // Optional ones are for other platforms.
+    // Optional packages may be for other platforms.
     if (path === "" || entry.optional === true || entry.devOptional === true) continue;
     const found = present[path];
     if (found === undefined || found.version !== entry.version) return false;
@@ -50,14 +50,15 @@ function readLock(path) {
 }
 
 /**
- * Installs what the lock file names, unless that is there already. Not `npm ci`: it refuses a lock file that
- * lacks the optional binaries of other platforms, which npm leaves out when it wrote the lock file on one that
- * was not offered them. `--no-save` keeps the lock file as it is.
+ * Installs the dependencies in the lock file of `root`, unless they are already installed.
+ *
+ * `npm ci` is not used, because it rejects a lock file that lacks the optional binaries of other platforms, and npm
+ * omits those when they were not available as it wrote the file. `--no-save` leaves the lock file unchanged.
  */
 export async function ensureInstalled(root = ROOT) {
   if (isInstalled(root)) return;
   console.log("Installing dependencies (npm install), once …");
-  // With what the build needs, whatever NODE_ENV or the user's settings leave out.
+  // Include the build tools even if NODE_ENV or the user's npm settings would omit them.
   const all = ["--include=dev", "--include=optional"];
   const status = await runNpm([
     "install",
@@ -74,7 +75,7 @@ export async function ensureInstalled(root = ROOT) {
   }
 }
 
-/** Compiles every package to its dist folder, and joins the program; a second run takes about a second. */
+/** Compiles every package into its dist folder and bundles the CLI. A repeated build takes about a second. */
 export async function build() {
   const tsc = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
   for (const step of [[tsc, "-b"], [join(ROOT, "scripts", "bundle.mjs")]]) {
@@ -87,18 +88,18 @@ export async function build() {
 }
 
 function runNpm(args) {
-  // npm tells the scripts it starts where it is; without it, it is on the path.
+  // npm passes its own path to the scripts that it starts. Otherwise it is looked up on PATH.
   const npm = process.env.npm_execpath;
   if (npm?.endsWith(".js")) return run(process.execPath, [npm, ...args]);
   return run(process.platform === "win32" ? "npm.cmd" : "npm", args);
 }
 
 /**
- * Runs a program to its end with our own input and output and answers its exit status.
+ * Runs a program with this process's standard streams, and returns its exit status.
  *
- * Ctrl-C in a terminal reaches every process of the foreground group by itself: then this one only
- * waits for the child, so that the child hears it once. A signal sent to this process alone is passed on.
- * When npm is gone, nothing more is started: the child is told to end, and then this process ends.
+ * In a terminal, Ctrl-C already reaches every process of the foreground group, so it is not forwarded and the child
+ * sees it once. A signal sent to this process alone is forwarded. If npm exits, the child is terminated and this
+ * process exits without starting another step.
  */
 export function run(command, args) {
   return new Promise((resolve, reject) => {

@@ -1,3 +1,4 @@
+/** Tests the decision to install dependencies, and that build steps stop when npm is killed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -60,7 +61,7 @@ test.runIf(process.platform === "linux")(
       out += chunk;
       npm.kill("SIGKILL");
     });
-    // Its output closes when everybody who could write to it is gone.
+    // The output closes once every process that could write to it has exited.
     await once(npm, "close");
     expect(out).toBe("building\n");
   },

@@ -1,3 +1,4 @@
+/** Checks that every developer tool prints help and rejects unknown flags. */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -15,7 +16,7 @@ const PROGRAMS = [
   "test/system/nemesis/main.ts",
 ];
 
-/** Its exit code, and what it said. */
+/** Runs a tool and returns its exit code, standard output and standard error. */
 function run(program: string, ...args: readonly string[]): Promise<[unknown, string, string]> {
   const how = ["--conditions=dev", "--import", "tsx", join(ROOT, program), ...args];
   return new Promise((resolve) => {

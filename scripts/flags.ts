@@ -1,7 +1,7 @@
-/** The flags of programs that developers run: what is wrong with them is said in a line, with where to read on. */
+/** Parses the flags of the developer tools (simulator, fuzzer, benchmarks), and reports a bad flag in one line. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 
-/** Prints `help` and ends the program when that is asked for. */
+/** Parses the command line. With `--help` or `-h` it prints `help` and exits. */
 export function readFlags<T extends ParseArgsConfig>(
   help: string,
   config: T,
@@ -18,14 +18,14 @@ export function readFlags<T extends ParseArgsConfig>(
   }
 }
 
-/** The value of a flag that takes a whole number from `min` on. */
+/** Parses the value of a flag that takes an integer of at least `min`. */
 export function wholeFlag(name: string, text: string, min = 0): number {
   const value = Number(text);
   if (text.trim() !== "" && Number.isSafeInteger(value) && value >= min) return value;
   return refuseFlags(`--${name} takes a whole number from ${min} on, not "${text}"`);
 }
 
-/** Ends the program. */
+/** Prints a usage error and exits with status 2. */
 export function refuseFlags(what: string): never {
   console.error(`${what.replace(/\.?$/, ".")} --help says what there is.`);
   return process.exit(2);

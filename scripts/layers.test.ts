@@ -1,3 +1,4 @@
+/** Proves that the import rules in .dependency-cruiser.mjs can fail, by running them on a small fake repository. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
-/** One wrong import for each kind of rule: the file, what it imports, and the rule that says no. */
+/** One forbidden import for each kind of rule: the file, what it imports, and the rule that must report it. */
 const WRONG: readonly (readonly [string, string, string])[] = [
   ["packages/raft/src/a.ts", "node:fs", "pure-imports-nothing-impure"],
   ["packages/raft/src/b.ts", "../../queue/src/index.ts", "raft-and-queue-are-strangers"],

@@ -1,6 +1,6 @@
 /**
- * `npm run pack`: makes the packages of a release, as npm gets them, in release/, and prints their paths. Refuses what
- * would not be what the commit says; `-- --dirty` takes changes that are not committed, `-- --to FOLDER` another folder.
+ * `npm run pack`: writes the release tarballs to release/ and prints their paths. It refuses to pack uncommitted
+ * changes unless `-- --dirty` is given. `-- --to FOLDER` chooses another folder.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -27,7 +27,7 @@ async function main(): Promise<void> {
   for (const name of ["client", "kqueuey"]) console.log(relative("", pack(folder, name)));
 }
 
-/** Makes the package that is laid out in `folder`/`name`; its path. */
+/** Packs the package staged in `folder`/`name`, and returns the tarball's path. */
 function pack(folder: string, name: string): string {
   const args = ["pack", `./${name}`, "--pack-destination", ".", "--loglevel", "error"];
   const made = execFileSync("npm", args, { cwd: folder, encoding: "utf8" });

@@ -1,3 +1,3 @@
-/** npm runs this before it packs a folder of the workspace as it is: what came out would work nowhere else. */
+/** Stops a plain `npm pack` of a workspace folder, because that tarball would work only inside this repository. */
 console.error("This package is packed by `npm run pack` in the repository's root: see release/.");
 process.exitCode = 1;

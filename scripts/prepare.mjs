@@ -1,6 +1,6 @@
 /**
- * npm runs this when it installs the repository: for somebody else's project (`npm install git+https://…`) the packages
- * are built and laid out in release/, which is what that project gets. In the repository itself, `npm run build` builds.
+ * npm's `prepare` hook. When another project installs this repository by its git URL, the hook builds the packages and
+ * stages them in release/, which is what that project receives. Inside the repository it does nothing.
  */
 import { join, relative } from "node:path";
 import { build, ROOT, run } from "./bootstrap.mjs";

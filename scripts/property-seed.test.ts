@@ -1,3 +1,4 @@
+/** Checks that the global seed of the property tests is in effect. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 

@@ -1,6 +1,7 @@
 /**
- * The seed of all property tests. It is fixed, so that the gate says the same of the same code: some of them count how
- * often their cases reached a rare state, which a seed in a hundred does too seldom. `PROPERTY_SEED=7` draws other cases.
+ * Sets the seed of all property tests. It is fixed so that the same code always gives the same result: some tests count
+ * how often they reach a rare state, and about one seed in a hundred reaches it too rarely. Set `PROPERTY_SEED=7` to
+ * generate other cases.
  */
 import fc from "fast-check";
 

@@ -7,9 +7,9 @@ const [first, ...rest] = process.argv.slice(2);
 const bare = first === "--no-build";
 const [file, ...args] = bare ? rest : [first, ...rest];
 await ensureInstalled();
-// The gate builds as one of its own parts, so that a type error is a failure in its list.
+// The test suites build as one of their own checks, so that a compile error appears in their summary.
 if (!bare) await build();
-// Without a build, the packages are read from their sources.
+// Without a build, the `dev` condition resolves the packages to their sources.
 const from = bare ? ["--conditions=dev"] : [];
 const program = [...from, "--import", "tsx", join(ROOT, file), ...args];
 process.exitCode = await run(process.execPath, program);

@@ -1,20 +1,20 @@
 /**
- * Whether npm, if that started this script, is still there. npm runs a script in a shell, and whoever ends npm reaches
- * neither: the shell stays, and the script with it. The program itself looks in the same way, in
- * packages/cli/src/starter.ts; this is for the time before it is built, in plain JavaScript.
+ * Detects that the npm process that started this script has exited. npm runs a script through a shell, and killing npm
+ * signals neither the shell nor the script, so both would keep running. The CLI has the same check; this copy is plain
+ * JavaScript, because it runs before the build.
  */
 import { readFileSync } from "node:fs";
 
-/** npm sets variables for the scripts that it runs, and what they start inherits them. */
+/** npm sets this variable for the scripts that it runs, and their children inherit it. */
 const MARK = "npm_lifecycle_event";
 
-/** The processes from this one up to npm, itself not included, each with its parent. */
+/** Maps each process between this one and npm (exclusive) to its parent at startup. */
 const parents = new Map();
 for (let pid = process.pid; !parents.has(pid) && isUnderNpm(pid); pid = parents.get(pid)) {
   parents.set(pid, parentOf(pid));
 }
 
-/** Somebody between npm and this script ended, or npm itself: who is left got another parent. */
+/** Whether npm, or a process between npm and this script, has exited. Its children then have a new parent. */
 export function isStarterGone() {
   return [...parents].some(([pid, parent]) => parentOf(pid) !== parent);
 }
@@ -31,7 +31,7 @@ function isUnderNpm(pid) {
 function parentOf(pid) {
   if (pid === process.pid) return process.ppid;
   try {
-    // The name in parentheses may have spaces, and parentheses.
+    // The process name, in parentheses, may itself contain spaces and parentheses.
     const [parent] = readFileSync(`/proc/${pid}/stat`, "latin1").match(/(?<=.*\) \S )\d+/) ?? [];
     return Number(parent);
   } catch {

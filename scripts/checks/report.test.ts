@@ -1,3 +1,4 @@
+/** Tests that a test report can never be mistaken for a pass when something went wrong. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

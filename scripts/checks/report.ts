@@ -1,4 +1,4 @@
-/** Reads vitest's JSON report and says what it counts as. */
+/** Reads Vitest's JSON report and counts the passed, failed and skipped tests. */
 import { existsSync, readFileSync } from "node:fs";
 import type { TestKind } from "./check.ts";
 import { EXTENDED_TESTS } from "./extended-tests.ts";
@@ -7,9 +7,9 @@ export interface Counts {
   readonly passed: number;
   readonly failed: number;
   readonly skipped: number;
-  /** The tests that failed, each with its file and the first line of why. */
+  /** One line for each failed test: its file, its title and the first line of its error. */
   readonly failures: readonly string[];
-  /** Why the report is no pass although no single test failed; empty when there is no such reason. */
+  /** Failures that belong to no single test, such as a file that did not load. */
   readonly problems: readonly string[];
 }
 
@@ -26,7 +26,7 @@ interface ReportedTest {
   readonly message: string;
 }
 
-/** Counts of the report at `path`. A missing or broken one counts as one failure. */
+/** Counts the tests in the report at `path`. A missing or invalid report counts as one failure. */
 export function readReport(path: string, kinds: readonly TestKind[]): Counts {
   if (!existsSync(path)) return failure("the test runner wrote no report: it crashed");
   let files: ReportedFile[];
@@ -38,7 +38,7 @@ export function readReport(path: string, kinds: readonly TestKind[]): Counts {
   return countFiles(files, kinds);
 }
 
-/** Counts of report files. Exported for its test. */
+/** Counts the tests of the reported files. Each of `kinds` that ran no test is a failure. */
 export function countFiles(files: readonly ReportedFile[], kinds: readonly TestKind[]): Counts {
   let passed = 0;
   let skipped = 0;
@@ -88,7 +88,7 @@ function parseReport(value: unknown): ReportedFile[] {
 
 function firstLine(messages: unknown): string {
   const [first = ""] = Array.isArray(messages) ? String(messages[0] ?? "").split("\n") : [];
-  // What vitest writes there of a test whose time was over.
+  // Vitest reports this placeholder for a test that timed out.
   return first === "Error: STACK_TRACE_ERROR" ? "it did not end in time" : first;
 }
 

@@ -16,7 +16,7 @@ interface CheckResult extends Totals {
 
 const HEARTBEAT_MS = 20_000;
 
-/** Runs `stages` one after another, the checks of a stage `concurrency` at a time. Prints as it goes. */
+/** Runs `stages` in order, and up to `concurrency` checks of a stage at a time. Prints progress while it runs. */
 export async function runStages(
   stages: readonly (readonly Check[])[],
   options: { readonly root: string; readonly concurrency: number },

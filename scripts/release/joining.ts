@@ -1,6 +1,6 @@
 /**
- * Joins compiled packages and the libraries that they use into few files that load anywhere: as ES modules, as
- * CommonJS, and once more in a bundle of the user's own.
+ * Bundles the compiled client and its libraries into a few files that load as ES modules, as CommonJS, and inside a
+ * user's own bundle.
  */
 import { isBuiltin } from "node:module";
 import { basename, join } from "node:path";
@@ -8,7 +8,7 @@ import { type BuildOptions, build, type Metafile, type Plugin } from "esbuild";
 import { ROOT } from "../bootstrap.mjs";
 
 export interface Entries {
-  /** Names of files to make, without their ends, and what each is made of, from the repository's root. */
+  /** Maps each output name, without extension, to its entry file, relative to the repository root. */
   readonly [name: string]: string;
 }
 
@@ -18,14 +18,14 @@ const SHARED: BuildOptions = {
   platform: "node",
   target: "node20",
   logLevel: "warning",
-  // ws does without its compiled parts, and asks for them only where this is not set.
+  // These stop `ws` from loading its optional native modules.
   define: {
     "process.env.WS_NO_BUFFER_UTIL": '"1"',
     "process.env.WS_NO_UTF_8_VALIDATE": '"1"',
   },
 };
 
-/** Makes `folder`/NAME.js and NAME.cjs of each entry, and files that they share. Gives what went into them. */
+/** Writes NAME.js and NAME.cjs for each entry, and their shared chunks, to `folder`. Returns esbuild's metafile. */
 export async function joinLibrary(entries: Entries, folder: string): Promise<Metafile> {
   const { metafile } = await build({
     ...SHARED,
@@ -35,11 +35,11 @@ export async function joinLibrary(entries: Entries, folder: string): Promise<Met
     splitting: true,
     chunkNames: "shared-[hash]",
     metafile: true,
-    // Errors show the names of their classes.
+    // Error objects show their class names.
     keepNames: true,
     plugins: [schemasOnDemand, importedBuiltins],
   });
-  // Made of the ES modules, so that both say the same and share alike.
+  // The CommonJS files are converted from the ES modules, so that both formats have the same code and chunks.
   const modules = Object.keys(metafile.outputs).map((path) => join(ROOT, path));
   await build({
     ...SHARED,
@@ -52,9 +52,7 @@ export async function joinLibrary(entries: Entries, folder: string): Promise<Met
   return metafile;
 }
 
-/**
- * Libraries in CommonJS ask for Node's modules with `require`, which ES modules lack. Each such call becomes an import.
- */
+/** Turns `require` calls for Node's built-in modules into imports, because ES modules have no `require`. */
 const importedBuiltins: Plugin = {
   name: "imported-builtins",
   setup: ({ onResolve, onLoad }) => {
@@ -70,10 +68,10 @@ const importedBuiltins: Plugin = {
 };
 
 const SCHEMA_LIBRARY = "@bufbuild/protobuf/codegenv2";
-/** Marks the question that is not ours to answer. */
+/** Marks this plugin's own resolve call, so that the plugin does not intercept it again. */
 const ASKED = "schemas-on-demand";
 
-/** See schemas.mjs. */
+/** Replaces the protobuf schema loader with the lazy one in schemas.mjs. */
 const schemasOnDemand: Plugin = {
   name: "schemas-on-demand",
   setup: ({ onResolve, resolve }) => {
@@ -82,7 +80,7 @@ const schemasOnDemand: Plugin = {
       ({ path, kind, pluginData, resolveDir }) => {
         if (pluginData === ASKED) return null;
         if (kind === "import-statement") return { path: join(import.meta.dirname, "schemas.mjs") };
-        // As an ES module, like all others that take parts of it: once, that is.
+        // Resolve it as an ES module, as every other importer does, so that the bundle contains only one copy.
         return resolve(path, { kind: "import-statement", pluginData: ASKED, resolveDir });
       },
     );

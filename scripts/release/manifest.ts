@@ -1,4 +1,4 @@
-/** What a published package says of itself: its workspace's package.json, without what only this repository has. */
+/** Derives the package.json of a published package from that of its workspace. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,10 +7,10 @@ import { ROOT } from "../bootstrap.mjs";
 /** A package.json. */
 export type Manifest = Readonly<Record<string, unknown>>;
 
-/** Fields that lead into the workspace: sources, other packages, scripts. */
+/** Fields that refer to the workspace, and are therefore not published. */
 const OURS = ["private", "exports", "bin", "files", "scripts", "dependencies", "devDependencies"];
 
-/** The manifest of what `folder` is published as. `fields` say where its files are. */
+/** Returns the published manifest of the workspace in `folder`. `fields` describe the package's files. */
 export function publicManifest(folder: string, fields: Manifest): Manifest {
   const own = readManifest(folder);
   const kept = Object.entries(own).filter(([name]) => !OURS.includes(name));
@@ -20,7 +20,7 @@ export function publicManifest(folder: string, fields: Manifest): Manifest {
   return { ...Object.fromEntries(kept), ...repository, ...fields };
 }
 
-/** The package.json of a folder of this repository. */
+/** Reads the package.json of a folder of this repository. */
 export function readManifest(folder: string): Manifest {
   const value: unknown = JSON.parse(readFileSync(join(ROOT, folder, "package.json"), "utf8"));
   if (typeof value !== "object" || value === null) throw new Error(`${folder}: no package.json`);
@@ -28,8 +28,8 @@ export function readManifest(folder: string): Manifest {
 }
 
 /**
- * Where this repository was cloned from, as npm writes it; npm compares it with where a release was built. Undefined
- * when that is a folder of this machine, which says nothing to anybody else.
+ * Returns the URL of the git remote in npm's format, which npm's provenance check compares with the build's origin.
+ * Returns undefined when the remote is a local folder.
  */
 export function repositoryAddress(): string | undefined {
   try {
@@ -44,7 +44,7 @@ export function repositoryAddress(): string | undefined {
   }
 }
 
-/** `git@host:path` and `https://name:secret@host/path` as `git+https://host/path`. */
+/** Converts `git@host:path` and `https://name:secret@host/path` to `git+https://host/path.git`. */
 export function publicAddress(remote: string): string | undefined {
   const [, host, path] =
     /^(?:https?:\/\/|ssh:\/\/)(?:[^@/]*@)?([^/:]+(?::\d+)?)\/(.+)$/.exec(remote) ??

@@ -1,6 +1,6 @@
 /**
- * Stands in for the part of `@bufbuild/protobuf` that reads schemas when a program starts, which takes longer than all
- * else that a client loads. Here a schema is read when it is first used. The bundler puts this file in its place.
+ * A lazy replacement for the schema loader of `@bufbuild/protobuf`, substituted by the bundler. Parsing the schemas at
+ * startup takes longer than loading all the rest of the client, so each schema is parsed on first use.
  */
 const library = () => require("@bufbuild/protobuf/codegenv2");
 
@@ -9,7 +9,7 @@ export const messageDesc = (file, ...path) => later(() => library().messageDesc(
 export const enumDesc = (file, ...path) => later(() => library().enumDesc(file, ...path));
 export const serviceDesc = (file, ...path) => later(() => library().serviceDesc(file, ...path));
 
-/** What `read` gives, once somebody looks at it. */
+/** Returns a proxy for the result of `read`, which is called on first access. */
 function later(read) {
   let value;
   const known = () => {

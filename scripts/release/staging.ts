@@ -1,6 +1,6 @@
 /**
- * Lays out what npm gets, one folder a package: joined code without dependencies, types in one file, a manifest that
- * leads to nothing but these.
+ * Lays out the contents of each published package in a folder: bundled code without dependencies, types in one file,
+ * and a manifest.
  */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,12 @@ import { rollTypes } from "./types.ts";
 
 const CLIENT = "packages/client";
 const COMMAND = "packages/cli";
-/** Pages that the client's README leads to: they are there without a network, too, and of the same version. */
+/**
+ * The pages that the client's README links to. They ship with the package, so they match its version and work offline.
+ */
 const PAGES = ["guides", "api/client.md", "api/errors.md"];
 
-/** `@kqueuey/client`: for `import` and `require`, with types for both. */
+/** Stages `@kqueuey/client` for both `import` and `require`, with types for each. */
 export async function stageClient(folder: string): Promise<void> {
   const dist = begin(folder, "dist");
   const entries = { index: `${CLIENT}/dist/index`, testing: `${CLIENT}/dist/testing/index` };
@@ -37,7 +39,7 @@ export async function stageClient(folder: string): Promise<void> {
       "./testing": doorTo("testing"),
       "./package.json": "./package.json",
     },
-    // For what reads no `exports`: TypeScript with `moduleResolution: node`, and old tools.
+    // For tools that ignore `exports`, such as TypeScript with `moduleResolution: node`.
     main: "./dist/index.cjs",
     types: "./dist/index.d.ts",
     typesVersions: { "*": { testing: ["./dist/testing.d.ts"] } },
@@ -46,7 +48,7 @@ export async function stageClient(folder: string): Promise<void> {
   });
 }
 
-/** `kqueuey`: the command line, with the server in it. */
+/** Stages `kqueuey`: the CLI, which includes the server. */
 export function stageCommand(folder: string): void {
   begin(folder, "bin");
   for (const part of ["bin", "bundle"]) {
@@ -60,8 +62,9 @@ export function stageCommand(folder: string): void {
 }
 
 /**
- * One file for everybody who can load it, so that a program with `import` and `require` has one client and one
- * KQueueyError: Node has `module-sync` for that, bundlers have `module`. CommonJS is for those who can't, such as Jest.
+ * Returns the export conditions of one entry point. Node (`module-sync`) and bundlers (`module`) load the ES module
+ * even for `require`, so a program that uses both forms has one client and one `KQueueyError` class. The CommonJS file
+ * is for loaders that cannot, such as Jest.
  */
 function doorTo(name: string): Manifest {
   const modern = { types: `./dist/${name}.d.ts`, default: `./dist/${name}.js` };

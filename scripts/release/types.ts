@@ -1,11 +1,12 @@
-/** Rolls the types of a public entry into one file that asks for nothing: neither libraries nor Node's own types. */
+/** Bundles the types of a public entry point into one file that depends on no other types, not even Node's. */
 import { join } from "node:path";
 import { generateDtsBundle } from "dts-bundle-generator";
 import { ROOT } from "../bootstrap.mjs";
 
 /**
- * What the public types use of newer or larger libraries than a reader may have: TypeScript 5.0 knows no disposable
- * things, and only browsers' and Node's types know signals. Where they are known, these say the same again.
+ * Declares the few globals that the public types use and a user's `lib` may lack: TypeScript 5.0 has no
+ * `AsyncDisposable`, and only the DOM and Node types have `AbortSignal`. Where they exist, these declarations merge
+ * with them.
  */
 const AMBIENT = `
 declare global {
@@ -23,7 +24,7 @@ declare global {
 }
 `;
 
-/** The text of one .d.ts file for each entry, given as paths of compiled types from the repository's root. */
+/** Returns the text of one .d.ts file for each entry. Entries are compiled .d.ts paths from the repository root. */
 export function rollTypes(entries: readonly string[]): string[] {
   const texts = generateDtsBundle(
     entries.map((path) => ({

@@ -1,4 +1,4 @@
-/** Style as a test: the repository's own rules. Each is shown to be able to fail in tidy/tidy.test.ts. */
+/** `npm run tidy`: checks the repository rules that no linter covers. tidy.test.ts proves that each rule can fail. */
 import { execFileSync } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ function readRepo(): Repo {
   const files: RepoFile[] = [];
   for (const path of listPaths()) {
     const status = lstatSync(join(root, path), { throwIfNoEntry: false });
-    // A file removed but not yet committed is still listed.
+    // git still lists a deleted file until the deletion is staged.
     if (status === undefined || !status.isFile()) continue;
     sizes.set(path, status.size);
     if (isGenerated(path)) continue;
@@ -31,7 +31,7 @@ function readRepo(): Repo {
   return { files, sizes };
 }
 
-/** What git knows or is about to; in a copy without git, everything that is not made by a build. */
+/** Lists the tracked and untracked files that git does not ignore. Without git, lists everything but build output. */
 function listPaths(): string[] {
   try {
     const listed = execFileSync("git", ["ls-files", "-co", "--exclude-standard", "-z"], {

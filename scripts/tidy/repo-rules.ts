@@ -1,11 +1,11 @@
-/** Rules about the repository as a whole: packages, documents, promises. */
+/** Rules about the repository as a whole: manifests, links in the docs, and the tests behind each guarantee. */
 import { posix } from "node:path";
 import { anchorsOf } from "./anchors.ts";
 import { type Finding, matchingLines, type Repo, type RepoFile, type Rule } from "./rule.ts";
 
 const GUARANTEES = "docs/internals/guarantee-tests.md";
 
-/** Every promise names a test that is there. */
+/** Every guarantee names at least one test, and every named test exists. */
 const promisesHaveTests: Rule = {
   name: "promise-without-test",
   check: (repo) => {
@@ -33,7 +33,7 @@ const promisesHaveTests: Rule = {
   },
 };
 
-/** Relative links of the documents lead somewhere, and to a heading that is there. */
+/** Every relative link in a Markdown file points to an existing file and heading. */
 const deadLinks: Rule = {
   name: "dead-link",
   check: (repo) => {
@@ -99,7 +99,7 @@ const sameShape: Rule = {
   },
 };
 
-/** A dependency that ships has a record of why it was taken. */
+/** Every runtime dependency has an architecture decision record that names it. */
 const dependencyHasRecord: Rule = {
   name: "dependency-without-record",
   check: (repo) => {

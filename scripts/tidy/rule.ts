@@ -1,4 +1,4 @@
-/** What a rule of the repository sees, and what it answers. */
+/** The interface of a repository rule: its input and its findings. */
 
 /** One text file of the repository. */
 export interface RepoFile {
@@ -7,15 +7,15 @@ export interface RepoFile {
   readonly text: string;
 }
 
-/** The repository as values, so that every rule can be tested on a made-up one. */
+/** The repository's contents in memory, so that every rule can be tested on a fake repository. */
 export interface Repo {
-  /** Text files that are tracked or about to be, generated ones left out. */
+  /** The text files, except generated ones. */
   readonly files: readonly RepoFile[];
   /** Every path, binary and generated files included, with its length in bytes. */
   readonly sizes: ReadonlyMap<string, number>;
 }
 
-/** What is wrong, and where. */
+/** One violation of a rule. */
 export interface Finding {
   readonly path: string;
   /** 1-based; 0 when the whole file is meant. */
@@ -29,7 +29,7 @@ export interface Rule {
   check(repo: Repo): Finding[];
 }
 
-/** Findings of every rule over `repo`, each with the name of its rule. */
+/** Runs `rules` over `repo`, and returns the findings with the name of their rule. */
 export function judge(repo: Repo, rules: readonly Rule[]): (Finding & { readonly rule: string })[] {
   return rules.flatMap((rule) =>
     rule.check(repo).map((finding) => ({ ...finding, rule: rule.name })),

@@ -1,4 +1,4 @@
-/** Rules that look at lines of text. */
+/** Rules that check the text of each file. */
 import { type Finding, matchingLines, type Repo, type RepoFile, type Rule } from "./rule.ts";
 
 const LINE_COLUMNS_MAX = 120;
@@ -6,8 +6,8 @@ const BINARY_BYTES_MAX = 65_536;
 const TEXT_BYTES_MAX = 524_288;
 
 /**
- * Biome keeps code within 100 columns but breaks neither comments nor texts. Comments must be broken by
- * hand; a text may have to stand in one piece, so what is between quotes does not count.
+ * Biome wraps code at 100 columns but does not wrap comments, so this rule limits them. String literals do not count,
+ * because some must stay in one piece.
  */
 const longLines: Rule = {
   name: "long-line",
@@ -122,7 +122,7 @@ const fileHeaders: Rule = {
 
 export const TEXT_RULES: readonly Rule[] = [fileHeaders, longLines, ...bans, bigFiles];
 
-/** The rules themselves and their tests have to write down what they forbid. */
+/** Excludes the rules and their tests, which have to spell out the forbidden patterns. */
 function anywhere(file: RepoFile): boolean {
   return !file.path.startsWith("scripts/tidy/") && file.path !== "package-lock.json";
 }

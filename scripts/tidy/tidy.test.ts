@@ -1,3 +1,4 @@
+/** Proves that every repository rule can fail, and that none fails on a clean repository. */
 import { describe, expect, test } from "vitest";
 import { REPO_RULES } from "./repo-rules.ts";
 import { judge, type Repo, type Rule } from "./rule.ts";
@@ -7,7 +8,7 @@ const RULES: readonly Rule[] = [...TEXT_RULES, ...REPO_RULES];
 
 const MANIFEST = { license: "MIT", type: "module", version: "0.1.0" };
 
-/** A repository that no rule complains about. */
+/** A repository that violates no rule. */
 const CLEAN: Readonly<Record<string, string>> = {
   "package.json": JSON.stringify(MANIFEST),
   "docs/internals/guarantee-tests.md":
@@ -32,7 +33,7 @@ function rulesBroken(files: Readonly<Record<string, string>>): string[] {
   return [...new Set(judge(repoOf(files), RULES).map((finding) => finding.rule))];
 }
 
-/** One bad repository for each rule: what is added to the clean one. */
+/** For each rule, the files that make the clean repository violate it. */
 const BAD: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "file-header": { "scripts/a.mjs": "const a = 1;\n" },
   "long-line": { "scripts/a.ts": `// ${"long ".repeat(30)}.\n` },
