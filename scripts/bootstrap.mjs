@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isStarterGone } from "./starter.mjs";
+import { hasNpmExited } from "./starter.mjs";
 
 /** The folder of the root package.json. */
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -108,25 +108,25 @@ export function run(command, args) {
       if (process.stdin.isTTY !== true) child.kill("SIGINT");
     };
     const onTerminate = () => child.kill("SIGTERM");
-    const look = setInterval(() => {
-      if (isStarterGone()) onTerminate();
+    const parentWatch = setInterval(() => {
+      if (hasNpmExited()) onTerminate();
     }, 1_000);
     process.on("SIGINT", onInterrupt);
     process.on("SIGTERM", onTerminate);
     process.on("SIGHUP", onTerminate);
-    const forget = () => {
-      clearInterval(look);
+    const cleanUp = () => {
+      clearInterval(parentWatch);
       process.off("SIGINT", onInterrupt);
       process.off("SIGTERM", onTerminate);
       process.off("SIGHUP", onTerminate);
     };
     child.once("error", (error) => {
-      forget();
+      cleanUp();
       reject(error);
     });
     child.once("exit", (code, signal) => {
-      forget();
-      if (isStarterGone()) process.exit(1);
+      cleanUp();
+      if (hasNpmExited()) process.exit(1);
       resolve(code ?? (signal === "SIGINT" ? 130 : 1));
     });
   });

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { isInstalled } from "./bootstrap.mjs";
 
-describe("whether to install", () => {
+describe("isInstalled", () => {
   let root = "";
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), "kqueuey-bootstrap-"));
@@ -20,19 +20,19 @@ describe("whether to install", () => {
   }
   const ws = { "node_modules/ws": { version: "8.23.0" } };
 
-  test("nothing was installed", () => {
+  test("an empty node_modules is not installed", () => {
     write("package-lock.json", ws);
     expect(isInstalled(root)).toBe(false);
   });
 
-  test("everything is there, but for what belongs to other platforms", () => {
+  test("missing packages for other platforms do not require an installation", () => {
     const other = { "node_modules/other-platform": { version: "1.0.0", optional: true } };
     write("package-lock.json", { "": { name: "root" }, ...ws, ...other });
     write("node_modules/.package-lock.json", ws);
     expect(isInstalled(root)).toBe(true);
   });
 
-  test("a version changed since", () => {
+  test("a changed version in the lock file requires an installation", () => {
     write("package-lock.json", { "node_modules/ws": { version: "8.24.0" } });
     write("node_modules/.package-lock.json", ws);
     expect(isInstalled(root)).toBe(false);
@@ -40,7 +40,7 @@ describe("whether to install", () => {
 });
 
 test.runIf(process.platform === "linux")(
-  "what runs before the program is there ends with npm, though the shell between them stays",
+  "a running build step stops when npm is killed, although the shell between them survives",
   async () => {
     const bootstrap = new URL("bootstrap.mjs", import.meta.url).href;
     const step = "console.log('building'); setInterval(() => {}, 1000)";

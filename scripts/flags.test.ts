@@ -18,19 +18,24 @@ const PROGRAMS = [
 
 /** Runs a tool and returns its exit code, standard output and standard error. */
 function run(program: string, ...args: readonly string[]): Promise<[unknown, string, string]> {
-  const how = ["--conditions=dev", "--import", "tsx", join(ROOT, program), ...args];
+  const nodeArgs = ["--conditions=dev", "--import", "tsx", join(ROOT, program), ...args];
   return new Promise((resolve) => {
-    execFile(process.execPath, how, (error, out, err) => resolve([error?.code ?? 0, out, err]));
+    execFile(process.execPath, nodeArgs, (error, out, err) =>
+      resolve([error?.code ?? 0, out, err]),
+    );
   });
 }
 
-test.each(PROGRAMS)("%s says what there is, and what is wrong", async (program) => {
-  const [[well, help], [wrong, , complaint]] = await Promise.all([
-    run(program, "--help"),
-    run(program, "--nonsense", "7"),
-  ]);
-  expect(well).toBe(0);
-  expect(help).toMatch(/^ {2}(npm run|node scripts|--\w+ \w+ )/m);
-  expect(wrong).toBe(2);
-  expect(complaint.trim()).toMatch(/^.*--nonsense.*\n?.*--help says what there is\.$/);
-});
+test.each(PROGRAMS)(
+  "%s prints help, and rejects an unknown flag with status 2",
+  async (program) => {
+    const [[helpStatus, help], [errorStatus, , error]] = await Promise.all([
+      run(program, "--help"),
+      run(program, "--nonsense", "7"),
+    ]);
+    expect(helpStatus).toBe(0);
+    expect(help).toMatch(/^ {2}(npm run|node scripts|--\w+ \w+ )/m);
+    expect(errorStatus).toBe(2);
+    expect(error.trim()).toMatch(/^.*--nonsense.*\n?.*Use --help to list the flags\.$/);
+  },
+);

@@ -22,11 +22,11 @@ export function readFlags<T extends ParseArgsConfig>(
 export function wholeFlag(name: string, text: string, min = 0): number {
   const value = Number(text);
   if (text.trim() !== "" && Number.isSafeInteger(value) && value >= min) return value;
-  return refuseFlags(`--${name} takes a whole number from ${min} on, not "${text}"`);
+  return refuseFlags(`--${name} must be an integer of at least ${min}, not "${text}"`);
 }
 
 /** Prints a usage error and exits with status 2. */
-export function refuseFlags(what: string): never {
-  console.error(`${what.replace(/\.?$/, ".")} --help says what there is.`);
+export function refuseFlags(problem: string): never {
+  console.error(`${problem.replace(/\.?$/, ".")} Use --help to list the flags.`);
   return process.exit(2);
 }

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** One forbidden import for each kind of rule: the file, what it imports, and the rule that must report it. */
-const WRONG: readonly (readonly [string, string, string])[] = [
+const VIOLATIONS: readonly (readonly [string, string, string])[] = [
   ["packages/raft/src/a.ts", "node:fs", "pure-imports-nothing-impure"],
   ["packages/raft/src/b.ts", "../../queue/src/index.ts", "raft-and-queue-are-strangers"],
   ["packages/queue/src/a.ts", "../../storage/src/index.ts", "queue-imports-only-what-is-below"],
@@ -36,7 +36,7 @@ describe("the layer rules", () => {
     for (const name of ["raft", "queue", "storage", "server"]) {
       write(`packages/${name}/src/index.ts`, "export const thing = 1;\n");
     }
-    for (const [file, imported] of WRONG) {
+    for (const [file, imported] of VIOLATIONS) {
       write(file, `import * as thing from "${imported}";\nexport default thing;\n`);
     }
     output = cruise();
@@ -60,7 +60,7 @@ describe("the layer rules", () => {
     }
   }
 
-  test.each(WRONG)("%s may not import %s: %s", (file, _imported, rule) => {
+  test.each(VIOLATIONS)("%s may not import %s: %s", (file, _imported, rule) => {
     const found = output.split("\n").filter((line) => line.includes(` ${rule}: ${file} `));
     expect(found, output).toHaveLength(1);
   });

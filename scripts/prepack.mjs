@@ -1,3 +1,5 @@
 /** Stops a plain `npm pack` of a workspace folder, because that tarball would work only inside this repository. */
-console.error("This package is packed by `npm run pack` in the repository's root: see release/.");
+console.error(
+  "Run `npm run pack` in the repository root instead. It writes the tarballs to release/.",
+);
 process.exitCode = 1;

@@ -2,6 +2,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 
-test("a property that names no seed is given the same cases each time", () => {
+test("a property without its own seed gets the same cases every time", () => {
   expect(fc.sample(fc.integer(), 20)).toEqual(fc.sample(fc.integer(), 20));
 });

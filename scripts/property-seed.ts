@@ -7,6 +7,6 @@ import fc from "fast-check";
 
 const given = process.env["PROPERTY_SEED"] ?? "1";
 if (!/^\d{1,9}$/.test(given)) {
-  throw new RangeError(`PROPERTY_SEED is a whole number of up to nine digits, not "${given}"`);
+  throw new RangeError(`PROPERTY_SEED must be an integer of up to nine digits, not "${given}"`);
 }
 fc.configureGlobal({ seed: Number(given) });

@@ -15,7 +15,7 @@ for (let pid = process.pid; !parents.has(pid) && isUnderNpm(pid); pid = parents.
 }
 
 /** Whether npm, or a process between npm and this script, has exited. Its children then have a new parent. */
-export function isStarterGone() {
+export function hasNpmExited() {
   return [...parents].some(([pid, parent]) => parentOf(pid) !== parent);
 }
 

@@ -14,14 +14,14 @@ const good = {
   tests: [ran("adds"), ran("takes away")],
 };
 
-describe("what a test report counts as", () => {
+describe("test reports", () => {
   let folder = "";
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "kqueuey-report-"));
   });
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-  test("tests are counted one by one", () => {
+  test("passed, failed and skipped tests are counted individually", () => {
     const tests = [ran("adds"), ran("divides", "failed", "by zero"), ran("waits", "pending")];
     const bad = { ...good, status: "failed", tests };
     expect(countFiles([good, bad], ["unit"])).toEqual({
@@ -38,7 +38,7 @@ describe("what a test report counts as", () => {
     expect(countFiles([good, broken], ["unit"]).failed).toBe(1);
   });
 
-  test("a kind of test of which none ran is a failure", () => {
+  test("a project that ran no test is a failure", () => {
     expect(countFiles([good], ["unit", "property"])).toMatchObject({
       passed: 2,
       failed: 1,
@@ -46,14 +46,14 @@ describe("what a test report counts as", () => {
     });
   });
 
-  test("a missing report is a failure, and so is one that is cut off", () => {
+  test("a missing or truncated report is a failure", () => {
     expect(readReport(join(folder, "none.json"), ["unit"]).failed).toBe(1);
     const path = join(folder, "cut.json");
     writeFileSync(path, '{"testResults": [');
     expect(readReport(path, ["unit"]).failed).toBe(1);
   });
 
-  test("a whole report is read", () => {
+  test("a valid report yields the counts and the first line of each error", () => {
     const path = join(folder, "whole.json");
     const failureMessages = ["Error: by zero\n  at a.test.ts:3"];
     const assertionResults = [
@@ -68,7 +68,7 @@ describe("what a test report counts as", () => {
     });
   });
 
-  test("the kind of a file is told by its name", () => {
+  test("the project of a file is derived from its path", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
     expect(kindOf("/r/test/system/cluster/kill.test.ts")).toBe("system");

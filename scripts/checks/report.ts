@@ -89,12 +89,12 @@ function parseReport(value: unknown): ReportedFile[] {
 function firstLine(messages: unknown): string {
   const [first = ""] = Array.isArray(messages) ? String(messages[0] ?? "").split("\n") : [];
   // Vitest reports this placeholder for a test that timed out.
-  return first === "Error: STACK_TRACE_ERROR" ? "it did not end in time" : first;
+  return first === "Error: STACK_TRACE_ERROR" ? "the test timed out" : first;
 }
 
 function list(value: unknown, key: string): unknown[] {
   const found = field(value, key);
-  if (!Array.isArray(found)) throw new Error(`${key} is no list`);
+  if (!Array.isArray(found)) throw new Error(`${key} is not an array`);
   return found;
 }
 
@@ -104,6 +104,7 @@ function text(value: unknown, key: string): string {
 }
 
 function field(value: unknown, key: string): unknown {
-  if (typeof value !== "object" || value === null) throw new Error(`no object holds ${key}`);
+  if (typeof value !== "object" || value === null)
+    throw new Error(`expected an object with the field ${key}`);
   return Object.entries(value).find(([name]) => name === key)?.[1];
 }

@@ -69,7 +69,7 @@ const importedBuiltins: Plugin = {
 
 const SCHEMA_LIBRARY = "@bufbuild/protobuf/codegenv2";
 /** Marks this plugin's own resolve call, so that the plugin does not intercept it again. */
-const ASKED = "schemas-on-demand";
+const OWN_RESOLVE = "schemas-on-demand";
 
 /** Replaces the protobuf schema loader with the lazy one in schemas.mjs. */
 const schemasOnDemand: Plugin = {
@@ -78,10 +78,10 @@ const schemasOnDemand: Plugin = {
     onResolve(
       { filter: new RegExp(`^${SCHEMA_LIBRARY}$`) },
       ({ path, kind, pluginData, resolveDir }) => {
-        if (pluginData === ASKED) return null;
+        if (pluginData === OWN_RESOLVE) return null;
         if (kind === "import-statement") return { path: join(import.meta.dirname, "schemas.mjs") };
         // Resolve it as an ES module, as every other importer does, so that the bundle contains only one copy.
-        return resolve(path, { kind: "import-statement", pluginData: ASKED, resolveDir });
+        return resolve(path, { kind: "import-statement", pluginData: OWN_RESOLVE, resolveDir });
       },
     );
   },

@@ -8,12 +8,20 @@ import { ROOT } from "../bootstrap.mjs";
 export type Manifest = Readonly<Record<string, unknown>>;
 
 /** Fields that refer to the workspace, and are therefore not published. */
-const OURS = ["private", "exports", "bin", "files", "scripts", "dependencies", "devDependencies"];
+const WORKSPACE_FIELDS = [
+  "private",
+  "exports",
+  "bin",
+  "files",
+  "scripts",
+  "dependencies",
+  "devDependencies",
+];
 
 /** Returns the published manifest of the workspace in `folder`. `fields` describe the package's files. */
 export function publicManifest(folder: string, fields: Manifest): Manifest {
   const own = readManifest(folder);
-  const kept = Object.entries(own).filter(([name]) => !OURS.includes(name));
+  const kept = Object.entries(own).filter(([name]) => !WORKSPACE_FIELDS.includes(name));
   const address = repositoryAddress();
   const repository =
     address === undefined ? {} : { repository: { type: "git", url: address, directory: folder } };

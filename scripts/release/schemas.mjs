@@ -4,13 +4,13 @@
  */
 const library = () => require("@bufbuild/protobuf/codegenv2");
 
-export const fileDesc = (text, imports) => later(() => library().fileDesc(text, imports));
-export const messageDesc = (file, ...path) => later(() => library().messageDesc(file, ...path));
-export const enumDesc = (file, ...path) => later(() => library().enumDesc(file, ...path));
-export const serviceDesc = (file, ...path) => later(() => library().serviceDesc(file, ...path));
+export const fileDesc = (text, imports) => lazy(() => library().fileDesc(text, imports));
+export const messageDesc = (file, ...path) => lazy(() => library().messageDesc(file, ...path));
+export const enumDesc = (file, ...path) => lazy(() => library().enumDesc(file, ...path));
+export const serviceDesc = (file, ...path) => lazy(() => library().serviceDesc(file, ...path));
 
 /** Returns a proxy for the result of `read`, which is called on first access. */
-function later(read) {
+function lazy(read) {
   let value;
   const known = () => {
     value ??= read();

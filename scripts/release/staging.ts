@@ -19,7 +19,7 @@ const PAGES = ["guides", "api/client.md", "api/errors.md"];
 
 /** Stages `@kqueuey/client` for both `import` and `require`, with types for each. */
 export async function stageClient(folder: string): Promise<void> {
-  const dist = begin(folder, "dist");
+  const dist = resetFolder(folder, "dist");
   const entries = { index: `${CLIENT}/dist/index`, testing: `${CLIENT}/dist/testing/index` };
   const code = Object.entries(entries).map(([name, path]) => [name, `${path}.js`]);
   const metafile = await joinLibrary(Object.fromEntries(code), dist);
@@ -33,10 +33,10 @@ export async function stageClient(folder: string): Promise<void> {
   for (const page of PAGES) {
     cpSync(join(ROOT, "docs", page), join(folder, "docs", page), { recursive: true });
   }
-  finish(folder, CLIENT, {
+  writeMetadata(folder, CLIENT, {
     exports: {
-      ".": doorTo("index"),
-      "./testing": doorTo("testing"),
+      ".": exportConditions("index"),
+      "./testing": exportConditions("testing"),
       "./package.json": "./package.json",
     },
     // For tools that ignore `exports`, such as TypeScript with `moduleResolution: node`.
@@ -50,11 +50,11 @@ export async function stageClient(folder: string): Promise<void> {
 
 /** Stages `kqueuey`: the CLI, which includes the server. */
 export function stageCommand(folder: string): void {
-  begin(folder, "bin");
+  resetFolder(folder, "bin");
   for (const part of ["bin", "bundle"]) {
     cpSync(join(ROOT, COMMAND, part), join(folder, part), { recursive: true });
   }
-  finish(folder, COMMAND, {
+  writeMetadata(folder, COMMAND, {
     name: "kqueuey",
     bin: { kqueuey: "bin/kqueuey.js" },
     files: ["bin", "bundle"],
@@ -66,7 +66,7 @@ export function stageCommand(folder: string): void {
  * even for `require`, so a program that uses both forms has one client and one `KQueueyError` class. The CommonJS file
  * is for loaders that cannot, such as Jest.
  */
-function doorTo(name: string): Manifest {
+function exportConditions(name: string): Manifest {
   const modern = { types: `./dist/${name}.d.ts`, default: `./dist/${name}.js` };
   return {
     "module-sync": modern,
@@ -76,14 +76,14 @@ function doorTo(name: string): Manifest {
   };
 }
 
-function begin(folder: string, part: string): string {
+function resetFolder(folder: string, part: string): string {
   rmSync(folder, { recursive: true, force: true });
   const path = join(folder, part);
   mkdirSync(path, { recursive: true });
   return path;
 }
 
-function finish(folder: string, source: string, fields: Manifest): void {
+function writeMetadata(folder: string, source: string, fields: Manifest): void {
   cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
   const readme = readFileSync(join(ROOT, source, "README.md"), "utf8");
   writeFileSync(join(folder, "README.md"), readme.replaceAll("](../../docs/", "](docs/"));

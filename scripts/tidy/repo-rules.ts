@@ -6,8 +6,8 @@ import { type Finding, matchingLines, type Repo, type RepoFile, type Rule } from
 const GUARANTEES = "docs/internals/guarantee-tests.md";
 
 /** Every guarantee names at least one test, and every named test exists. */
-const promisesHaveTests: Rule = {
-  name: "promise-without-test",
+const guaranteesHaveTests: Rule = {
+  name: "guarantee-without-test",
   check: (repo) => {
     const page = repo.files.find((file) => file.path === GUARANTEES);
     if (page === undefined) return [{ path: GUARANTEES, line: 0, message: "the page is missing" }];
@@ -15,14 +15,14 @@ const promisesHaveTests: Rule = {
     const lines = page.text.split("\n");
     const heads = matchingLines(page, /^## \d+\. /);
     if (heads.length === 0) {
-      findings.push({ path: page.path, line: 0, message: "it makes no promise (## 1. …)" });
+      findings.push({ path: page.path, line: 0, message: "the page lists no guarantee (## 1. …)" });
     }
     heads.forEach((head, index) => {
       const end = heads[index + 1] ?? lines.length + 1;
       const section = lines.slice(head - 1, end - 1).join("\n");
       const named = [...section.matchAll(/`([^`\s]+\.test\.ts)`/g)].map((match) => match[1] ?? "");
       if (named.length === 0) {
-        findings.push({ path: page.path, line: head, message: "names no test that holds it" });
+        findings.push({ path: page.path, line: head, message: "this guarantee names no test" });
       }
       for (const path of named) {
         if (repo.sizes.has(path)) continue;
@@ -55,7 +55,7 @@ const deadLinks: Rule = {
             .map((target) => ({
               path: file.path,
               line: index + 1,
-              message: `${target} is not there`,
+              message: `the link target ${target} does not exist`,
             })),
         ),
       );
@@ -81,20 +81,22 @@ interface Manifest {
   readonly value: Readonly<Record<string, unknown>>;
 }
 
-const sameShape: Rule = {
+const consistentManifests: Rule = {
   name: "package-shape",
   check: (repo) => {
     const all = manifests(repo);
     const root = all.find(({ file }) => file.path === "package.json");
     return all.flatMap(({ file, value }) => {
-      const wrong: string[] = [];
-      if (value["license"] !== "MIT") wrong.push("license is MIT");
-      if (value["type"] !== "module") wrong.push("type is module");
-      if (value["version"] !== root?.value["version"]) wrong.push("all packages share one version");
+      const problems: string[] = [];
+      if (value["license"] !== "MIT") problems.push("the license must be MIT");
+      if (value["type"] !== "module") problems.push("the type must be module");
+      if (value["version"] !== root?.value["version"])
+        problems.push("the version must equal that of the root package");
       for (const [name, version] of dependenciesOf(value)) {
-        if (!/^\d+\.\d+\.\d+$/.test(version)) wrong.push(`${name} is pinned exactly`);
+        if (!/^\d+\.\d+\.\d+$/.test(version))
+          problems.push(`${name} must be pinned to an exact version`);
       }
-      return wrong.map((message) => ({ path: file.path, line: 0, message }));
+      return problems.map((message) => ({ path: file.path, line: 0, message }));
     });
   },
 };
@@ -116,16 +118,16 @@ const dependencyHasRecord: Rule = {
           .map((name) => ({
             path: file.path,
             line: 0,
-            message: `no page of docs/adr says why \`${name}\` was taken`,
+            message: `no record in docs/adr explains the dependency \`${name}\``,
           })),
       );
   },
 };
 
 export const REPO_RULES: readonly Rule[] = [
-  promisesHaveTests,
+  guaranteesHaveTests,
   deadLinks,
-  sameShape,
+  consistentManifests,
   dependencyHasRecord,
 ];
 

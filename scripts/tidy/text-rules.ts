@@ -34,44 +34,44 @@ const BANS: readonly Ban[] = [
     name: "reminder-without-issue",
     where: anywhere,
     pattern: /\b(TODO|FIXME|XXX|HACK)\b(?!\s*\(?#\d+)/,
-    instead: "a reminder names its issue, as in (#12), or is not needed",
+    instead: "a reminder must name its issue, as in (#12)",
   },
   {
     name: "silenced-compiler",
     where: isCode,
     pattern: /@ts-(ignore|nocheck|expect-error)|\bas any\b|\bas unknown as\b/,
-    instead: "say what the type is, or decode the value",
+    instead: "declare the correct type, or validate the value",
   },
   {
     name: "silenced-linter",
     where: isCode,
     pattern: /(es|ox)lint-disable|biome-ignore-all/,
-    instead: "follow the rule; one line that cannot: biome-ignore with its reason",
+    instead: "follow the rule, or use biome-ignore with a reason on the one line that cannot",
   },
   {
     name: "focused-or-skipped-test",
     where: (file) => file.path.endsWith(".test.ts") && anywhere(file),
     pattern: /\b(describe|test|it)\.(only|skip|todo|skipIf|fails)\b/,
-    instead: "every test runs, always",
+    instead: "do not focus or disable tests",
   },
   {
     name: "sleep-in-pure-test",
     where: (file) =>
       /^packages\/(base|contract|raft|queue|storage|replica|sim)\/.*\.test\.ts$/.test(file.path),
     pattern: /\bsetTimeout\s*\(|\bsleep\s*\(/,
-    instead: "tests of rings 1 and 2 have virtual time: tick it",
+    instead: "deterministic packages have virtual time: advance it instead of sleeping",
   },
   {
-    name: "someones-machine",
+    name: "machine-path",
     where: anywhere,
     pattern: /(^|[\s"'`(=:])\/(home|root|Users|work)\/[A-Za-z]/,
-    instead: "no paths of one machine",
+    instead: "do not commit paths of one machine",
   },
   {
     name: "private-registry",
     where: (file) => anywhere(file) || file.path === "package-lock.json",
     pattern: /https?:\/\/[^\s"']*(registry|artifactory|nexus|verdaccio)/,
-    instead: "which registry is used is the reader's own setting",
+    instead: "do not commit a registry's URL; it is each user's own setting",
   },
   {
     name: "trailing-space",
@@ -83,7 +83,7 @@ const BANS: readonly Ban[] = [
     name: "vague-file-name",
     where: (file) => /(^|\/)(utils?|helpers?|misc|common)(\/|\.ts$)/.test(file.path),
     pattern: /^/,
-    instead: "name the file for the one noun that it owns",
+    instead: "name the file after its subject",
   },
 ];
 
@@ -92,8 +92,8 @@ const bans: readonly Rule[] = BANS.map((ban) => ({
   check: (repo) =>
     repo.files.filter(ban.where).flatMap((file) => {
       const lines = matchingLines(file, ban.pattern);
-      const told = ban.name === "vague-file-name" ? [0] : lines;
-      return told.map((line) => found(file, line, ban.instead));
+      const reported = ban.name === "vague-file-name" ? [0] : lines;
+      return reported.map((line) => found(file, line, ban.instead));
     }),
 }));
 

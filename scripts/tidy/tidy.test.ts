@@ -42,12 +42,14 @@ const BAD: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "silenced-linter": { "scripts/a.ts": "// oxlint-disable-next-line\n" },
   "focused-or-skipped-test": { "scripts/a.test.ts": 'test.only("a", () => {});\n' },
   "sleep-in-pure-test": { "packages/raft/src/a.test.ts": "setTimeout(done, 10);\n" },
-  "someones-machine": { "README.md": "See /home/ann/notes.\n" },
+  "machine-path": { "README.md": "See /home/ann/notes.\n" },
   "private-registry": { "package-lock.json": '"resolved": "https://registry.example/a.tgz"\n' },
   "trailing-space": { "scripts/a.ts": "const a = 1; \n" },
   "vague-file-name": { "packages/raft/src/utils.ts": "const a = 1;\n" },
   "big-file": { "docs/picture.md": "x".repeat(600_000) },
-  "promise-without-test": { "docs/internals/guarantee-tests.md": "## 1. Kept\n\nHeld by hope.\n" },
+  "guarantee-without-test": {
+    "docs/internals/guarantee-tests.md": "## 1. Kept\n\nHeld by hope.\n",
+  },
   "dead-link": { "README.md": "See [this](docs/nowhere.md).\n" },
   "package-shape": { "bench/package.json": JSON.stringify({ ...MANIFEST, license: "GPL" }) },
   "dependency-without-record": {
@@ -56,29 +58,32 @@ const BAD: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 };
 
 describe("repository rules", () => {
-  test("a clean repository breaks none", () => {
+  test("a clean repository has no findings", () => {
     expect(judge(repoOf({}), RULES)).toEqual([]);
   });
 
-  test.each(RULES.map((rule) => rule.name))("%s can fail, and alone", (name) => {
-    const bad = BAD[name];
-    if (bad === undefined) throw new Error(`BAD has no example for the rule ${name}`);
-    expect(rulesBroken(bad)).toEqual([name]);
-  });
+  test.each(RULES.map((rule) => rule.name))(
+    "%s fails on its example, and no other rule does",
+    (name) => {
+      const bad = BAD[name];
+      if (bad === undefined) throw new Error(`BAD has no example for the rule ${name}`);
+      expect(rulesBroken(bad)).toEqual([name]);
+    },
+  );
 
-  test("a promise that names a file which is not there is caught", () => {
+  test("a guarantee that names a missing test file is reported", () => {
     const page = "## 1. Kept\n\nHeld by `test/system/gone.test.ts`.\n";
     expect(judge(repoOf({ "docs/internals/guarantee-tests.md": page }), RULES)).toEqual([
       {
         path: "docs/internals/guarantee-tests.md",
         line: 1,
         message: "test/system/gone.test.ts does not exist",
-        rule: "promise-without-test",
+        rule: "guarantee-without-test",
       },
     ]);
   });
 
-  test("a link to a heading that is not there is caught, however often the heading was named", () => {
+  test("a link to a missing heading is reported, and repeated headings get numbered anchors", () => {
     const page = "## Who? Me\n\n```sh\n## No heading\n```\n\n## `Who` me\n";
     const link = (anchor: string) => `See [it](docs/page.md#${anchor}).\n`;
     const broken = (anchor: string) =>
@@ -88,7 +93,7 @@ describe("repository rules", () => {
     expect(broken("no-heading")).toEqual(["dead-link"]);
   });
 
-  test("what only looks alike passes", () => {
+  test("text that only resembles a violation passes", () => {
     expect(
       rulesBroken({
         "scripts/a.ts": "// TODO(#12): after the release\nconst skipped = test;\n",
