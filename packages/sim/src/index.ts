@@ -1,6 +1,7 @@
 /**
- * The whole cluster in one process under virtual time, with a network and disks that misbehave. A program
- * (`main.ts`); what it exports are its judges of recorded histories, which judge real clusters too.
+ * The deterministic simulator: a whole cluster in one process under virtual time, with a faulty network and faulty
+ * disks. It runs as a program (`main.ts`). This entry point exports only the history checkers, which the system tests
+ * also apply to real clusters.
  */
 export { judgeHistory } from "./checkers/judge-history.ts";
 export type {

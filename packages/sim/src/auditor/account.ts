@@ -1,90 +1,95 @@
-/** What the auditor keeps of a queue and of each message, for as long as the run lasts. */
+/**
+ * The auditor's model of queues, messages and grants. Records are kept for the whole run, even after a message is gone.
+ */
 import { Heap } from "@kqueuey/base";
 import type { FairnessCounts, MessageId } from "../history/event.ts";
 import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./entry-reader.ts";
 import { Groups } from "./groups.ts";
 
-/** Where a message is; "gone" for good. */
+/** The state of a message in its queue. "gone" is final. */
 export type Place = "ready" | "delayed" | "leased" | "gone";
 
-/** How a message left its queue. */
+/** The reason why a message left its queue. */
 export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lettered" | "moved";
 
-/** How a lease ended. */
+/** The reason why a lease ended. */
 export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
 
 /** One grant of one message. */
 export interface Grant {
   readonly message: Message;
   readonly token: number;
-  /** Index of the entry that made it. */
+  /** Index of the log entry that made the grant. */
   readonly index: number;
   readonly receiveCount: number;
-  /** Why work on the message had failed last; "": nothing was known. */
+  /** The last processing error reported for the message, or "" if there was none. */
   readonly failure: string;
   /** Cluster time. */
   readonly grantedAt: number;
-  /** Cluster time before which the message was not to be granted, as things stood then. */
+  /** Cluster time before which the message was not allowed to be granted, as of this grant. */
   readonly notBefore: number;
-  /** As granted, and every later one that an extension gave. */
+  /** The original deadline, followed by the deadline of each extension. */
   readonly deadlines: number[];
-  /** Cluster time of its end, once it is over. */
+  /** Cluster time at which the lease ended; undefined while it is active. */
   endedAt: number | undefined;
   end: LeaseEnd | undefined;
 }
 
+/** One stay of a message in one queue. A message that moves gets a new record with the same id. */
 export interface Message {
   readonly id: MessageId;
   readonly body: string;
   readonly queue: Queue;
   readonly sequence: number;
-  /** Where its body is in the log. */
+  /** Log position of the body: the entry index, followed by the offset in that entry and the length. */
   readonly entry: number;
   readonly offset: number;
   readonly bytes: number;
-  /** "": it has none. */
+  /** The message group, or "" if it has none. */
   readonly group: string;
-  /** Cluster time at which it came to this queue, and left it. */
+  /** Cluster times at which the message entered and left this queue. */
   readonly cameAtMs: number;
   leftAtMs: number;
-  /** Second of cluster time in which its first queue took it in. */
+  /** The second of cluster time from which retention is counted. */
   readonly enqueuedSecond: number;
-  /** The queue that it came from as a dead letter; 0: none, or a task moved it here. */
+  /** The source queue of a dead letter. 0 if the message is not a dead letter or a move task brought it here. */
   readonly source: number;
-  /** Receives in the queues before this one. */
+  /** The receive count that the message had accumulated in earlier queues. */
   readonly countOnArrival: number;
-  /** Why work on it failed last; "": nothing is known. */
+  /** The last processing error reported for the message, or "" if there was none. */
   failure: string;
   /** Cluster time before which it must not be granted for the first time. */
   delayedUntil: number;
   place: Place;
-  /** While delayed or leased: when that ends. */
+  /** Cluster time at which the current delay or lease expires. */
   visibleAt: number;
-  /** Of the last grant; 0: none that counts. */
+  /** Fencing token of the latest grant, or 0 if no grant is valid. */
   token: number;
   count: number;
   grant: Grant | undefined;
-  /** An attempt was given its lease again: nobody can say any more that it never arrived. */
+  /** A retried FIFO receive attempt was given this lease again, so it can no longer be undone as undelivered. */
   isShownAgain: boolean;
   fate: Fate | undefined;
-  /** Index of the entry in which it left. */
+  /** Index of the log entry that removed the message from the queue. */
   leftAt: number;
 }
 
+/** The number of messages of a queue in each state. */
 export interface QueueCounters {
   available: number;
   inFlight: number;
   delayed: number;
 }
 
+/** The queue attributes that the model tracks. */
 export interface Attributes {
   readonly numbers: ReadonlyMap<string, number>;
   readonly deadLetter: DeadLetterPolicy | undefined;
-  /** Of a standard queue that was told. */
+  /** Set only on a standard queue with explicit fairness settings. */
   readonly fairness: FairnessSettings | undefined;
 }
 
-/** What a reader would have been told after some entry. */
+/** What a read of the queue would have returned after the entry at `index`. */
 export interface ReadableState {
   readonly index: number;
   readonly counters: QueueCounters & FairnessCounts;
@@ -93,20 +98,20 @@ export interface ReadableState {
 
 const bySequence = (a: Message, b: Message): boolean => a.sequence < b.sequence;
 
-/** A receive under the name of an attempt, and what it was given. */
+/** A FIFO receive that carried an attempt id, and the grants that it was given. */
 export interface Attempt {
   readonly atMs: number;
-  /** Of its leases. */
+  /** The deadline of its leases. */
   readonly deadline: number;
   readonly leaseMs: number;
   readonly grants: readonly Grant[];
 }
 
-/** What a FIFO queue has besides its messages. */
+/** The additional state of a FIFO queue: message groups, deduplication ids and receive attempts. */
 export class Fifo {
   readonly scope: DeduplicationScope;
   readonly groups: Groups<Message> = new Groups();
-  /** By deduplication id, within its scope: what was stored under it last. */
+  /** The message most recently stored under each deduplication id, keyed within the id's scope. */
   readonly sends: Map<string, { readonly id: MessageId; readonly atMs: number }> = new Map();
   readonly attempts: Map<string, Attempt> = new Map();
 
@@ -121,28 +126,32 @@ export class Fifo {
   }
 }
 
+/** The model of one queue. */
 export class Queue {
   readonly id: number;
   readonly name: string;
   attributes: Attributes;
   isDeleted = false;
   nextSequence = 1;
-  /** Cluster time of the last purge that named an interval. */
+  /** Cluster time of the last purge that specified a minimum interval. */
   purgedAt: number = Number.NEGATIVE_INFINITY;
   readonly texts: Map<string, string | undefined> = new Map();
   readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
-  /** By sequence, which is also the order of insertion. */
+  /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */
   readonly live: Map<number, Message> = new Map();
-  /** The grant under token n is at n - 1: tokens have no gaps. */
+  /** The grant with fencing token n is at position n - 1, because tokens have no gaps. */
   readonly grants: Grant[] = [];
-  /** Messages that are ready, and perhaps some that no longer are: looked at again when they come up. */
+  /**
+   * Ready messages that were never received. Both heaps may hold stale items, which are dropped when they reach the
+   * top.
+   */
   readonly fresh: Heap<Message> = new Heap(bySequence);
   readonly redelivered: Heap<Message> = new Heap(bySequence);
-  /** Its readable state after each entry that changed it, ascending. */
+  /** The readable state after each entry that changed the queue, in ascending index order. */
   readonly states: ReadableState[] = [];
-  /** A standard queue that was ever given a message with a group. */
+  /** True for a standard queue that has ever held a message with a group. */
   hasGroups = false;
-  /** Undefined: a standard queue. */
+  /** Undefined for a standard queue. */
   readonly fifo: Fifo | undefined;
 
   constructor(id: number, name: string, attributes: Attributes, fifo?: Fifo) {
@@ -161,12 +170,12 @@ export class Queue {
   }
 }
 
-/** Whether it was received in the queue where it is. */
+/** Whether the message has already been received from its current queue. */
 export function isRedelivered(message: Message): boolean {
   return message.count > message.countOnArrival;
 }
 
-/** Moves a message from the place where it is to another, with the counters. */
+/** Changes the state of a message and updates the queue's counters. */
 export function setPlace(message: Message, place: Place): void {
   const { counters } = message.queue;
   count(counters, message.place, -1);
@@ -183,7 +192,7 @@ function count(counters: QueueCounters, place: Place, by: number): void {
   else if (place === "delayed") counters.delayed += by;
 }
 
-/** The grant that holds the message is over. */
+/** Ends the message's current lease, if it has an active one. */
 export function endLease(message: Message, end: LeaseEnd, now: number): void {
   const { grant } = message;
   if (grant === undefined || grant.end !== undefined) return;
@@ -191,14 +200,14 @@ export function endLease(message: Message, end: LeaseEnd, now: number): void {
   grant.endedAt = now;
 }
 
-/** The grant that held the message last holds it again. */
+/** Reactivates the message's most recent lease. */
 export function reviveLease({ grant }: Message): void {
   if (grant === undefined) return;
   grant.end = undefined;
   grant.endedAt = undefined;
 }
 
-/** The message leaves its queue for good. */
+/** Removes the message from its queue permanently. */
 export function leave(message: Message, fate: Fate, at: { index: number; now: number }): void {
   if (message.place === "leased") endLease(message, fate, at.now);
   setPlace(message, "gone");

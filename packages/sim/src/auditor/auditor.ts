@@ -1,6 +1,7 @@
 /**
- * A second implementation of what a group's state is, fed by the entries that replicas apply. The first
- * application of an index, by whichever node, defines it; the checkers compare everybody with the account.
+ * The auditor: an independent reference implementation of the replicated state machine, fed with the entries that
+ * replicas apply. The first node to apply an index defines the entry at that index. The checkers compare all replicas
+ * and client responses with this model.
  */
 import type { Entry } from "@kqueuey/raft";
 import type { FairnessCounts } from "../history/event.ts";
@@ -21,23 +22,25 @@ import { Moves, type Task } from "./moves.ts";
 import { type AuditedOutcome, done, refused } from "./outcome.ts";
 import { type Moment, Rules } from "./rules.ts";
 
-/** What the account says of one entry. */
+/** The effect of one log entry according to the model. */
 export interface AuditedIndex {
   readonly term: number;
   readonly entry: Entry;
-  /** Cluster time after it. */
+  /** Cluster time after the entry. */
   readonly now: number;
-  /** Queues that it changed, with their counters after it. */
+  /** The queues that the entry changed, with their counters afterwards. */
   readonly queues: readonly QueueAfter[];
-  /** Move tasks that it changed. */
+  /** The move tasks that the entry changed. */
   readonly tasks: readonly TaskAfter[];
 }
 
+/** The state of a move task after an entry. */
 export interface TaskAfter extends Pick<Task, "id" | "status" | "moved" | "toMove"> {
-  /** Queue id. */
+  /** Id of the source queue. */
   readonly source: number;
 }
 
+/** The counters of a queue after an entry. */
 export interface QueueAfter extends FairnessCounts {
   readonly id: number;
   readonly available: number;
@@ -45,7 +48,7 @@ export interface QueueAfter extends FairnessCounts {
   readonly delayed: number;
 }
 
-/** An execution of a request. */
+/** One occurrence of a request in the log: either its execution or a deduplicated replay. */
 export interface Execution {
   readonly index: number;
   readonly outcome: AuditedOutcome;
@@ -66,7 +69,7 @@ const NO_CHANGES: AttributeChanges = {
   fairness: undefined,
 };
 
-/** Commands on a queue that exists. */
+/** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
   AuditedCommand,
   {
@@ -82,22 +85,23 @@ type QueueCommand = Extract<
   }
 >;
 
+/** Applies log entries to the reference model and records the outcome of every request. */
 export class Auditor {
   readonly rules: Rules = new Rules();
   readonly moves: Moves = new Moves(this.rules);
   readonly #fifoRules = new FifoRules(this.rules);
   readonly fairRules: FairRules = new FairRules(this.rules);
   readonly catalogue: AuditedCatalogue = new AuditedCatalogue();
-  /** Every queue that ever was, deleted ones too, by what its clients call it. */
+  /** Every queue that ever existed, including deleted ones, keyed by the label that clients use. */
   readonly queuesByName: Map<string, Queue> = new Map();
-  /** The executions of each request id, in order: one, and its replays. */
+  /** The occurrences of each request id in log order: the execution, then its replays. */
   readonly executions: Map<string, Execution[]> = new Map();
-  /** What could not be audited, in words: such an entry must not be in the log. */
+  /** Descriptions of entries that could not be decoded. Such an entry must never be in the log. */
   readonly complaints: string[] = [];
   readonly #indexes: AuditedIndex[] = [];
   readonly #ledger = new Ledger();
   readonly #deleted = new Set<number>();
-  /** How many queues each name has had. */
+  /** The number of queues that have had each name. */
   readonly #lives = new Map<string, number>();
   #isInitialised = false;
   #level = 1;
@@ -117,7 +121,7 @@ export class Auditor {
     return this.#indexes[index - 1];
   }
 
-  /** Takes the next entry into the account. */
+  /** Applies the next log entry to the model. */
   audit(entry: Entry): void {
     const { touched } = this.rules;
     touched.clear();

@@ -1,4 +1,6 @@
-/** Names of queues, as group 0 keeps them: reserved, active, deleting, free again. */
+/**
+ * The auditor's model of the queue catalogue in Raft group 0. A name is reserved, active, deleting, then free again.
+ */
 import { type AuditedOutcome, done, refused } from "./outcome.ts";
 
 interface Named {
@@ -7,17 +9,18 @@ interface Named {
   state: "reserved" | "active" | "deleting";
 }
 
-/** From `index` on. */
+/** A change in whether a name is active, effective from `index`. */
 export interface NameChange {
   readonly index: number;
   readonly isActive: boolean;
 }
 
+/** Tracks the lifecycle of queue names. */
 export class AuditedCatalogue {
   readonly #byName = new Map<string, Named>();
   readonly #byId = new Map<number, Named>();
   #nextId = 1;
-  /** Since when each name led to a queue that could be used, and since when not, by index, ascending. */
+  /** For each name, the indexes at which it started or stopped resolving to a usable queue, in ascending order. */
   readonly changes: Map<string, NameChange[]> = new Map();
 
   reserve(name: string): AuditedOutcome {

@@ -1,93 +1,99 @@
-/** Reads an entry's commands into plain objects: the auditor's own reading of the format, not the machine's. */
+/** Decodes the commands of a log entry into plain objects. The decoder is independent of the state machine's own. */
 import { ByteReader, decodeUtf8, toHex } from "@kqueuey/base";
 import { countedKeyOf, requestKeyOf } from "../workload/request-ids.ts";
 
-/** Attributes that the rules depend on, and the rest as numbers. */
+/** The attribute changes in a command. Numeric attributes are keyed by name. */
 export interface AttributeChanges {
   readonly numbers: ReadonlyMap<string, number>;
-  /** "keep": not mentioned. */
+  /** "keep" means that the command does not change the policy. */
   readonly deadLetter: DeadLetterPolicy | "none" | "keep";
-  /** Where the deduplication ids of a FIFO queue count; absent: not mentioned. */
+  /** The deduplication scope of a FIFO queue; undefined if the command does not set it. */
   readonly deduplicationScope: DeduplicationScope | undefined;
-  /** Absent: not mentioned. */
+  /** Undefined if the command does not set it. */
   readonly fairness: FairnessSettings | undefined;
 }
 
-/** Texts by name; undefined: none is to be there. */
+/** String attributes by name. An undefined value means that the attribute is unset. */
 export type TextsByName = ReadonlyMap<string, string | undefined>;
 
+/** Whether deduplication ids apply to the whole queue or to one message group. */
 export type DeduplicationScope = "queue" | "messageGroup";
 
-/** From when on a message group of a standard queue is noisy. */
+/** The thresholds above which a message group of a standard queue counts as noisy. */
 export interface FairnessSettings {
   readonly inFlightMin: number;
   readonly inFlightPercent: number;
 }
 
+/** The dead-letter queue of a queue, and the receive count at which messages move there. */
 export interface DeadLetterPolicy {
   readonly queueId: number;
   readonly group: number;
   readonly maximumReceives: number;
 }
 
+/** A message sent to a standard queue. */
 export interface AuditedSend {
-  /** Name of its message group; "": it has none. */
+  /** The key of the message group, or "" if it has none. */
   readonly group: string;
-  /** Absent: the queue's delay. */
+  /** Undefined means that the queue's default delay applies. */
   readonly delayMs: number | undefined;
   readonly body: string;
   readonly bytes: number;
-  /** Where the record is in the entry. */
+  /** Offset of the body record in the entry. */
   readonly offset: number;
 }
 
-/** A message for a FIFO queue. */
+/** A message sent to a FIFO queue. */
 export interface AuditedFifoSend {
-  /** Names of its message group and of its deduplication id. */
+  /** The key of the message group. The deduplication id below is also a key. */
   readonly group: string;
   readonly deduplicationId: string;
   readonly body: string;
   readonly bytes: number;
-  /** Where the record is in the entry. */
+  /** Offset of the body record in the entry. */
   readonly offset: number;
 }
 
+/** A reference to a lease in a command that settles it. */
 export interface AuditedLease {
   readonly sequence: number;
   readonly token: number;
   readonly ms: number;
-  /** Of an extension: also when the lease is over. */
+  /** For an extension: whether it also applies to an expired lease. */
   readonly revives: boolean;
-  /** Of a failure: no other try will do. */
+  /** For a failure: whether the message is dead-lettered instead of retried. */
   readonly isBuried?: boolean;
-  /** Of a failure: why, for the next worker. */
+  /** For a failure: the error text that the next consumer sees. */
   readonly failure?: string;
 }
 
+/** The commands that act on leases. */
 export type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
+/** The commands that have no fields besides the queue id. */
 export type PlainKind = "deleteQueue" | "confirmQueue" | "markDeleting" | "forgetQueue";
 
 interface Common {
   readonly queueId: number;
-  /** Absent: the command has no request id. */
+  /** Undefined if the command has no request id. */
   readonly requestKey: string | undefined;
-  /** When it is one of a session's. */
+  /** Set if the request belongs to a session. */
   readonly counted: Counted | undefined;
 }
 
-/** A request's place in its session, from 1. */
+/** A request's session and its sequence number within that session, starting at 1. */
 export interface Counted {
   readonly session: number;
   readonly count: number;
 }
 
-/** About a move task of the queue. */
+/** A command that starts or cancels a move task of the queue. */
 export type MoveCommand = Common & { readonly taskId: string } & (
     | {
         readonly kind: "startMove";
-        /** 0: the queue that each message came from. */
+        /** 0 means that each message returns to its source queue. */
         readonly destination: number;
-        /** 0: no rate was given. */
+        /** 0 means that no rate was specified. */
         readonly perSecond: number;
       }
     | { readonly kind: "cancelMove" }
@@ -99,10 +105,11 @@ interface AuditedReceive {
   readonly inFlightMax: number;
   readonly maxBytes: number;
   readonly leaseMs: number | undefined;
-  /** Name of the attempt. */
+  /** The key of the FIFO receive attempt id. */
   readonly attempt: string | undefined;
 }
 
+/** A decoded command. */
 export type AuditedCommand =
   | MoveCommand
   | (Common &
@@ -124,16 +131,17 @@ export type AuditedCommand =
             readonly kind: "setQueue";
             readonly attributes: AttributeChanges;
             readonly texts: TextsByName;
-            /** What must be there for anything to change. */
+            /** The precondition: the command changes nothing unless these values match. */
             readonly expected: TextsByName;
           }
-        /** `intervalMs`: how long ago the last purge that named one must be; 0: it does not matter. */
+        /** `intervalMs` is the minimum time since the last purge that specified an interval; 0 means no minimum. */
         | { readonly kind: "purgeQueue"; readonly intervalMs: number }
         | { readonly kind: PlainKind }
         | { readonly kind: "initCluster" | "openSession" }
         | { readonly kind: "raiseLevel"; readonly level: number }
       ));
 
+/** A decoded entry of commands. */
 export interface AuditedEntry {
   readonly clusterTimeMs: number;
   readonly commands: readonly AuditedCommand[];
@@ -145,13 +153,13 @@ const ENTRY_VERSION_MAX = 3;
 const BURIED = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
-/** What stands for the name of a group, of a deduplication id or of an attempt. */
+/** Length of the hash that represents a message group, a deduplication id or an attempt id. */
 const KEY_BYTES = 16;
 const NO_GROUP = "00".repeat(KEY_BYTES);
 const HAS_TRACE = 1;
 const HAS_GROUP = 2;
 const HAS_DEDUPLICATION_ID = 4;
-/** What stands before the settings of fairness, where a FIFO queue has its own bits. */
+/** The tag that precedes fairness settings, in the byte where a FIFO queue has its flags. */
 const FAIRNESS = 4;
 const PADDING = ".";
 const NUMBERS = [
@@ -162,7 +170,7 @@ const NUMBERS = [
   "receiveWaitMs",
 ] as const;
 
-/** A text says what can't be read. */
+/** Decodes an entry, or returns a description of why it cannot be decoded. */
 export function readEntry(data: Uint8Array): AuditedEntry | string {
   const reader = new ByteReader(data);
   const version = reader.u8();
@@ -275,7 +283,7 @@ function readFields(
   }
 }
 
-/** Changes of a queue (8) and purges (10), either on a condition or without. */
+/** Decodes a queue update (kind 8) or a purge (kind 10), each with an optional precondition. */
 function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCommand {
   const { requestKey, counted, queueId } = common;
   if (kind === 10) {
@@ -284,7 +292,7 @@ function readChange(kind: 8 | 10, common: Common, reader: ByteReader): AuditedCo
   }
   const attributes = readAttributes(reader);
   const texts = readTexts(reader);
-  // Tags: nothing depends on them.
+  // Skip the tags, which no rule depends on.
   readTexts(reader);
   const expected = reader.remaining > 0 ? readTexts(reader) : new Map();
   return { requestKey, counted, queueId, kind: "setQueue", attributes, texts, expected };
@@ -331,7 +339,7 @@ function readDuration(reader: ByteReader): number | undefined {
   return word === QUEUE_DEFAULT ? undefined : longMs(word);
 }
 
-/** Ms, or seconds where the highest bit says so. */
+/** Decodes a duration: milliseconds, or seconds if the highest bit is set. */
 function longMs(word: number): number {
   return word < 0x8000_0000 ? word : (word - 0x8000_0000) * 1_000;
 }
@@ -370,7 +378,7 @@ function readRecord(
   return { body: textOfRecord(data.subarray(offset, offset + bytes)), bytes, offset };
 }
 
-/** The body's text up to its padding; the checksum is the checkers' of the answers to look at. */
+/** Returns the body text without its padding. The checksum is verified on the client side, not here. */
 export function textOfRecord(record: Uint8Array): string {
   const reader = new ByteReader(record, BODY_FIXED_BYTES + 6 + 16);
   const flags = reader.u8();

@@ -1,24 +1,25 @@
 /**
- * Fairness between the message groups of a standard queue, written a second time: who is noisy, and the order in
- * which messages are handed out, are found anew from all of the queue's messages at each receive.
+ * The reference implementation of fairness between the message groups of a standard queue. Every receive recomputes the
+ * noisy groups and the delivery order from all messages of the queue.
  */
 import type { FairnessCounts } from "../history/event.ts";
 import { type Grant, isRedelivered, type Message, type Queue, setPlace } from "./account.ts";
 import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
 
-/** What a queue says that did not say anything else. */
+/** The default fairness settings. */
 const USUAL = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
-/** What one receive could choose from, and what it was given. */
+/** The candidates of one receive and the grants that it made. */
 export interface Choice {
   readonly noisy: ReadonlySet<string>;
-  /** What was ready when it began and no dead letter, in the order in which it is handed out. */
+  /** The messages that were ready when the receive began, in delivery order, without those due for dead-lettering. */
   readonly ready: readonly Message[];
   readonly grants: readonly Grant[];
 }
 
+/** Executes receives on standard queues that have message groups. */
 export class FairRules {
-  /** Of every receive from a queue that had message groups. */
+  /** One record for each non-empty receive from a queue with message groups. */
   readonly choices: Choice[] = [];
   readonly #rules: Rules;
 
@@ -35,7 +36,7 @@ export class FairRules {
     const noisy = noisyGroupsOf(queue);
     const rankOf = (message: Message): number =>
       (noisy.has(message.group) ? 2 : 0) + (isRedelivered(message) ? 0 : 1);
-    // Messages of a queue are kept by sequence, and sorting leaves equals as they are.
+    // `live` is ordered by sequence number and the sort is stable, so each rank stays in that order.
     const ready = [...queue.live.values()]
       .filter(({ place }) => place === "ready")
       .sort((a, b) => rankOf(a) - rankOf(b));
@@ -62,7 +63,7 @@ export class FairRules {
   }
 }
 
-/** Groups that hold enough of what is in flight; messages without a group are of none. */
+/** Returns the groups whose in-flight messages exceed the thresholds. Ungrouped messages belong to no group. */
 function noisyGroupsOf(queue: Queue): Set<string> {
   const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? USUAL;
   const held = new Map<string, number>();
@@ -78,6 +79,7 @@ function noisyGroupsOf(queue: Queue): Set<string> {
   return new Set(noisy.map(([group]) => group));
 }
 
+/** Computes the number of noisy groups and of available messages outside them. */
 export function fairnessOf(queue: Queue): FairnessCounts {
   if (!queue.hasGroups) return { noisyGroups: 0, availableQuiet: queue.counters.available };
   const noisy = noisyGroupsOf(queue);

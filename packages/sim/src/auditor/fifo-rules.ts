@@ -1,6 +1,6 @@
 /**
- * The rules of FIFO queues, written a second time: which messages are stored, which groups are served in what
- * order, what a receive that is tried again is given.
+ * The reference implementation of FIFO queues: deduplication, the order in which message groups are served, and the
+ * result of a retried receive attempt.
  */
 import type { MessageId } from "../history/event.ts";
 import { messageIdOf } from "../workload/answer.ts";
@@ -15,9 +15,10 @@ import {
 import type { AuditedFifoSend } from "./entry-reader.ts";
 import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
 
-/** How long deduplication ids and attempts count. */
+/** How long deduplication ids and receive attempts are remembered. */
 const WINDOW_MS = 300_000;
 
+/** Executes sends, receives and delay changes on FIFO queues. */
 export class FifoRules {
   readonly #rules: Rules;
 
@@ -25,7 +26,7 @@ export class FifoRules {
     this.#rules = rules;
   }
 
-  /** Gives the id of each message, or of the one that it repeats. */
+  /** Returns the id of each message, or for a duplicate the id of the original. */
   send(queue: Queue, fifo: Fifo, sends: readonly AuditedFifoSend[], at: Moment): MessageId[] {
     return sends.map((send) => {
       const { group, deduplicationId } = send;
@@ -69,7 +70,7 @@ export class FifoRules {
     return grants;
   }
 
-  /** Group by group in turn, of each what is ready at its front. */
+  /** Visits the groups in round-robin order and takes the ready messages at the head of each. */
   #choose(fifo: Fifo, asked: Asked, at: Moment): Message[] {
     const chosen: Message[] = [];
     let bytesLeft = asked.maxBytes;
@@ -92,7 +93,7 @@ export class FifoRules {
     }
   }
 
-  /** The leases of the attempt, which begin anew; undefined when it is not known or one of them was touched. */
+  /** Renews and returns the attempt's leases. Returns undefined if the attempt is unknown or any lease has changed. */
   #grantAgain(fifo: Fifo, name: string, at: Moment): readonly Grant[] | undefined {
     const attempt = fifo.attempts.get(name);
     if (attempt === undefined || attempt.atMs + WINDOW_MS <= at.now) return undefined;
@@ -111,7 +112,7 @@ export class FifoRules {
     return grants;
   }
 
-  /** Of the queue's delay, by so much: it holds for what waits already. */
+  /** Applies a change of the queue's delay by `byMs` to the messages that are already delayed. */
   changeDelay(queue: Queue, byMs: number, at: Moment): void {
     if (byMs === 0) return;
     for (const message of queue.live.values()) {

@@ -1,17 +1,20 @@
-/** The message groups of a FIFO queue: who is in which, in order, and whose turn it is. */
+/**
+ * The auditor's model of the message groups of a FIFO queue: their members in order, and which group is served next.
+ */
 
-/** A message as far as its group matters. */
+/** The fields of a message that its group needs. */
 export interface Grouped {
   readonly sequence: number;
-  /** Its group's name. */
+  /** The name of the message group. */
   readonly group: string;
   readonly place: "ready" | "delayed" | "leased" | "gone";
 }
 
+/** Keeps the messages of each group in order and serves groups round-robin. */
 export class Groups<M extends Grouped> {
-  /** Of each group its messages, by sequence, which is also the order of insertion. */
+  /** The messages of each group, keyed by sequence number, which is also the insertion order. */
   readonly #groups = new Map<string, Map<number, M>>();
-  /** Groups whose first message is ready, in the order in which that came to be. */
+  /** The groups whose head message is ready, in the order in which they became ready. */
   readonly #round = new Set<string>();
 
   join(message: M): void {
@@ -25,26 +28,26 @@ export class Groups<M extends Grouped> {
     const { group: name, sequence } = message;
     const group = this.#groups.get(name);
     if (group === undefined) return;
-    // Another first message is another turn.
+    // A group with a new head message goes to the back of the rotation.
     if (firstOf(group) === message) this.#round.delete(name);
     group.delete(sequence);
     this.follow(name);
     if (group.size === 0) this.#groups.delete(name);
   }
 
-  /** A message of the group came to be in another place. */
+  /** Updates the rotation after a message of the group has changed state. */
   follow(name: string): void {
     if (firstOf(this.#groups.get(name))?.place === "ready") this.#round.add(name);
     else this.#round.delete(name);
   }
 
-  /** The messages of the group whose turn it is. */
+  /** Returns the messages of the group that is served next. */
   next(): Iterable<M> | undefined {
     for (const name of this.#round) return this.#groups.get(name)?.values();
     return undefined;
   }
 
-  /** The first message of the oldest group that may be received from, by the sequences of their first messages. */
+  /** Returns the head message with the lowest sequence number among the groups that can be received from. */
   oldest(): M | undefined {
     let oldest: M | undefined;
     for (const name of this.#round) {

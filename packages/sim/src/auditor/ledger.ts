@@ -1,12 +1,12 @@
 /**
- * What the auditor remembers of requests: those with an id of their own for 60 to 120 seconds of cluster time, in two
- * halves; those that are counted in a session for as long as they are near its highest.
+ * The auditor's model of request deduplication. A standalone request id is remembered for 60 to 120 seconds of cluster
+ * time, in two generations. A session request is remembered while it is close to the session's highest sequence number.
  */
 import type { AuditedCommand, Counted } from "./entry-reader.ts";
 import type { AuditedOutcome } from "./outcome.ts";
 
 const WINDOW_MS = 60_000;
-/** How far behind a session's highest count its answers are kept. */
+/** How far behind a session's highest sequence number outcomes are kept. */
 const SESSION_WINDOW = 64;
 
 interface Session {
@@ -14,12 +14,14 @@ interface Session {
   readonly answers: Map<number, Remembered>;
 }
 
+/** The stored outcome of a request. */
 export interface Remembered {
   readonly kind: AuditedCommand["kind"];
   readonly queueId: number;
   readonly outcome: AuditedOutcome;
 }
 
+/** Stores the outcomes of recent requests so that retries can be replayed. */
 export class Ledger {
   #current = new Map<string, Remembered>();
   #previous = new Map<string, Remembered>();
@@ -39,7 +41,7 @@ export class Ledger {
     this.#sessions.set(this.#opened, { highest: 0, answers: new Map() });
   }
 
-  /** "expired": what became of it can't be told any more. */
+  /** Returns "expired" if the outcome of the request can no longer be determined. */
   find(key: string, counted: Counted | undefined): Remembered | "expired" | undefined {
     if (counted === undefined) return this.#current.get(key) ?? this.#previous.get(key);
     const session = this.#sessions.get(counted.session);

@@ -1,6 +1,6 @@
 /**
- * Move tasks, written a second time: which messages they move and when, from the log's times alone. Plain
- * objects and one loop; the queue's rules move each message.
+ * The reference implementation of move (redrive) tasks. It derives which messages a task moves, and when, only from the
+ * timestamps in the log. `Rules` performs each individual move.
  */
 import type { Message, Queue } from "./account.ts";
 import type { MoveCommand } from "./entry-reader.ts";
@@ -9,13 +9,14 @@ import { isSameKind, type Moment, type Rules } from "./rules.ts";
 
 const RUNNING_MAX = 100;
 const REMEMBERED_MAX = 10;
-/** Messages a second of a task that was given no rate. */
+/** The default rate of a task, in messages per second. */
 const USUAL_RATE = 10_000;
 const STEP_MS = 100;
-/** A pause is made up for so far and no further. */
+/** The longest pause that a task may compensate for by moving faster. */
 const SAVED_MS_MAX = 200;
 const DURATION_MS_MAX = 36 * 3_600_000;
 
+/** The status of a task, followed by the reason if it failed. */
 export type TaskStatus =
   | "running"
   | "completed"
@@ -24,31 +25,32 @@ export type TaskStatus =
   | "failed queue-gone"
   | "failed too-long";
 
-/** A step that was taken long after it was due, in cluster time. */
+/** A step of a task that ran long after it was due, in cluster time. */
 export interface LateStep {
   readonly dueAt: number;
   readonly takenAt: number;
 }
 
+/** The model of one move task. */
 export interface Task {
   readonly id: string;
   readonly source: Queue;
-  /** 0: the queue that each message came from. */
+  /** 0 means that each message returns to its source queue. */
   readonly destination: number;
   readonly rate: number;
-  /** It moves the messages with sequences below this. */
+  /** The task moves only messages with sequence numbers below this. */
   readonly horizon: number;
   readonly toMove: number;
   readonly startedAt: number;
   moved: number;
   status: TaskStatus;
   steppedAt: number;
-  /** Thousandths of messages that it may move. */
+  /** The token-bucket balance, in thousandths of a message. */
   credit: number;
   readonly late: LateStep[];
 }
 
-/** Steps later than this are noted. */
+/** A step that is later than this is recorded as late. */
 export const LATE_MS = 5_000;
 
 /** Cluster time of the task's next step. */
@@ -57,12 +59,13 @@ export function nextStepOf(task: Task): number {
   return task.steppedAt + Math.max(STEP_MS, Math.ceil((1_000 - task.credit) / task.rate));
 }
 
+/** Starts, cancels and advances move tasks. */
 export class Moves {
-  /** By source, oldest first; of queues that are there. */
+  /** The tasks of each existing source queue, oldest first. */
   readonly tasks: Map<Queue, Task[]> = new Map();
-  /** Tasks that the entry under way changed. */
+  /** The tasks that the current entry changed. */
   readonly touched: Set<Task> = new Set();
-  /** Every task that ever was. */
+  /** Every task of the run. */
   readonly all: Task[] = [];
   readonly #rules: Rules;
 
@@ -102,12 +105,12 @@ export class Moves {
     return { kind: "task", moved: 0 };
   }
 
-  /** The queue is gone, and its tasks with it. */
+  /** Drops the tasks of a deleted queue. */
   forget(source: Queue): void {
     this.tasks.delete(source);
   }
 
-  /** What is due, by source; `steps` messages at most. */
+  /** Advances the tasks that are due, in source queue order, and moves at most `steps` messages. */
   passTime(steps: number, at: Moment): void {
     let left = steps;
     for (const task of this.#running()) {

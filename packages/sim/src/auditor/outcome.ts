@@ -1,7 +1,8 @@
-/** What the auditor says a command came to. */
+/** The outcome of a command according to the auditor. */
 import type { MessageId, Settled } from "../history/event.ts";
 import type { Grant } from "./account.ts";
 
+/** What a command returned in the reference model. */
 export type AuditedOutcome =
   | { readonly kind: "sent"; readonly messageIds: readonly MessageId[] }
   | { readonly kind: "granted"; readonly grants: readonly Grant[] }
@@ -10,5 +11,7 @@ export type AuditedOutcome =
   | { readonly kind: "task"; readonly moved: number }
   | { readonly kind: "refused"; readonly reason: string };
 
+/** The outcome of a successful command, which may have been a no-op. */
 export const done = (changed: boolean): AuditedOutcome => ({ kind: "done", changed });
+/** The outcome of a rejected command. */
 export const refused = (reason: string): AuditedOutcome => ({ kind: "refused", reason });

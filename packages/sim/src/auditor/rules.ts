@@ -1,6 +1,6 @@
 /**
- * The rules of a queue, written a second time and for clarity: sending, granting, settling, dead letters, and
- * what time does. Plain objects in maps; nothing of the machine's is used.
+ * The reference implementation of a queue: sending, granting, settling, dead-lettering and expiry. It is written for
+ * clarity, with plain objects in maps, and shares no code with the real state machine.
  */
 import { assert, Heap } from "@kqueuey/base";
 import type { MessageId, Settled } from "../history/event.ts";
@@ -19,10 +19,10 @@ import type { AuditedLease, AuditedSend, DeadLetterPolicy, SettleKind } from "./
 
 /** Longest time from a grant to the end of its lease. */
 const LEASE_TOTAL_MS_MAX = 43_200_000;
-/** What time does in one entry at most; the rest waits for the next. */
+/** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
 
-/** The moment at which rules are applied. */
+/** The log position and time at which a rule is applied. */
 export interface Moment {
   /** Index of the entry. */
   readonly index: number;
@@ -30,7 +30,7 @@ export interface Moment {
   readonly now: number;
 }
 
-/** What a message brings along to a queue. */
+/** The fields that a message carries into a queue. */
 type Arrival = Pick<
   Message,
   | "id"
@@ -46,16 +46,16 @@ type Arrival = Pick<
   | "failure"
 >;
 
-/** What a receive asks for. */
+/** The parameters of a receive. */
 export interface Asked {
   readonly limit: number;
   readonly maxBytes: number;
   readonly leaseMs: number;
-  /** Name of the attempt, of a FIFO queue. */
+  /** The receive attempt id (FIFO queues only). */
   readonly attempt: string | undefined;
 }
 
-/** Something that time will end. */
+/** The scheduled expiry of a lease or a delay. */
 interface Alarm {
   readonly atMs: number;
   readonly message: Message;
@@ -68,11 +68,12 @@ function alarmBefore(a: Alarm, b: Alarm): boolean {
   return one.sequence < other.sequence;
 }
 
+/** Holds all queues of the model and applies the rules common to every queue type. */
 export class Rules {
   readonly queues: Map<number, Queue> = new Map();
-  /** Every message that was ever stored, in order; one that moved is there once for each queue. */
+  /** Every message ever stored, in order. A message that moved appears once for each queue. */
   readonly messages: Message[] = [];
-  /** Queues that the entry under way changed. */
+  /** The queues that the current entry changed. */
   readonly touched: Set<Queue> = new Set();
   readonly #alarms = new Heap<Alarm>(alarmBefore);
   #retiredSecond = -1;
@@ -144,7 +145,7 @@ export class Rules {
     this.touched.add(queue);
     const chosen: Message[] = [];
     let bytesLeft = asked.maxBytes;
-    // Redelivered messages first, then fresh ones, each by sequence.
+    // Redelivered messages come before new ones, and each class is ordered by sequence number.
     for (const redelivered of [true, false]) {
       const ready = redelivered ? queue.redelivered : queue.fresh;
       for (;;) {
@@ -190,7 +191,7 @@ export class Rules {
       if (leaseMs > 0) this.#alarms.push({ atMs: message.visibleAt, message });
       return grant;
     });
-    // A lease of no time is over at once.
+    // A zero-length lease expires immediately.
     if (leaseMs === 0) for (const message of chosen) this.#comeBack(message, "deadline", at);
     return grants;
   }
@@ -202,7 +203,7 @@ export class Rules {
     this.touched.add(queue);
     switch (kind) {
       case "tombstone":
-        // The group may have gone on.
+        // In a FIFO queue the group may have advanced since the lease expired.
         if (queue.fifo !== undefined && isOver(message, at)) return "not-in-flight";
         leave(message, "tombstoned", at);
         return "ok";
@@ -232,7 +233,7 @@ export class Rules {
     return "ok";
   }
 
-  /** Of a lease that is over, while the message waits for whoever comes first. */
+  /** Reactivates an expired lease, provided that the message has not been granted to another consumer. */
   #revive(message: Message, ms: number, at: Moment): Settled {
     const isWaiting = message.queue.fifo === undefined && message.place !== "delayed";
     if (!isWaiting) return "not-in-flight";
@@ -260,7 +261,7 @@ export class Rules {
     return "ok";
   }
 
-  /** As if the grant had not been made. */
+  /** Undoes the grant as if it had never been made. */
   #undo(message: Message, at: Moment): Settled {
     message.count -= 1;
     message.token = 0;
@@ -268,7 +269,7 @@ export class Rules {
       endLease(message, "undelivered", at.now);
       return "ok";
     }
-    // One that was ready, its lease being over, is ready anew: its group has another turn.
+    // If the lease has already expired, the message becomes ready again, which requeues its group in the rotation.
     if (message.place === "ready") setPlace(message, "gone");
     this.#comeBack(message, "undelivered", at);
     return "ok";
@@ -287,7 +288,7 @@ export class Rules {
     return target !== undefined && isSameKind(target, queue) ? policy : undefined;
   }
 
-  /** In a FIFO queue it waits for the receive that meets it at the front of its group. */
+  /** In a FIFO queue, an exhausted message is dead-lettered only when a receive finds it at the head of its group. */
   #isBuriedAtOnce(message: Message): boolean {
     return message.queue.fifo === undefined && this.isExhausted(message);
   }
@@ -297,7 +298,7 @@ export class Rules {
     return policy !== undefined && message.count - message.countOnArrival >= policy.maximumReceives;
   }
 
-  /** To the dead letters: out of one queue and into the other in the same entry. */
+  /** Dead-letters the message: it leaves one queue and enters the other in the same entry. */
   bury(message: Message, at: Moment): void {
     const policy = this.#policyOf(message.queue);
     const target = policy === undefined ? undefined : this.queues.get(policy.queueId);
@@ -305,12 +306,12 @@ export class Rules {
     leave(message, "dead-lettered", at);
     this.touched.add(message.queue);
     const buried = { ...message, source: message.queue.id };
-    // Retention begins anew in a FIFO queue.
+    // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setPlace(this.append(target, { ...buried, ...now }, at), "ready");
   }
 
-  /** The oldest message that could be received. */
+  /** Returns the oldest message that could be received. */
   oldestReady(queue: Queue): Message | undefined {
     if (queue.fifo !== undefined) return queue.fifo.groups.oldest();
     const fresh = firstReady(queue.fresh, false);
@@ -319,7 +320,7 @@ export class Rules {
     return fresh.sequence < redelivered.sequence ? fresh : redelivered;
   }
 
-  /** By a move task: as if it had just been sent, but for its id and its body. */
+  /** Moves a message for a move task. It keeps its id and body, and otherwise behaves as if it had just been sent. */
   moveTo(message: Message, target: Queue, at: Moment): void {
     leave(message, "moved", at);
     this.touched.add(message.queue);
@@ -339,8 +340,8 @@ export class Rules {
   }
 
   /**
-   * What is due by itself: leases and delays by (time, queue, sequence), then retention by (queue, sequence). Gives the
-   * steps left.
+   * Processes due expirations: leases and delays in (time, queue, sequence) order, then retention in (queue, sequence)
+   * order. Returns the number of steps that remain for this entry.
    */
   passTime(at: Moment): number {
     let steps = TIME_STEPS_MAX;
@@ -384,7 +385,7 @@ export class Rules {
   }
 }
 
-/** A message stays among those of its queue's kind. */
+/** Whether both queues are FIFO or both are standard. Messages move only between queues of the same type. */
 export function isSameKind(one: Queue, other: Queue): boolean {
   return (one.fifo === undefined) === (other.fifo === undefined);
 }
@@ -393,7 +394,7 @@ function isOver(message: Message, at: Moment): boolean {
   return message.place !== "leased" || message.visibleAt <= at.now;
 }
 
-/** The first message that is really ready and of this class; drops others on the way. */
+/** Returns the first message that is still ready and of the given class, dropping stale heap items before it. */
 function firstReady(ready: Heap<Message>, redelivered: boolean): Message | undefined {
   for (;;) {
     const message = ready.peek();
@@ -403,7 +404,7 @@ function firstReady(ready: Heap<Message>, redelivered: boolean): Message | undef
   }
 }
 
-/** Sizes count as the next number whose binary form has four digits before its zeroes. */
+/** Rounds a size up to four significant bits, as the state machine does for the byte limit of a receive. */
 export function roundedBytes(bytes: number): number {
   if (bytes < 16) return bytes;
   const unit = 2 ** (31 - Math.clz32(bytes) - 3);

@@ -1,6 +1,6 @@
 /**
- * Many runs, as many at a time as there are threads: counts them, tells of failures as they come, and then
- * shrinks the first failure of each kind.
+ * A campaign runs many plans in parallel on worker threads, reports failures as they occur, and finally shrinks the
+ * first failure of each kind.
  */
 import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
@@ -13,37 +13,40 @@ import { sizedPlanOf } from "./sizes.ts";
 import type { Outcome } from "./trial.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
-/** One plan, and how it is called. */
+/** A plan to run, with its display name and its replay command. */
 export interface Trial {
-  /** Such as "seed 42". */
+  /** For example "seed 42". */
   readonly name: string;
   readonly plan: Plan;
   readonly replay: string;
 }
 
+/** The output callbacks and environment of a campaign. */
 export interface CampaignPorts {
-  /** Prints a line for people. */
+  /** Prints a line of output. */
   say(line: string): void;
-  /** Shows how far it is; the next call may write over it. */
+  /** Shows a progress line, which the next call may overwrite. */
   show(line: string): void;
   readonly commit: string;
-  /** Where shrunk plans are written. */
+  /** The directory to which shrunk plans are written. */
   readonly folder: string;
 }
 
+/** The totals and failures of a finished campaign. */
 export interface CampaignResult {
   readonly tally: Tally;
   readonly elapsedMs: number;
-  /** Of all threads, ms, without shrinking. */
+  /** CPU time of all threads in ms, excluding shrinking. */
   readonly processorMs: number;
   readonly failures: readonly Failure[];
   readonly shrunk: readonly Shrunk[];
 }
 
-/** A run that takes this long, real ms, will not end: a sound one takes a second. */
+/** A run that uses this much time is considered hung. A normal run takes about a second. */
 const JOB_LIMIT_MS = 120_000;
 const SHOW_EVERY_MS = 1_000;
 
+/** Runs trials on a worker pool and collects their results. */
 export class Campaign {
   readonly #options: CampaignOptions;
   readonly #ports: CampaignPorts;
@@ -57,7 +60,7 @@ export class Campaign {
     this.#ports = ports;
   }
 
-  /** Runs trials until there are no more, `total` of them if somebody knows. */
+  /** Runs all trials. `total` is their number, if known, and is used to estimate the remaining time. */
   async run(trials: Iterator<Trial>, total: number | undefined): Promise<CampaignResult> {
     const worker = await makeWorkerFile();
     const pool = new Pool({
@@ -125,7 +128,7 @@ export class Campaign {
     this.#ports.show(describeProgress(this.#tally, elapsedMs, known));
   }
 
-  /** Failures of one kind, the same promise found broken by the same checker, have one cause more often than not. */
+  /** Shrinks one failure per checker and property, because failures that share both usually share a cause. */
   async #shrinkAll(pool: Pool): Promise<Shrunk[]> {
     const { shrinkMs, twice } = this.#options;
     if (shrinkMs === 0) return [];
@@ -145,7 +148,7 @@ export class Campaign {
   }
 }
 
-/** Seeds from `first` on, until there are `count` or the time is over. */
+/** Yields trials for consecutive seeds from `first`, until `count` is reached or the time is up. */
 export function* trialsOfSeeds(
   first: number,
   count: number | undefined,

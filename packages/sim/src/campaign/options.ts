@@ -1,36 +1,38 @@
-/** What a campaign is told on its command line. */
+/** Parses the command line of `npm run sim`. */
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 
+/** The settings of a campaign. */
 export interface CampaignOptions {
   /** Where the plans come from. */
   readonly source: Source;
-  /** Virtual ms of load with faults, of plans that are drawn; undefined: drawn, too. */
+  /** Length of the fault phase of generated plans, in virtual ms. If undefined, each seed draws its own. */
   readonly faultyMs: number | undefined;
   readonly workers: number;
   readonly twice: boolean;
   readonly trace: boolean;
   readonly json: boolean;
-  /** Real ms that shrinking one failure may take; 0: failures are not shrunk. */
+  /** The real time allowed for shrinking one failure, in ms. 0 disables shrinking. */
   readonly shrinkMs: number;
-  /** The campaign ends early at so many failures. */
+  /** The campaign stops after this many failures. */
   readonly failuresMax: number;
 }
 
+/** The source of a campaign's plans. */
 export type Source =
   | {
       readonly kind: "seeds";
       readonly first: number;
-      /** Undefined: as many as there is time for. */
+      /** Undefined means as many seeds as fit into `forMs`. */
       readonly count: number | undefined;
-      /** Real ms; undefined: as long as it takes. */
+      /** The limit in real ms, or undefined for no limit. */
       readonly forMs: number | undefined;
     }
-  /** A plan's code, or the path of its file. */
+  /** `text` is an encoded plan or the path of a plan file. */
   | { readonly kind: "plan"; readonly text: string }
   | { readonly kind: "regressions" };
 
-/** The command line is wrong: exit code 2. */
+/** An invalid command line (exit code 2). */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
@@ -38,6 +40,7 @@ export class UsageError extends Error {
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60_000;
 
+/** The text printed by `--help`. */
 export const HELP: string = `Whole clusters under virtual time, one run for each seed, with faults and judges.
 
   npm run sim                              20 seeds that nobody has tried
@@ -68,14 +71,14 @@ export const HELP: string = `Whole clusters under virtual time, one run for each
 Exit codes: 0 every promise held, 1 the program crashed, 2 the command line is wrong, 3 a promise was broken.
 `;
 
-/** What seeds that nobody has tried are made of. */
+/** The inputs from which a fresh first seed is derived. */
 export interface Freshness {
   readonly now: number;
-  /** The commit's hash, or part of it; undefined where nobody knows it. */
+  /** The commit hash or a prefix of it, if known. */
   readonly commit: string | undefined;
 }
 
-/** Undefined: help is wanted. Throws `UsageError`. */
+/** Returns undefined if help was requested. Throws `UsageError`. */
 export function parseOptions(
   args: readonly string[],
   fresh: Freshness,
@@ -165,13 +168,13 @@ function sourceOf(flags: Flags, fresh: Freshness): Source {
   };
 }
 
-/** Room for a campaign's seeds before those of the next millisecond or commit. */
+/** The size of the seed range reserved for each millisecond or commit. */
 const SEEDS_OF_ONE = 1_000;
 
 function firstSeed(first: string | undefined, { now, commit }: Freshness): number {
   if (first === undefined) return (now % 1_000_000_000) * SEEDS_OF_ONE;
   if (first !== "commit") return whole("--first", first, 0);
-  // Ten digits: with the seeds after it still a whole number that is exact.
+  // Ten hex digits keep the resulting seeds within the safe integer range.
   return Number.parseInt(commit?.slice(0, 10) ?? "0", 16) * SEEDS_OF_ONE;
 }
 

@@ -1,22 +1,23 @@
 /**
- * A plan as a short word for a command line: its seed, and how it differs from what is drawn from that seed. The drawn
- * plan's text is the dictionary with which the other one is compressed, so only the difference takes room.
+ * Encodes a plan as a short command-line argument: its seed, and its difference from the plan that the seed generates.
+ * The generated plan's JSON is the compression dictionary, so only the difference takes space.
  */
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { type Plan, planOf } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
 
-/** A drawn plan has this length, whatever a code's plan has. */
+/** The dictionary plan always has this fault phase length, regardless of the encoded plan's. */
 const FAULTY_MS = 8_000;
 const CODE = /^(\d+):([A-Za-z0-9_-]+)$/;
 
+/** Encodes a plan as `SEED:BASE64URL`. */
 export function codeOfPlan(plan: Plan): string {
   const dictionary = dictionaryOf(plan.seed);
   const bytes = deflateRawSync(JSON.stringify(plan), { dictionary, level: 9 });
   return `${plan.seed}:${bytes.toString("base64url")}`;
 }
 
-/** Undefined: the text is no code, but perhaps a file's name. Throws `PlanError`. */
+/** Decodes a plan. Returns undefined if the text is not a plan code (it may be a file name). Throws `PlanError`. */
 export function planOfCode(text: string): Plan | undefined {
   const [, seed, code] = CODE.exec(text) ?? [];
   if (seed === undefined || code === undefined) return undefined;
@@ -30,7 +31,7 @@ export function planOfCode(text: string): Plan | undefined {
   return decodePlan(plan);
 }
 
-/** The strikes first: of a long text only the end counts. */
+/** The faults come first because deflate uses only the end of a long dictionary. */
 function dictionaryOf(seed: number): Buffer {
   const { strikes, ...rest } = planOf(seed, { faultyMs: FAULTY_MS });
   return Buffer.from(JSON.stringify({ strikes, ...rest }));

@@ -1,16 +1,17 @@
-/** Plans as JSON text. What is read must have the shape of a plan that is drawn today, or it would run as another. */
+/** Reads and writes plans as JSON. A plan must have the current shape, or it would not reproduce the original run. */
 import { type Plan, planOf } from "../plan.ts";
 
-/** A text that is no plan, or one of another time. */
+/** A plan that is malformed or was written by an incompatible version of the simulator. */
 export class PlanError extends Error {
   override readonly name = "PlanError";
 }
 
+/** Serialises a plan as indented JSON. */
 export function writePlan(plan: Plan): string {
   return `${JSON.stringify(plan, undefined, 2)}\n`;
 }
 
-/** Throws `PlanError`. */
+/** Parses a plan from JSON text. Throws `PlanError`. */
 export function readPlan(text: string): Plan {
   let value: unknown;
   try {
@@ -21,7 +22,7 @@ export function readPlan(text: string): Plan {
   return decodePlan(value);
 }
 
-/** Throws `PlanError`. */
+/** Validates a parsed JSON value as a plan. Throws `PlanError`. */
 export function decodePlan(value: unknown): Plan {
   const { strikes: _, ...sample } = planOf(1, { faultyMs: 1_000 });
   const { movers: __, rare: ___, ...workload } = sample.workload;
@@ -33,13 +34,13 @@ export function decodePlan(value: unknown): Plan {
       throw new PlanError("each of plan.strikes has a kind and a time");
     }
   }
-  // Decoder: the shape was checked against a plan.
+  // Decoder: the shape was validated against a sample plan above.
   const plan = value as Plan;
-  // Plans of before there were move tasks have no movers.
+  // Plans recorded before move tasks existed have no `movers`.
   return { ...plan, workload: { ...plan.workload, movers: plan.workload.movers ?? 0 } };
 }
 
-/** Every part of `sample` must be in `value`, of the same type. Items of a list are like the sample's first. */
+/** Requires every field of `sample` in `value`, with the same type. List items must match the sample's first item. */
 function checkShape(value: unknown, sample: unknown, path: string): void {
   if (Array.isArray(sample)) {
     if (!Array.isArray(value)) throw new PlanError(`${path} must be a list`);

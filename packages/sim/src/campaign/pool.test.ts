@@ -1,3 +1,4 @@
+/** Tests that the worker pool survives jobs that hang or crash. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,13 +7,13 @@ import { planOf } from "../plan.ts";
 import { Pool } from "./pool.ts";
 import { lostOutcome } from "./trial.ts";
 
-/** Threads whose jobs do what their seed says. */
+/** Creates a pool whose worker runs `script` for each job. */
 function poolOf(script: string): Pool {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-pool-"));
   const workerPath = join(folder, "worker.mjs");
   const head = `import { parentPort } from "node:worker_threads";`;
   writeFileSync(workerPath, `${head}\nparentPort.on("message", ({ plan }) => { ${script} });\n`);
-  // Processor time, and that of a thread's start counts: on a busy machine that is some 100 ms.
+  // The limit is CPU time and includes thread startup, which takes a few hundred ms on a busy machine.
   const pool = new Pool({ threads: 1, jobLimitMs: 1_500, workerPath });
   onTestFinished(async () => {
     await pool.close();

@@ -1,6 +1,6 @@
 /**
- * Threads that run jobs. A job that does not end, or that takes its thread with it, fails like a broken
- * promise, and another thread comes in the place of the one that is lost.
+ * A pool of worker threads that run jobs. A job that hangs or crashes its thread is reported as a violation, and the
+ * thread is replaced.
  */
 import process from "node:process";
 import { setFlagsFromString } from "node:v8";
@@ -8,21 +8,23 @@ import { Worker } from "node:worker_threads";
 import type { FirstFailing } from "../shrink/ddmin.ts";
 import { type Job, lostOutcome, type Outcome } from "./trial.ts";
 
+/** The settings of a worker pool. */
 export interface PoolOptions {
   readonly threads: number;
-  /** Ms of a processor after which a job that has not ended never will: a busy machine may take longer. */
+  /** The CPU time in ms after which a job is considered hung. On a busy machine this takes longer in real time. */
   readonly jobLimitMs: number;
-  /** What a thread runs. */
+  /** The script that each thread runs. */
   readonly workerPath: string;
 }
 
 const HEAP_MB_MAX = 2_048;
 /**
- * Each run makes all objects of a cluster anew, and V8 then translates anew what it had put together from many
- * functions: a quarter of the time. It does with less if it puts fewer together.
+ * Each run recreates all objects of a cluster, which makes V8 recompile heavily inlined functions. That takes a quarter
+ * of the time, and less with a smaller inlining budget.
  */
 const V8_FLAGS = ["--max-inlined-bytecode-size-cumulative=300", "--no-flush-bytecode"];
 
+/** Runs jobs on a fixed number of worker threads. */
 export class Pool {
   readonly threads: number;
   readonly #jobLimitMs: number;
@@ -50,8 +52,8 @@ export class Pool {
   }
 
   /**
-   * The first of the jobs whose outcome fails by `fails`, as many at a time as there are threads;
-   * undefined when none does, or when the time `untilMs` came before it was known.
+   * Runs the jobs in parallel batches and returns the index of the first whose outcome satisfies `fails`. Returns
+   * undefined if none does, or if the deadline `untilMs` passes first.
    */
   async firstFailing(
     jobs: readonly Job[],
@@ -68,7 +70,7 @@ export class Pool {
     return undefined;
   }
 
-  /** Ends all threads. No job may run. */
+  /** Terminates all threads. No job may be running. */
   async close(): Promise<void> {
     await Promise.all(this.#idle.splice(0).map((worker) => worker.terminate()));
   }
@@ -102,7 +104,7 @@ export class Pool {
       const ended = (code: number): void => lose("crash", crashed, `exit code ${code}`);
       const before = processorMs();
       const look = (): void => {
-        // A thread's own time can't be asked for: together they had enough for each to have its part.
+        // Per-thread CPU time is not available, so divide the CPU time of the process evenly among the threads.
         const leftMs = limit - (processorMs() - before) / this.threads;
         if (leftMs > 0) timer = setTimeout(look, Math.max(leftMs, 100));
         else lose("hang", "every run comes to an end", `${limit} ms were too few`);
@@ -124,6 +126,6 @@ function startWorker(path: string): Worker {
     execArgv: ["--enable-source-maps"],
     resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
   });
-  // A thread that fails while it is being ended has nobody else to tell.
+  // Ignore errors from a thread that is being terminated: no job is left to report them to.
   return worker.on("error", () => {});
 }

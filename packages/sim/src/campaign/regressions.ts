@@ -1,32 +1,33 @@
 /**
- * Every seed that ever failed. What a seed means changes whenever the drawing does, so an entry may hold
- * the whole plan instead, shrunk, which means the same for good.
+ * Loads the regression list: every seed that has ever failed. The plan of a seed changes whenever plan generation does,
+ * so an entry may store the whole shrunk plan instead, which stays valid.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type Plan, type PlanSize, planOf } from "../plan.ts";
 import { decodePlan, PlanError } from "./plan-file.ts";
 
+/** A past failure and the plan that reproduced it. */
 export interface Regression {
-  /** What went wrong, in a sentence. */
+  /** A one-sentence description of the bug. */
   readonly symptom: string;
-  /** ISO date of the day on which it was found. */
+  /** The ISO date on which the bug was found. */
   readonly found: string;
-  /** The commit that fixed it. */
+  /** The commit that fixed the bug. */
   readonly fixedBy: string;
   readonly plan: Plan;
 }
 
 const PATH = fileURLToPath(new URL("../../seeds/regressions.json", import.meta.url));
 
-/** Throws `PlanError`. */
+/** Reads `seeds/regressions.json`. Throws `PlanError`. */
 export function readRegressions(): Regression[] {
   const list: unknown = JSON.parse(readFileSync(PATH, "utf8"));
   if (!Array.isArray(list)) throw new PlanError("the regressions are a list");
   return list.map(decode);
 }
 
-/** Seeds are marked with the kinds of queues that there were, and mean what they meant then. */
+/** Each seed records which queue types existed when it was found, so that it still generates the same plan. */
 function sizeOf(
   faultyMs: number,
   has: { readonly fifo: boolean; readonly fair: boolean },

@@ -1,4 +1,4 @@
-/** Runs a job in the thread that it is in. What throws is a broken promise too: a real process would stop. */
+/** Executes one job of a campaign, including the optional determinism check. */
 import type { Violation } from "../checkers/checker.ts";
 import { execute, type RunResult } from "../run.ts";
 import { type Job, lostOutcome, type Outcome } from "./trial.ts";

@@ -1,7 +1,11 @@
-/** How often how far it is gets a line of its own, where lines cannot be written over. */
+/** Terminal output of a campaign, with a progress line. */
+
+/** How often progress is printed when the output is not a terminal. */
 const LINE_EVERY_MS = 15_000;
 
-/** Lines that stay, and one at the bottom that is written over; a line every while on what is no terminal. */
+/**
+ * Prints permanent lines and one progress line, which is overwritten on a terminal and printed periodically otherwise.
+ */
 export class Screen {
   readonly #say: (line: string) => void;
   readonly #stream: NodeJS.WriteStream;

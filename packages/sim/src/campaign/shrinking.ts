@@ -1,4 +1,4 @@
-/** Shrinks a failure within a time, and writes what is left of it where it can be run again. */
+/** Shrinks a failing plan within a time limit, saves it for replay and prints a report. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { Plan } from "../plan.ts";
@@ -11,15 +11,16 @@ import { writePlan } from "./plan-file.ts";
 import type { Pool } from "./pool.ts";
 import type { Job } from "./trial.ts";
 
-/** A failure as simple as it could be made. */
+/** A shrunk failure. */
 export interface Shrunk {
   readonly name: string;
   readonly plan: Plan;
-  /** Where the plan is, to be read. */
+  /** The path of the saved plan file. */
   readonly path: string;
   readonly replay: string;
 }
 
+/** The time limit and output settings for shrinking. */
 export interface ShrinkOptions {
   readonly shrinkMs: number;
   readonly twice: boolean;
@@ -27,9 +28,10 @@ export interface ShrinkOptions {
   say(line: string): void;
 }
 
-/** Lines of the story that are printed; all of the trace is in the file. */
+/** The number of summary lines to print. The full trace is written to a file. */
 const LINES_SHOWN = 40;
 
+/** Shrinks the failure's plan, writes the plan and its trace to `folder`, and prints a summary. */
 export async function shrinkFailure(
   failure: Failure,
   pool: Pool,

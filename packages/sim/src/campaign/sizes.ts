@@ -1,19 +1,19 @@
 /**
- * How large the runs of a campaign are. What breaks a promise is mostly a few failures close together, and a run of
- * half the length with a hundred messages finds it at half the cost; now and then one is long, or busy, for what takes
- * time or numbers.
+ * Chooses the size of each run in a campaign. Most violations need only a few faults close together, so a run of half
+ * the length with about a hundred messages finds them at half the cost. Occasional long or busy runs cover bugs that
+ * need time or volume.
  */
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../streams.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
-/** Messages a second of a run that is not busy. */
+/** The maximum send rate of a run that is not busy, in messages per second. */
 const RATE_MAX = 40;
-/** ms between a sender's batches besides its pauses. */
+/** The estimated response time of a send, in ms, which adds to a sender's pauses. */
 const ANSWER_MS = 15;
 
-/** The plan of a seed, its size drawn, too. */
+/** Generates the plan of a seed, with a size that is also drawn from the seed. */
 export function sizedPlanOf(seed: number): Plan {
   const random = stream(seed, "size");
   const plan = planOf(seed, { faultyMs: random.pick(FAULTY_MS) });
@@ -21,7 +21,7 @@ export function sizedPlanOf(seed: number): Plan {
   return isBusy ? plan : { ...plan, workload: calm(plan.workload) };
 }
 
-/** With pauses so long that no more than `RATE_MAX` messages come in a second. */
+/** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */
 function calm(workload: WorkloadPlan): WorkloadPlan {
   const { senders, sendMax, pauseMs } = workload;
   const betweenMs = (1_000 * senders * (sendMax + 1)) / 2 / RATE_MAX;

@@ -1,4 +1,4 @@
-/** A thread of a campaign: jobs come in, outcomes go out, one at a time. */
+/** Entry point of a campaign's worker thread. It receives jobs and posts their outcomes, one at a time. */
 import { parentPort } from "node:worker_threads";
 import { runJob } from "./run-job.ts";
 import type { Job } from "./trial.ts";

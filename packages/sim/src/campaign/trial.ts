@@ -1,33 +1,35 @@
-/** One run of one plan, as it is asked for and told across threads. */
+/** The messages exchanged with worker threads: a job and its outcome. */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
 
+/** A request to run one plan. */
 export interface Job {
   readonly plan: Plan;
-  /** Run it a second time and compare the traces, byte for byte. */
+  /** Whether to run the plan a second time and require identical traces. */
   readonly twice: boolean;
-  /** Hand back the trace. */
+  /** Whether to return the trace. */
   readonly trace: boolean;
 }
 
+/** The violations and statistics of a job. */
 export interface Outcome {
   readonly violations: readonly Violation[];
   readonly acknowledged: number;
   readonly tombstones: number;
-  /** Strikes that were carried out. */
+  /** The number of faults that were injected. */
   readonly faults: number;
-  /** Of the first run, virtual ms and events. */
+  /** The virtual duration of the first run. `steps` is its number of events. */
   readonly virtualMs: number;
   readonly steps: number;
-  /** Real ms in the thread, all runs together. */
+  /** The real time of all runs of the job, in ms. */
   readonly ms: number;
-  /** Runs that were made: 1, or 2 when it was to run twice. */
+  /** The number of runs: 1, or 2 with `twice`. */
   readonly runs: number;
-  /** Empty unless it was asked for. */
+  /** Empty unless the job requested it. */
   readonly trace: readonly string[];
 }
 
-/** The outcome of a plan that has none, because it threw, hung, or took the thread with it. */
+/** Builds the outcome of a job that threw, hung or crashed its thread. */
 export function lostOutcome(violation: Violation, ms: number): Outcome {
   const none = { acknowledged: 0, tombstones: 0, faults: 0, virtualMs: 0, steps: 0 };
   return { ...none, violations: [violation], ms, runs: 1, trace: [] };

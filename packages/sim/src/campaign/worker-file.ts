@@ -1,6 +1,6 @@
 /**
- * The simulator as one file for the threads of a campaign. A loader that translates file by file gives every function
- * its name anew each time that it is made, which costs a simulated run a good part of its time.
+ * Bundles the simulator into one file for the worker threads. A file-by-file TypeScript loader sets the name of every
+ * function each time it is created, which costs a large share of a run's time.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,12 +8,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
+/** A temporary bundle of the worker script. */
 export interface WorkerFile {
   readonly path: string;
-  /** Threads that run keep what they have read. */
+  /** Deletes the bundle. Threads that have already loaded it are not affected. */
   remove(): Promise<void>;
 }
 
+/** Builds the bundle in a temporary directory. */
 export async function makeWorkerFile(): Promise<WorkerFile> {
   const folder = await mkdtemp(join(tmpdir(), "kqueuey-sim-"));
   const path = join(folder, "trial-worker.mjs");

@@ -1,6 +1,6 @@
 /**
- * What clients are told is what the log says: the auditor's account of a request under its id. So a receipt that
- * was reported stale was stale, a grant is the one that was made, its body the one that was sent.
+ * Checks that every client response matches the auditor's outcome for the same request id. For example, a receipt
+ * reported as stale was stale, a grant is the one in the log, and its body is the one that was sent.
  */
 import type { Auditor, Execution } from "../auditor/auditor.ts";
 import type { AuditedOutcome } from "../auditor/outcome.ts";
@@ -9,19 +9,20 @@ import type { Call } from "../history/history.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** Refusals that depend on what the log says: on what is in flight, on a queue's texts, on its last purge. */
+/** The rejections that depend on replicated state: in-flight messages, string attributes and the last purge. */
 const JUDGED: ReadonlySet<string> = new Set([
   "in-flight-limit",
   "not-as-expected",
   "purged-recently",
 ]);
 
+/** Compares the responses in the history with the model. */
 export class Answers implements Checker {
   readonly name = "answers";
   readonly promise = "clients are told what the log says";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
-  /** Executions of receives by the attempt that they name. */
+  /** The executions of FIFO receives, keyed by queue and attempt id. */
   readonly #attempts = new Map<string, Execution[]>();
 
   constructor(auditor: Auditor) {
@@ -41,7 +42,7 @@ export class Answers implements Checker {
     }
   }
 
-  /** One try of an attempt may be answered with what another one was granted, while both are in hand. */
+  /** While two calls with the same attempt id are in flight, either may return the grants of the other. */
   #noteAttempt({ operation, requestKey }: Invoked): void {
     if (operation.kind !== "receive" || requestKey === undefined) return;
     const name = attemptOf(operation);
@@ -67,7 +68,7 @@ export class Answers implements Checker {
       case "granted":
         return this.#judgeGrant(answer.messages, executions);
       case "refused":
-        // Of what was refused before it reached the log there is no account.
+        // The model knows nothing about requests that were rejected before they reached the log.
         if (!JUDGED.has(answer.reason)) return undefined;
         if (executions.some((each) => isRefusal(each, answer.reason))) return undefined;
         return `told ${describe(answer)}, the log says ${describeAll(executions)}`;

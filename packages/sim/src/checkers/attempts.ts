@@ -1,6 +1,6 @@
 /**
- * A receive that is tried again under its attempt id is given the messages of the first try, under the same receipts,
- * as long as all of its leases last and nobody has extended one of them.
+ * Checks FIFO receive attempts: a receive that is retried with the same attempt id returns the same messages and
+ * receipts, provided that all its leases are still active and none was extended.
  */
 import type { Grant } from "../auditor/account.ts";
 import type { Auditor, Execution } from "../auditor/auditor.ts";
@@ -10,15 +10,16 @@ import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** One try, as the log has it and as its client was told. */
+/** One call of an attempt, as recorded in the log and as seen by its client. */
 interface Try {
   readonly call: number;
   readonly index: number;
   readonly grants: readonly Grant[];
-  /** Empty: nobody heard of it. */
+  /** Empty if the client received no response. */
   readonly told: readonly GrantedMessage[];
 }
 
+/** Compares consecutive calls that share an attempt id. */
 export class Attempts implements Checker {
   readonly name = "attempts";
   readonly promise = "an attempt that is made again is given the same messages and receipts";
@@ -48,7 +49,7 @@ export class Attempts implements Checker {
     }
   }
 
-  /** By queue and attempt. */
+  /** Groups the calls by queue and attempt id. */
   #triesOf(history: History): Map<string, Try[]> {
     const attempts = new Map<string, Try[]>();
     for (const call of history.calls()) {
@@ -73,7 +74,7 @@ export class Attempts implements Checker {
     return { call: invoked.call, index: execution.index, grants, told };
   }
 
-  /** Whether every lease of `before` still lasted, as it was, when `after` was carried out. */
+  /** Whether every lease of `before` was still active and unchanged when `after` was executed. */
   #isUntouched(before: Try, after: Try, extended: ReadonlySet<string>): boolean {
     const now = this.#auditor.at(after.index)?.now ?? 0;
     return before.grants.every(
@@ -99,7 +100,7 @@ function isGrant({ outcome }: Execution): boolean {
   return outcome.kind === "granted" && outcome.grants.length > 0;
 }
 
-/** Leases that somebody extended, or tried to. */
+/** Returns the leases that any client extended or tried to extend. */
 function extendedTokens(history: History): Set<string> {
   const tokens = new Set<string>();
   for (const { showings } of messagesOf(history).values()) {

@@ -1,7 +1,8 @@
 /**
- * Each attribute of a queue is a register. Where every value is written once, reads tell which write they saw,
- * and a history is linearizable exactly if its zones do not conflict (Gibbons and Korach, "Testing Shared
- * Memories", 1997): of a write and its reads, from the first end to the last beginning.
+ * Checks that queue attributes are linearizable registers. Each value is written only once, so a read identifies the
+ * write that it saw. Such a history is linearizable if and only if its zones do not conflict (Gibbons and Korach,
+ * "Testing Shared Memories", 1997). The zone of a write and its reads runs from the earliest completion to the latest
+ * invocation.
  */
 import type { AttributeValues } from "../history/event.ts";
 import type { History } from "../history/history.ts";
@@ -9,9 +10,9 @@ import type { HistoryJudge } from "./history-checker.ts";
 
 interface Zone {
   readonly value: number;
-  /** Of the write. */
+  /** The invocation time of the write. */
   writtenFrom: number;
-  /** The earliest end and the latest beginning of the write and its reads. */
+  /** The earliest completion and the latest invocation among the write and its reads. */
   firstEnd: number;
   lastBegin: number;
   isRead: boolean;
@@ -25,6 +26,7 @@ interface Register {
   complaint: string | undefined;
 }
 
+/** Checks each attribute of each queue as a separate register. */
 export const attributeLinearizability: HistoryJudge = {
   name: "attribute-linearizability",
   promise: "reads of attributes are linearizable",
@@ -55,7 +57,7 @@ function registersOf(history: History): Map<string, Register> {
     if (answered?.answer.kind === "refused" || invoked.repeats !== undefined) continue;
     const certain = answered?.answer.kind === "done";
     const end = certain ? answered.atMs : Number.POSITIVE_INFINITY;
-    // A queue is made in several steps: the first takes effect, or the last.
+    // Creating a queue takes several steps, and any of them may be the one that takes effect.
     const write = { begin: invoked.atMs, end, certain, again: operation.kind === "create" };
     for (const [attribute, value] of numbersOf(operation.attributes)) {
       noteWrite(of(operation.queue, attribute), value, write);
@@ -82,7 +84,7 @@ function noteWrite(
 ): void {
   const known = register.zones.get(value);
   if (known !== undefined) {
-    // One queue is created by several calls with the same values; anything else can't be told apart.
+    // The steps of one creation repeat the same values. Any other repeated write makes reads ambiguous.
     if (!write.again) register.isAmbiguous = true;
     known.writtenFrom = Math.min(known.writtenFrom, write.begin);
     return;
@@ -100,7 +102,7 @@ function noteWrite(
 function noteRead(register: Register, value: number, read: { begin: number; end: number }): void {
   const zone = register.zones.get(value);
   if (zone === undefined) {
-    // Who never wrote an attribute can't know what it is.
+    // If the history never writes the attribute, its value cannot be checked.
     if (register.zones.size === 0) return;
     register.complaint ??= `${value} was read at ${read.begin}, never written`;
     return;
@@ -113,7 +115,7 @@ function noteRead(register: Register, value: number, read: { begin: number; end:
   zone.lastBegin = Math.max(zone.lastBegin, read.begin);
 }
 
-/** Zones that go forward must not overlap, and none that goes backward may lie within one of them. */
+/** Forward zones must not overlap, and no backward zone may lie inside a forward zone. */
 function conflictOf(zones: readonly Zone[]): string | undefined {
   const placed = zones.filter((zone) => zone.isCertain || zone.isRead);
   const forward = placed
@@ -129,7 +131,7 @@ function conflictOf(zones: readonly Zone[]): string | undefined {
     .sort((a, b) => a.lastBegin - b.lastBegin);
   let at = -1;
   for (const zone of backward) {
-    // Forward zones do not overlap here: only the last that begins before this one can contain it.
+    // The forward zones are disjoint here, so only the last one that starts earlier can contain this zone.
     while ((forward[at + 1]?.firstEnd ?? Number.POSITIVE_INFINITY) < zone.lastBegin) at += 1;
     const around = forward[at];
     if (around === undefined || zone.firstEnd >= around.lastBegin) continue;

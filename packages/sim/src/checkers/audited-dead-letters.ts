@@ -1,6 +1,6 @@
 /**
- * A dead letter was received as often as its queue allows and no more, leaves and arrives in the same entry, and
- * is delivered from where it went only after that.
+ * Checks dead-lettering against the model: a message is dead-lettered once, leaves one queue and enters the other in
+ * the same entry, and is delivered from the dead-letter queue only after that entry.
  */
 import type { Message } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -9,6 +9,7 @@ import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Compares deliveries with the log index at which each message was dead-lettered. */
 export class AuditedDeadLetters implements Checker {
   readonly name = "audited-dead-letters";
   readonly promise = "a dead letter moves exactly once, in one step";
@@ -25,7 +26,7 @@ export class AuditedDeadLetters implements Checker {
 
   ended(end: RunEnd): void {
     const moved = new Map<MessageId, Message>();
-    // What a task moved may become a dead letter anew.
+    // A message that a move task redrove may be dead-lettered again.
     const again = new Set<MessageId>();
     for (const message of this.#auditor.rules.messages) {
       if (message.fate === "moved") {

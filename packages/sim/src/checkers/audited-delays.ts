@@ -1,9 +1,10 @@
-/** No grant before its message's delay is over, a queue's own delay included, by the auditor's account. */
+/** Checks delays against the model, including the queue's default delay. */
 import type { Auditor } from "../auditor/auditor.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Reports a message that is granted before its delay expires, or that stays delayed afterwards. */
 export class AuditedDelays implements Checker {
   readonly name = "audited-delays";
   readonly promise = "a delayed message does not come before its delay is over, and comes then";

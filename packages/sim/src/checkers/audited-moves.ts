@@ -1,6 +1,6 @@
 /**
- * A move task moves what was there when it began, oldest first, each message once, no faster than its rate and
- * without long pauses: on every replica, after every entry, its state is that of the auditor's account.
+ * Checks move tasks. A task moves the messages that were present when it started, oldest first and each once, no faster
+ * than its rate and without long pauses. After every entry, its state on every replica must match the model.
  */
 import { type NodeId, toHex } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
@@ -11,6 +11,7 @@ import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Compares each replica's move tasks with the model and checks their pace. */
 export class AuditedMoves implements Checker {
   readonly name = "audited-moves";
   readonly promise = "a move task moves each message once, at its rate";

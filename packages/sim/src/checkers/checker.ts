@@ -1,22 +1,21 @@
 /**
- * What every judge of a simulated run has in common. A checker is told what happens, holds its own view
- * of what may happen, and says which promise was broken. It never touches what it observes, and knows
- * nothing of the faults that were injected.
+ * The interface of all checkers. A checker observes a run, keeps its own model of what is allowed, and reports
+ * violations of one property. It never modifies what it observes and does not know which faults were injected.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftStatus, SoftState } from "@kqueuey/raft";
 import type { History } from "../history/history.ts";
 
-/** A promise that did not hold, in words. */
+/** A violation of a property. `promise` states the property and `what` describes the evidence. */
 export interface Violation {
-  /** The checker's name: its file's. */
+  /** The name of the checker, which is also its file name. */
   readonly checker: string;
   readonly promise: string;
   readonly what: string;
 }
 
-/** What of a replica is looked at. */
+/** The parts of a replica that checkers inspect. */
 export interface ObservedReplica {
   readonly machine: QueueMachine;
   readonly role: SoftState;
@@ -26,30 +25,30 @@ export interface ObservedReplica {
 /** A node as an observer sees it after each of its steps. */
 export interface NodeView {
   readonly id: NodeId;
-  /** Counts the processes that ran on the node: 1 for the first. */
+  /** The ordinal of the current process on this node, starting at 1. */
   readonly process: number;
   readonly replica: ObservedReplica;
 }
 
-/** The cluster at the end of a run: healed, drained, or given up after a bounded time. */
+/** The cluster at the end of a run. `drained` is false if it did not finish its work in time after healing. */
 export interface RunEnd {
   readonly drained: boolean;
   readonly nodes: readonly NodeView[];
   readonly history: History;
 }
 
-/** One judge of one promise. All hooks are optional; `violations` is read when the run is over. */
+/** Checks one property. All hooks are optional, and `violations` is read at the end of the run. */
 export interface Checker {
   readonly name: string;
   readonly promise: string;
-  /** A process began on the node; nothing of an earlier one is in its memory. */
+  /** Called when a new process starts on the node, with none of the previous process's memory. */
   started?(id: NodeId): void;
-  /** The node's engine made a step at true virtual time `nowMs`. */
+  /** Called after each step of the node's engine. `nowMs` is true virtual time. */
   stepped?(node: NodeView, nowMs: number): void;
-  /** The node applied an entry; `machine` is its state right after. Called in the middle of a step. */
+  /** Called during a step when the node has applied an entry. `machine` is the state right after that entry. */
   applied?(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void;
-  /** The run is over. */
+  /** Called at the end of the run. */
   ended?(end: RunEnd): void;
-  /** What was found broken so far: one list from beginning to end, which grows. */
+  /** The violations so far. It must be the same append-only array throughout the run. */
   readonly violations: readonly Violation[];
 }

@@ -1,8 +1,7 @@
 /**
- * Cluster time never runs ahead: whatever leaders come and go, whoever stood still and whatever the wall
- * clocks say, between two entries no more of it passes than true time, but for the drift of a clock. Else
- * leases would end early and their holders would not know. Nor does it fall behind for good, not even while no node
- * runs: else what was promised in seconds would be late.
+ * Checks that cluster time never runs ahead of true time by more than clock drift, regardless of failovers, pauses and
+ * wall clocks. Otherwise leases would expire early without their holders knowing. It must not fall behind permanently
+ * either, even across an outage of all nodes, or timeouts and delays would fire late.
  */
 import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
@@ -10,32 +9,33 @@ import type { Entry } from "@kqueuey/raft";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** Rates of two machines' clocks differ by at most this. */
+/** The maximum difference between the clock rates of two machines. */
 const DRIFT = 0.001;
-/** An entry is seen when it is applied, which is a while after it was stamped: by how much that may vary. */
+/** An entry is observed when it is applied, some time after it was timestamped. This allows for that variable lag. */
 const TOLERANCE_MS = 250;
-/** How far it may be behind when all is well again. */
+/** How far cluster time may lag after the cluster has healed. */
 const BEHIND_MS = 1_500;
-/** So long after the first entry of all, a new cluster's time is written down. */
+/** A new cluster has persisted its time within this period after its first entry. */
 const KNOWN_AFTER_MS = 4_000;
-/** Without an entry for so long, all nodes may have been down. */
+/** A gap between entries of this length may have been an outage of all nodes. */
 const SILENCE_MS = 200;
 
+/** Compares the timestamp of each entry with true virtual time. */
 export class ClusterTime implements Checker {
   readonly name = "cluster-time";
   readonly promise = "a lease ends early by at most the drift between two clocks";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   #nowMs = 0;
   #index = 0;
-  /** The largest `cluster time - true time` so far, and when that was. */
+  /** The largest `cluster time - true time` so far, and when it was observed. */
   #offset: { readonly ms: number; readonly atMs: number } | undefined;
-  /** The same of the newest entry. */
+  /** The same offset for the newest entry. */
   #last: { readonly ms: number; readonly atMs: number } | undefined;
   #isKept: boolean;
-  /** When the first entry of all was applied. */
+  /** When the first entry of the run was applied. */
   #beganMs: number | undefined;
 
-  /** `isKept`: nobody set a clock or took a disk away, by which time is remembered while no node runs. */
+  /** `isKept` is true if no fault touches the wall clocks or disks, which carry cluster time across an outage. */
   constructor(isKept: boolean) {
     this.#isKept = isKept;
   }
@@ -68,7 +68,7 @@ export class ClusterTime implements Checker {
     if (known === undefined || ms > known.ms) this.#offset = { ms, atMs: this.#nowMs };
   }
 
-  /** An outage that begins before anything was written down is not made up for. */
+  /** An outage that begins before the time was first persisted cannot be compensated for. */
   #noteOutage(): void {
     this.#beganMs ??= this.#nowMs;
     const lastMs = this.#last?.atMs ?? this.#nowMs;

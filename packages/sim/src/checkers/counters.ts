@@ -1,4 +1,4 @@
-/** The counters of every queue are those of the auditor's account, after every entry, on every replica. */
+/** Checks that the counters of every queue match the model, on every replica and after every entry. */
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
@@ -6,6 +6,7 @@ import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Compares the available, in-flight and delayed counts with the model. */
 export class Counters implements Checker {
   readonly name = "counters";
   readonly promise = "a queue's counters are right after every entry";

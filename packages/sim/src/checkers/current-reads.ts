@@ -1,7 +1,6 @@
 /**
- * Reads of counters, attributes and names are linearizable, by index: an answer is the state after some entry that is
- * no older than the newest one that anybody had applied when the read was asked for, and no newer than the newest
- * when its answer came.
+ * Checks that reads of counters, attributes and queue names are linearizable, using log indexes. A response must equal
+ * the state after some entry between the highest index applied anywhere at invocation and the highest at completion.
  */
 import type { Attributes, Queue } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -15,12 +14,13 @@ import type { Call } from "../history/history.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Compares each read with the states of the model during the call. */
 export class CurrentReads implements Checker {
   readonly name = "current-reads";
   readonly promise = "reads of counters, attributes and names are current";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
-  /** When the account reached an index: two columns, both ascending. */
+  /** Parallel ascending arrays that record when the model reached each index. */
   readonly #times: number[] = [];
   readonly #indexes: number[] = [];
 
@@ -65,7 +65,7 @@ export class CurrentReads implements Checker {
   #judgeName(call: Call, name: string, isThere: boolean): void {
     const { floor, ceiling } = this.#windowOf(call);
     const changes = this.#auditor.catalogue.changes.get(name) ?? [];
-    // What was so at the floor, and every change up to the ceiling.
+    // Consider the state at the floor and every change up to the ceiling.
     let before = false;
     for (const { index, isActive } of changes) {
       if (index <= floor) before = isActive;
@@ -103,7 +103,7 @@ export class CurrentReads implements Checker {
     );
   }
 
-  /** The index that had been reached before `atMs`. */
+  /** Returns the highest index that had been applied before `atMs`. */
   #indexBefore(atMs: number): number {
     let [low, high] = [0, this.#times.length];
     while (low < high) {
@@ -125,7 +125,7 @@ interface Seen {
 
 function wasReadable(queue: Queue, seen: Seen): boolean {
   const { states } = queue;
-  // The last state at or before the floor is where the window begins.
+  // The window starts at the last state at or before the floor.
   let [low, high] = [0, states.length];
   while (low < high) {
     const middle = Math.floor((low + high) / 2);

@@ -1,9 +1,10 @@
 /**
- * A dead letter leaves its queue as it arrives in the other: nobody gets it from the first one after that,
- * but when a move task may have brought it back.
+ * Checks from the history that a dead-lettered message is never delivered from its source queue again. The check is
+ * skipped if a move task may have redriven messages.
  */
 import { type HistoryJudge, unlessMoved } from "./history-checker.ts";
 
+/** Reports a message delivered from a third queue, or from its source after dead-lettering. */
 export const deadLetterOnce: HistoryJudge = unlessMoved({
   name: "dead-letter-once",
   promise: "a dead letter moves exactly once",

@@ -1,6 +1,6 @@
 /**
- * A deduplication id, within its scope, stores at most one message in five minutes, and whoever repeats it is told of
- * that one. From what clients saw: an id of a message names its queue and its sequence number there.
+ * Checks from the history that a deduplication id stores at most one message in five minutes within its scope, and that
+ * a duplicate send returns the original's id. A message id identifies a queue and a sequence number in it.
  */
 import type { MessageId } from "../history/event.ts";
 import type { History } from "../history/history.ts";
@@ -8,16 +8,17 @@ import { messagesOf, type Sending } from "../history/messages.ts";
 import type { HistoryJudge } from "./history-checker.ts";
 
 const WINDOW_MS = 300_000;
-/** Cluster time is never ahead of the clients' but for the drift of two clocks. */
+/** Cluster time runs ahead of the clients' clock only by clock drift. */
 const SLACK_MS = 1_000;
 
-/** A message under a deduplication id, and when it was stored: on the clients' clock, between these. */
+/** A message stored under a deduplication id, with bounds on when it was stored by the clients' clock. */
 interface Stored {
   readonly id: MessageId;
   readonly from: number;
   readonly until: number;
 }
 
+/** Reports two messages stored under one deduplication id within the window. */
 export const deduplication: HistoryJudge = {
   name: "deduplication",
   promise: "a deduplication id stores at most one message in five minutes",
@@ -28,7 +29,7 @@ export const deduplication: HistoryJudge = {
       for (let i = 1; i < stored.length; i++) {
         const [first, second] = [stored[i - 1], stored[i]];
         if (first === undefined || second === undefined) continue;
-        // Whose call began first need not have been stored first: between is all of both.
+        // The call invoked first was not necessarily stored first, so use the span that covers both.
         const between = { from: first.from, until: Math.max(first.until, second.until) };
         if (between.until - between.from >= WINDOW_MS - SLACK_MS) continue;
         const queue = sendings[0]?.sending.queue ?? "";
@@ -46,7 +47,7 @@ interface SendingOf {
   readonly sending: Sending;
 }
 
-/** By queue and deduplication id. */
+/** Groups the sends by queue and deduplication id. */
 function sendingsOf(history: History): Map<string, SendingOf[]> {
   const all = new Map<string, SendingOf[]>();
   for (const { body, sendings } of messagesOf(history).values()) {
@@ -62,7 +63,7 @@ function sendingsOf(history: History): Map<string, SendingOf[]> {
   return all;
 }
 
-/** The messages that are known to be stored, in order. */
+/** Returns the messages that are known to be stored, in order. */
 function storedOf(history: History, sendings: readonly SendingOf[]): Stored[] {
   const messages = messagesOf(history);
   const stored = new Map<MessageId, Stored>();
@@ -74,7 +75,7 @@ function storedOf(history: History, sendings: readonly SendingOf[]): Stored[] {
       until: Math.min(until, known?.until ?? until),
     });
   };
-  // What was answered as a repetition may have been stored by any send that got no answer.
+  // A message reported as a duplicate may have been stored by any send whose outcome is unknown.
   const unanswered = sendings.filter(({ sending }) => sending.outcome === "unknown");
   const earliest = Math.min(...unanswered.map(({ sending }) => sending.invokedAt));
   for (const { body, sending } of sendings) {
@@ -93,7 +94,7 @@ interface Span {
   readonly until: number;
 }
 
-/** When each queue may have forgotten its deduplication ids: a purge does it. */
+/** Returns, per queue, the time spans of purges and deletions, which clear its deduplication ids. */
 function forgettingOf(history: History): Map<string, Span[]> {
   const spans = new Map<string, Span[]>();
   for (const { invoked, answered } of history.calls()) {

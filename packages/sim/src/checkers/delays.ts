@@ -1,19 +1,20 @@
-/** A delayed message does not come before its delay is over, counted from its send. */
+/** Checks from the history that a message is not delivered before its delay has elapsed since the send. */
 import type { History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { HistoryJudge } from "./history-checker.ts";
 
-/** Drift of the leader's clock, and rounding of ms. */
+/** Tolerance for drift of the leader's clock and for rounding to milliseconds. */
 const EARLY_RATIO = 0.001;
 const EARLY_MS = 5;
 
+/** Reports a message that is delivered before its own delay has elapsed. */
 export const delays: HistoryJudge = {
   name: "delays",
   promise: "a delayed message does not come before its delay is over",
   judge: (history: History, broken) => {
     for (const message of messagesOf(history).values()) {
       const [first] = message.deliveries;
-      // A queue's own delay may change, and is for the auditor.
+      // The queue's default delay can change, so `audited-delays` checks that one.
       const asked = message.sendings.map((sending) => sending.message.delayMs ?? 0);
       if (first === undefined || asked.length === 0) continue;
       const delayMs = Math.min(...asked);

@@ -1,7 +1,7 @@
 /**
- * Every acknowledged message ends in exactly one of: available, delayed, in flight, tombstoned, expired, purged
- * (or deleted with its queue), dead-lettered. By the auditor's account, and by the states of the machines, whose
- * live bodies must be exactly those of the account's live messages.
+ * Checks that every acknowledged message ends in exactly one state: available, delayed, in flight, tombstoned, expired,
+ * purged (or deleted with its queue) or dead-lettered. The live bodies on each replica must also be exactly those of
+ * the model's live messages.
  */
 import type { Message } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -10,6 +10,7 @@ import { messagesOf, repeats, type Sending } from "../history/messages.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Accounts for every acknowledged message at the end of a run. */
 export class Fate implements Checker {
   readonly name = "fate";
   readonly promise = "an acknowledged message ends in exactly one place";
@@ -47,7 +48,7 @@ export class Fate implements Checker {
     for (const node of end.nodes) this.#judgeBodies(node);
   }
 
-  /** The message in each queue where it was, by its identity. */
+  /** Maps each message id to its record in every queue that has held it. */
   #places(): Map<MessageId, Message[]> {
     const places = new Map<MessageId, Message[]>();
     for (const message of this.#auditor.rules.messages) {
@@ -84,7 +85,7 @@ export class Fate implements Checker {
   }
 }
 
-/** Whether the message was answered as another one, which one of the sends stored. */
+/** Whether the send is a duplicate of one of the others. */
 function isRepetition(sending: Sending, others: readonly Sending[]): boolean {
   return others.some((other) => repeats(sending, other));
 }

@@ -1,24 +1,25 @@
-/** What receives from FIFO queues were told, each message with what the account has of it in that queue. */
+/** Joins the responses of FIFO receives with the model's record of each message, for the FIFO checkers. */
 import type { Grant, Message } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { GrantedMessage } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 
-/** A message as it was handed out. */
+/** A message as a client received it, with its record in the model. */
 export interface ToldGrant {
   readonly told: GrantedMessage;
   readonly grantedAt: number;
   readonly message: Message;
-  /** The account's, if it is of that message. */
+  /** The model's grant with the same token, if that grant is for this message. */
   readonly grant: Grant | undefined;
 }
 
-/** The messages of an answer, in its order; not of answers to retries, which do not tell when the grant was made. */
+/** The messages of one response, in order. Replayed responses are omitted because they carry no grant time. */
 export interface FifoAnswer {
   readonly call: number;
   readonly grants: readonly ToldGrant[];
 }
 
+/** Collects the non-empty responses to receives from FIFO queues. */
 export function fifoAnswersOf(auditor: Auditor, history: History): FifoAnswer[] {
   const stored = messagesByName(auditor);
   const answers: FifoAnswer[] = [];
@@ -31,7 +32,7 @@ export function fifoAnswersOf(auditor: Auditor, history: History): FifoAnswer[] 
     for (const told of answered.answer.messages) {
       const { grantedAt } = told;
       if (grantedAt === undefined) continue;
-      // One that was moved away and back was in the queue more than once.
+      // A message that was moved out and back has several records for the same queue.
       const message = stored
         .get(nameOf(operation.queue, told))
         ?.findLast(({ cameAtMs }) => cameAtMs <= grantedAt);
@@ -61,7 +62,7 @@ function nameOf(queue: string, { messageId }: Pick<GrantedMessage, "messageId">)
   return `${queue} ${messageId}`;
 }
 
-/** Names the group of a message among all queues. */
+/** Returns a key for the message's group that is unique across queues. */
 export function groupNameOf({ queue, group }: Message): string {
   return `${queue.id} ${group}`;
 }

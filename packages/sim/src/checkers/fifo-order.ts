@@ -1,6 +1,6 @@
 /**
- * Within its group a message is handed out only when everything sent before it is gone (tombstoned, expired, purged,
- * dead-lettered or moved) or stands before it in the same answer.
+ * Checks FIFO order: a message is delivered only when every earlier message of its group is gone (tombstoned, expired,
+ * purged, dead-lettered or moved) or precedes it in the same response.
  */
 import type { Message } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -8,14 +8,15 @@ import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { type FifoAnswer, fifoAnswersOf, groupNameOf, type ToldGrant } from "./fifo-grants.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** The messages that a group ever had, in order. */
+/** All messages that a group has ever had, in order. */
 interface GroupHistory {
   readonly messages: Message[];
   readonly places: Map<Message, number>;
-  /** Of each message: when the last one before it had left. */
+  /** For each message, the time by which all earlier messages had left. */
   readonly clearFrom: number[];
 }
 
+/** Reports a delivery that overtakes an earlier message of the same group. */
 export class FifoOrder implements Checker {
   readonly name = "fifo-order";
   readonly promise = "the messages of a group are handed out in the order in which they were sent";
@@ -53,7 +54,7 @@ export class FifoOrder implements Checker {
   }
 }
 
-/** Something of the group that was sent earlier, is there and was not given in the same answer. */
+/** Finds an earlier message of the group that is still in the queue and not in the same response. */
 function stillBefore(
   { message, grantedAt }: ToldGrant,
   { messages, places, clearFrom }: GroupHistory,

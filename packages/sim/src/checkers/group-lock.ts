@@ -1,7 +1,7 @@
 /**
- * Nothing of a group is handed out while a message before it is leased to another receive. By the leases that clients
- * were told of; the account says only when each was over. (A message that came back may be given again while one
- * behind it, from the same answer, is still leased.)
+ * Checks that no message of a FIFO group is delivered while an earlier one is leased to another receive. It uses the
+ * leases that clients observed, and the model only for their end times. A requeued message may be redelivered while a
+ * later message from the same response is still leased.
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
@@ -17,6 +17,7 @@ interface Lease {
   readonly until: number;
 }
 
+/** Reports overlapping leases that violate the lock on a message group. */
 export class GroupLock implements Checker {
   readonly name = "group-lock";
   readonly promise = "a message in flight keeps back what comes after it in its group";

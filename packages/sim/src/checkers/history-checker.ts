@@ -1,24 +1,26 @@
-/** Checkers that need nothing but what clients saw: they judge real clusters as well as simulated ones. */
+/** Building blocks for checks that use only the client history, and therefore also apply to real clusters. */
 import type { History } from "../history/history.ts";
 import { type MessageHistory, messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Checks one property of a complete history. */
 export interface HistoryJudge {
   readonly name: string;
   readonly promise: string;
-  /** Only when workers took and tombstoned until nothing was left does what was not seen say anything. */
+  /** Set if the check draws conclusions from missing deliveries, which is valid only after all queues were drained. */
   readonly onlyWhenDrained?: true;
   judge(history: History, broken: (what: string) => void): void;
 }
 
-/** A judge of each message by itself; it gives what is wrong, if anything. */
+/** Checks each message independently and returns a description of the violation, if any. */
 export interface MessageJudge {
   readonly name: string;
   readonly promise: string;
   judgeMessage(message: MessageHistory): string | undefined;
 }
 
+/** Applies a per-message check to every message of a history. */
 export function eachMessage(judge: MessageJudge): HistoryJudge {
   return {
     name: judge.name,
@@ -32,7 +34,7 @@ export function eachMessage(judge: MessageJudge): HistoryJudge {
   };
 }
 
-/** The same for what does not hold of messages that a task moved: silent when there may have been such a task. */
+/** Like `eachMessage`, for properties that move tasks invalidate. It checks nothing if a task may have run. */
 export function unlessMoved(judge: MessageJudge): HistoryJudge {
   const each = eachMessage(judge);
   return {
@@ -43,7 +45,7 @@ export function unlessMoved(judge: MessageJudge): HistoryJudge {
   };
 }
 
-/** Whether somebody asked for a move task. */
+/** Whether any client requested a move task. */
 export function mayHaveMoved(history: History): boolean {
   for (const { invoked } of history.calls()) {
     if (invoked.operation.kind === "start-move") return true;
@@ -51,7 +53,7 @@ export function mayHaveMoved(history: History): boolean {
   return false;
 }
 
-/** A judge of histories, to be told when a run is over. */
+/** Adapts a history check to the `Checker` interface by running it at the end of a run. */
 export class HistoryChecker implements Checker {
   readonly name: string;
   readonly promise: string;

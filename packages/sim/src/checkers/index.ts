@@ -1,4 +1,4 @@
-/** All judges of a run, fresh; told in this order of everything that happens. */
+/** The list of all checkers of a simulated run. */
 import { Auditor } from "../auditor/auditor.ts";
 import { Answers } from "./answers.ts";
 import { Attempts } from "./attempts.ts";
@@ -26,16 +26,17 @@ import { StateEquality } from "./state-equality.ts";
 import { StatusWatch } from "./status-watch.ts";
 import { Undisturbed } from "./undisturbed.ts";
 
-/** What the judges need to know of the run beforehand. */
+/** What the checkers need to know about the run in advance. */
 export interface CheckerOptions {
-  /** Nobody sets a clock or takes a disk away. */
+  /** True if no fault changes a wall clock or destroys data on a disk. */
   readonly keepsTime: boolean;
 }
 
+/** Creates a fresh set of checkers. They are notified of each event in this order. */
 export function allCheckers({ keepsTime }: CheckerOptions): Checker[] {
   const auditor = new Auditor();
   return [
-    // First: it feeds the auditor, whose account the others compare with.
+    // This checker must be first: it feeds the auditor, whose model the others compare with.
     new LogMatching(auditor),
     new OneLeaderPerTerm(),
     new Undisturbed(),

@@ -1,4 +1,4 @@
-/** Judges what clients saw, without a look inside: for recorded histories of real clusters. */
+/** Runs the black-box checks on a client history. The system tests use it for histories recorded from real clusters. */
 import type { History } from "../history/history.ts";
 import { attributeLinearizability } from "./attribute-linearizability.ts";
 import type { Violation } from "./checker.ts";
@@ -15,6 +15,7 @@ import { staleReceipt } from "./stale-receipt.ts";
 import { tombstoneFinal } from "./tombstone-final.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** The checks that need nothing but the client history. */
 export const HISTORY_JUDGES: readonly HistoryJudge[] = [
   noAcknowledgedSendLost,
   nothingInvented,
@@ -29,7 +30,7 @@ export const HISTORY_JUDGES: readonly HistoryJudge[] = [
   attributeLinearizability,
 ];
 
-/** `drained`: workers took and tombstoned until nothing was left, so whatever was not seen is lost. */
+/** Returns all violations. `drained` means that consumers emptied all queues, so an undelivered message was lost. */
 export function judgeHistory(
   history: History,
   end: { readonly drained: boolean } = { drained: true },

@@ -1,6 +1,6 @@
 /**
- * After the deadline a message comes back within a bound: while one leader led all the time it lets time pass in
- * the log soon after something is due. An unwatched deadline would wait for the next entry by chance.
+ * Checks that a message is requeued within a bound after its lease expires. A stable leader must append an entry soon
+ * after a deadline; otherwise the expiry would wait for an unrelated entry.
  */
 import type { Grant } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -8,9 +8,10 @@ import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** A leader that lost its majority steps down before this is over, ms of cluster time. */
+/** The bound in ms of cluster time. A leader that has lost its quorum steps down within it. */
 const BOUND_MS = 5_000;
 
+/** Reports leases whose expiry was processed late or never. */
 export class LeaseEnds implements Checker {
   readonly name = "lease-ends";
   readonly promise = "a message comes back within a bound after its deadline";

@@ -1,13 +1,14 @@
 /**
- * A worker never gets a lease that has already run out by the leader's clock. A follower that hands an answer on
- * knows the time no better than its link to the leader is fast, so its answers get some grace.
+ * Checks that a consumer never receives a lease that has already expired by the leader's clock. A follower that
+ * forwards a response knows cluster time only to within its link delay, so its responses get a grace period.
  */
 import { messagesOf } from "../history/messages.ts";
 import type { HistoryJudge } from "./history-checker.ts";
 
-/** More than the slowest link of a run delays a frame. */
+/** Longer than the delay of the slowest simulated link. */
 const GRACE_MS = 2_500;
 
+/** Reports a delivery whose lease had expired when the response arrived. */
 export const liveLease: HistoryJudge = {
   name: "live-lease",
   promise: "nobody is given a lease that has run out",
@@ -15,7 +16,7 @@ export const liveLease: HistoryJudge = {
     for (const message of messagesOf(history).values()) {
       for (const delivery of message.deliveries) {
         const { deadline, grantedAt, clusterTimeMs, token, node, isLeaders } = delivery;
-        // A lease of no time is asked for by those who only want to look.
+        // Consumers request a zero-length lease when they only want to peek.
         if (deadline === undefined || clusterTimeMs === undefined || deadline === grantedAt)
           continue;
         if (clusterTimeMs < deadline + (isLeaders ? 0 : GRACE_MS)) continue;

@@ -1,8 +1,9 @@
 /**
- * One log: at each index all replicas apply the same entry, in order, each once; what was applied anywhere is in
- * the log of every later leader (paper figure 3: log matching, leader completeness, state machine safety).
- * The first application of an index is the auditor's. A replica whose disk lost the content of a message applies its
- * entry all the same, since no state depends on it; what is delivered of such a message others judge.
+ * Checks Log Matching, Leader Completeness and State Machine Safety (Raft paper, figure 3). All replicas apply the same
+ * entry at each index, in order and once, and every later leader has every applied entry.
+ *
+ * The first application of an index is fed to the auditor. A replica whose disk has lost a message body still applies
+ * the entry, because no state depends on bodies. Other checkers verify the delivered bodies.
  */
 import { equalBytes, type NodeId } from "@kqueuey/base";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kqueuey/queue";
@@ -11,12 +12,13 @@ import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, NodeView, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Compares every applied entry with the first one applied at its index. */
 export class LogMatching implements Checker {
   readonly name = "log-matching";
   readonly promise = "replicas apply one log, and every leader has what was committed before it";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
-  /** The last index that each node's present process applied. */
+  /** The last index that each node's current process applied. */
   readonly #applied = new Map<NodeId, number>();
   readonly #led = new Map<NodeId, number>();
 
@@ -70,7 +72,7 @@ export class LogMatching implements Checker {
     const { role, term } = node.replica.role;
     if (role !== "leader" || this.#led.get(node.id) === term) return;
     this.#led.set(node.id, term);
-    // What was applied so far was committed in an earlier term, or by this leader itself.
+    // Every entry applied so far was committed in an earlier term or by this leader.
     const { lastIndex } = node.replica.raft.status();
     const last = this.#auditor.at(this.#auditor.index);
     if (last === undefined || last.term > term || lastIndex >= this.#auditor.index) return;
@@ -80,7 +82,7 @@ export class LogMatching implements Checker {
   }
 }
 
-/** The entry's data with nothing in the places where `known` has the contents of messages. */
+/** Returns the entry's data with zeroes in the ranges where `known` holds message bodies. */
 function withoutContents(entry: Entry, known: Entry): Uint8Array {
   const data = entry.data.slice();
   if (known.kind !== "commands") return data;

@@ -1,7 +1,7 @@
 /**
- * Membership: what a leader calls committed is durable on a majority of the voters, of both halves while the
- * membership is joint; learners and nodes under another incarnation do not count. One membership follows another only
- * when that is committed, and by steps that overlap.
+ * Checks commits and membership changes. A committed entry is durable on a majority of voters, and on both majorities
+ * during joint consensus; learners and other incarnations do not count. A membership change starts only after the
+ * previous one is committed, and consecutive quorums overlap.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Entry, Membership as Group, Member, RaftStatus } from "@kqueuey/raft";
@@ -17,19 +17,20 @@ interface Led {
   readonly isCommitted: boolean;
 }
 
+/** Checks each leader's commit index and each applied membership. */
 export class Membership implements StatusJudge {
   readonly name = "membership";
   readonly promise = "what is committed is on majorities of the voters, also while they change";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #led = new Map<NodeId, Led>();
-  /** Every membership that was applied, ascending. */
+  /** Every applied membership, in ascending index order. */
   readonly #applied: { readonly index: number; readonly group: Group }[] = [];
 
   get violations(): readonly Violation[] {
     return this.#verdicts.list;
   }
 
-  /** An entry was applied; the same one is by every node. */
+  /** Records a membership entry the first time that any node applies it. */
   applied(_node: { readonly id: NodeId }, entry: Entry): void {
     const last = this.#applied.at(-1);
     if (entry.kind !== "membership" || entry.index <= (last?.index ?? 0)) return;
@@ -80,7 +81,7 @@ export class Membership implements StatusJudge {
     }
     if (commit === before.commit) return;
     const nodes = [sight, ...others()];
-    // Within one look the commit may have moved before the membership did, and that more than once.
+    // Between two samples the commit index may have advanced before the membership changed, possibly several times.
     const between = this.#applied.filter((each) => each.index > before.commit);
     const groups = [membership, before.membership, ...between.map((each) => each.group)];
     if (groups.some((group) => isOnMajorities(group, commit, nodes))) return;

@@ -1,21 +1,22 @@
 /**
- * An acknowledged message is somewhere. From a history alone: when everything was drained it was delivered,
- * or a purge, a deletion or its retention may have taken it.
+ * Checks from the history that no acknowledged message is lost. Once all queues are drained, each one must have been
+ * delivered, unless a purge, a queue deletion or retention may have removed it.
  */
 import type { History } from "../history/history.ts";
 import { messagesOf } from "../history/messages.ts";
 import { type HistoryJudge, mayHaveMoved } from "./history-checker.ts";
 
+/** Reports an acknowledged message that was never delivered. */
 export const noAcknowledgedSendLost: HistoryJudge = {
   name: "no-acknowledged-send-lost",
   promise: "an acknowledged send is never lost",
   onlyWhenDrained: true,
   judge: (history, broken) => {
     const excused = queuesThatLoseMessages(history);
-    // A task may have moved any message to such a queue.
+    // A move task may have moved any message into such a queue.
     if (excused.size > 0 && mayHaveMoved(history)) return;
     const messages = [...messagesOf(history).values()];
-    // A repetition in a FIFO queue is not stored: what counts is the message that it was answered as.
+    // A FIFO duplicate is not stored, so look for the message id that its response returned.
     const seen = new Set(
       messages.flatMap(({ deliveries }) => deliveries.map(({ messageId }) => messageId)),
     );
@@ -30,8 +31,8 @@ export const noAcknowledgedSendLost: HistoryJudge = {
 };
 
 /**
- * Queues that were purged or deleted, or whose messages are kept for a short time only; and those whose dead letters
- * go to such a queue: nobody need have seen one, since the answers to all of its receives may be lost.
+ * Returns the queues that were purged or deleted or have a short retention, and the queues that dead-letter into them.
+ * A dead letter may never have been observed, because the responses to all its receives can be lost.
  */
 function queuesThatLoseMessages(history: History): Set<string> {
   const span = (history.events.at(-1)?.atMs ?? 0) - (history.events[0]?.atMs ?? 0);

@@ -1,7 +1,7 @@
 /**
- * A message that was granted is not granted again before its deadline, unless its holder may have given it
- * back. In cluster time where it is known; else by the clients' clock, within which a grant lies somewhere
- * between a receive's call and its answer.
+ * Checks that a message is not redelivered before its deadline, unless its holder may have released it. The check uses
+ * cluster time where the history has it. Otherwise it uses the clients' clock, on which a grant lies between the
+ * invocation and the completion of the receive.
  */
 import {
   type Delivery,
@@ -12,10 +12,11 @@ import {
 } from "../history/messages.ts";
 import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 
-/** How much earlier than promised a lease may end by the clients' clock: drift of clocks, rounding of ms. */
+/** How early a lease may expire by the clients' clock, because of clock drift and rounding to milliseconds. */
 const EARLY_RATIO = 0.001;
 const EARLY_MS = 5;
 
+/** Compares each grant of a message with the previous one. */
 export const noEarlyRedelivery: HistoryJudge = eachMessage({
   name: "no-early-redelivery",
   promise: "no redelivery before the deadline unless released",

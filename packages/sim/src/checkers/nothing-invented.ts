@@ -1,6 +1,7 @@
-/** What is delivered was sent: its body, whole, and under one identity. */
+/** Checks from the history that every delivered message was sent earlier, with exactly that body. */
 import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 
+/** Reports a delivery that has no matching send. */
 export const nothingInvented: HistoryJudge = eachMessage({
   name: "nothing-invented",
   promise: "nothing is delivered that nobody sent",

@@ -1,16 +1,16 @@
-/** For bounds on what a leader must have noticed: whether there was one and the same all the time. */
+/** Determines whether one leader was in office throughout a period. Liveness bounds apply only to such periods. */
 import type { Auditor } from "../auditor/auditor.ts";
 
-/** Whether the entry that told the time before `from` and the first at `to` or later are of one term. */
+/** Whether the last timestamped entry before `from` and the first entry at or after `to` have the same term. */
 export function oneLeaderBetween(auditor: Auditor, from: number, to: number): boolean {
-  // Entries without a time, such as those that open a term, keep that of the one before them.
+  // Entries without a timestamp, such as the first entry of a term, inherit the time of the previous entry.
   const told = auditor.at(lastBefore(auditor, from))?.now ?? 0;
   const before = auditor.at(lastBefore(auditor, told) + 1);
   const after = auditor.at(lastBefore(auditor, to) + 1);
   return before !== undefined && after !== undefined && before.term === after.term;
 }
 
-/** The last index whose cluster time is before `time`; they never go back. */
+/** Returns the last index whose cluster time is before `time`. Cluster time is monotonic in the log. */
 function lastBefore(auditor: Auditor, time: number): number {
   let [low, high] = [0, auditor.index];
   while (low < high) {

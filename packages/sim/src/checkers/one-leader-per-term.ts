@@ -1,8 +1,9 @@
-/** Election safety (paper figure 3): at most one node leads a term. */
+/** Checks Election Safety (Raft paper, figure 3): each term has at most one leader. */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, NodeView, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Records the leader of each term. */
 export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";
   readonly promise = "at most one node leads a term";

@@ -1,6 +1,6 @@
 /**
- * At most one live lease of a message, in cluster time. A lease lasts from its grant to its deadline, an extension's
- * included, or to the entry that ended it, by the auditor's account; what clients were told must fit in.
+ * Checks that a message has at most one active lease, in cluster time. A lease lasts from its grant to its deadline,
+ * including extensions, or to the entry that ended it in the model. The leases that clients observed must not overlap.
  */
 import type { Grant } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
@@ -14,6 +14,7 @@ interface Lease {
   readonly until: number;
 }
 
+/** Reports overlapping leases of one message. */
 export class OneLeaseAtATime implements Checker {
   readonly name = "one-lease-at-a-time";
   readonly promise = "at most one live lease of a message, in cluster time";

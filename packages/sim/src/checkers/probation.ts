@@ -1,6 +1,6 @@
 /**
- * A node that forgot is not believed: while it knows that it has to be admitted again it asks for no votes, gives
- * none and leads nothing, and it comes back under a new incarnation. And nobody votes twice in a term.
+ * Checks that a node with lost or stale state is not trusted. While it is in probation it does not campaign, vote or
+ * lead, and it rejoins with a new incarnation. Also checks that no node votes twice in a term.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "./checker.ts";
@@ -11,18 +11,19 @@ interface Remembered {
   process: number;
   term: number;
   vote: number;
-  /** The last vote that was on its disk, and its term: what a later process must know. */
+  /** The last durable vote and its term, which any later process on the node must remember. */
   kept: { readonly term: number; readonly vote: number };
   incarnation: number;
-  /** The highest incarnation that it ever spoke under. */
+  /** The highest incarnation that the node has ever used. */
   highest: number;
   isInProbation: boolean;
-  /** As far as its log was on its disk. */
+  /** The highest durable index of the node's log. */
   durable: number;
-  /** It started with an older term or a shorter log than it had: an old disk, and not answerable for its votes. */
+  /** The node restarted with an older term or a shorter log. Its disk is stale, so it cannot remember its votes. */
   isTurnedBack: boolean;
 }
 
+/** Tracks each node's votes, incarnation and probation across restarts. */
 export class Probation implements StatusJudge {
   readonly name = "probation";
   readonly promise = "a node that forgot neither votes nor leads until it is admitted again";
@@ -49,7 +50,7 @@ export class Probation implements StatusJudge {
     const hasOldDisk =
       process !== known.process && (term < known.term || status.bootLastIndex < known.durable);
     if (!hasOldDisk) this.#judgeVote(known, { id, process, status });
-    // A later process that speaks under an admission of before has the disk of before: it cannot know better.
+    // A new process that uses an earlier incarnation was started on an old disk, and cannot detect that.
     const isOldDisk = process !== known.process && incarnation !== known.incarnation;
     if (known.isInProbation && !probation && incarnation <= known.highest && !isOldDisk) {
       this.#verdicts.broken(
@@ -75,7 +76,7 @@ export class Probation implements StatusJudge {
 
   #judgeVote(known: Remembered, { id, process, status }: Sight): void {
     const { term, vote, incarnation, probation } = status;
-    // A later process knows what was on the disk; a later term begins without a vote.
+    // A new process knows only the durable vote, and a new term starts without a vote.
     const last = process === known.process ? known : known.kept;
     const before = last.term === term ? last.vote : 0;
     if (probation && process === known.process && vote !== before) {

@@ -1,7 +1,7 @@
 /**
- * A receive from a standard queue gives messages of noisy groups only when no other message is ready, and each class
- * in the order of every standard queue: by what clients were told, against the account of what was ready. And which
- * groups are noisy is known alike on every replica after every entry: by the counters that readers are told.
+ * Checks fairness in standard queues. A receive returns messages of noisy groups only when no other message is ready,
+ * and each class is in normal queue order; the responses are compared with the model's ready messages. After every
+ * entry, the fairness counters of every replica must also match the model.
  */
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
@@ -13,6 +13,7 @@ import type { FairnessCounts, GrantedMessage } from "../history/event.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
+/** Checks the delivery order and counters of queues with message groups. */
 export class QuietFirst implements Checker {
   readonly name = "quiet-first";
   readonly promise = "messages of quiet groups are handed out before those of noisy ones";
@@ -78,7 +79,9 @@ export class QuietFirst implements Checker {
     }
   }
 
-  /** `place` is the message's among what was ready, `last` that of the one before it in the answer. */
+  /**
+   * `position` is the message's index among the ready messages, and `last` is that of its predecessor in the response.
+   */
   #judge(
     name: string,
     told: GrantedMessage,
@@ -92,7 +95,7 @@ export class QuietFirst implements Checker {
       return;
     }
     if (place > last && place < grants.length) return;
-    // In its turn the message at the end of the grants would have been handed out in its place.
+    // In the correct order, the last granted message would have been delivered instead of this one.
     const before = ready[place > last ? grants.length - 1 : last];
     const kind = noisy.has(message.group) ? "of a noisy group" : "of a quiet group";
     this.#verdicts.broken(

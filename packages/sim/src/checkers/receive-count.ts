@@ -1,10 +1,11 @@
 /**
- * The receive count of a message goes up by one with every grant that is handed out, and never back, unless a move task
- * may have begun it anew.
+ * Checks from the history that a message's receive count increases with every delivered grant. The check is skipped if
+ * a move task may have reset the count.
  */
 import { grantsOf, type MessageHistory, queuesOf } from "../history/messages.ts";
 import { type HistoryJudge, unlessMoved } from "./history-checker.ts";
 
+/** Reports a grant whose receive count is not above that of the previous grant. */
 export const receiveCount: HistoryJudge = unlessMoved({
   name: "receive-count",
   promise: "the receive count is the number of grants handed out",
@@ -22,7 +23,7 @@ export const receiveCount: HistoryJudge = unlessMoved({
   },
 });
 
-/** Its taker said that it never arrived: the count was restored. */
+/** Whether the consumer may have returned the grant as undelivered, which restores the count. */
 function wasUndone(message: MessageHistory, queue: string, token: number): boolean {
   return message.showings.some(
     (shown) =>

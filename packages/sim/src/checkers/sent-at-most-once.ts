@@ -1,6 +1,7 @@
-/** A send is stored once, whether or not its answers were seen, and however often it was tried again. */
+/** Checks from the history that a send is stored at most once, despite retries and lost responses. */
 import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 
+/** Reports a body that was observed under more than one message id. */
 export const sentAtMostOnce: HistoryJudge = eachMessage({
   name: "sent-at-most-once",
   promise: "a send is stored at most once, however often it is retried",

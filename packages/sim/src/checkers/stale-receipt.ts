@@ -1,17 +1,18 @@
 /**
- * Fencing: tokens of a message only grow, a receipt is worth nothing once somebody else holds a later one, and
- * a receipt that nobody was given is worth nothing ever.
+ * Checks fencing: the tokens of a message only increase, a receipt is invalid once a later one has been issued, and a
+ * forged receipt is never valid.
  */
 import type { MessageHistory } from "../history/messages.ts";
 import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 
+/** Reports accepted stale or forged receipts, and decreasing tokens. */
 export const staleReceipt: HistoryJudge = eachMessage({
   name: "stale-receipt",
   promise: "a stale receipt changes nothing, and fencing tokens only grow",
   judgeMessage: (message) => findForged(message) ?? findShrinking(message) ?? findStale(message),
 });
 
-/** Receipts of no message are kept under the empty body. */
+/** Forged receipts belong to no message and are recorded under the empty body. */
 function findForged(message: MessageHistory): string | undefined {
   if (message.body !== "") return undefined;
   const worked = message.showings.find((shown) => shown.result === "ok");
@@ -19,7 +20,7 @@ function findForged(message: MessageHistory): string | undefined {
 }
 
 function findShrinking(message: MessageHistory): string | undefined {
-  // Deliveries stand in the order of their answers; what was answered before another's call has the smaller token.
+  // Deliveries are in completion order. One that completed before another was invoked must have the smaller token.
   const newest = new Map<string, { token: number; answeredAt: number }>();
   for (const delivery of message.deliveries) {
     const before = newest.get(delivery.queue);

@@ -1,7 +1,7 @@
 /**
- * Replicas that are equally far are equal: their running hashes at every index, and now and then, and at the
- * end, their whole states, which also shows what no transition's hash can tell, such as a page that a restore
- * got wrong.
+ * Checks that replicas at the same index have the same state. It compares the running hash at every index, and the hash
+ * of the full state periodically and at the end. The full hash detects differences that no transition shows, such as a
+ * page that was restored incorrectly.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
@@ -9,7 +9,7 @@ import type { Entry } from "@kqueuey/raft";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
-/** At every so-manieth index the whole state is looked at: it costs, since all of it is encoded. */
+/** The interval, in entries, between full-state comparisons. They are expensive because they encode the whole state. */
 const WHOLE_EVERY = 128;
 
 interface Known {
@@ -17,11 +17,12 @@ interface Known {
   readonly node: NodeId;
 }
 
+/** Compares the state hashes of all replicas. */
 export class StateEquality implements Checker {
   readonly name = "state-equality";
   readonly promise = "replicas that applied equally much are in equal states";
   readonly #verdicts = new Verdicts(this.name, this.promise);
-  /** By index. */
+  /** The first hash seen at each index. */
   readonly #hashes: (Known | undefined)[] = [];
 
   get violations(): readonly Violation[] {

@@ -1,28 +1,28 @@
 /**
- * Looks at nodes' Raft states for the checkers that judge them. A look costs, so it is taken when something may
- * have changed: a new role, a new entry in the account, or a number of steps.
+ * Samples the Raft status of nodes for the checks that need it. Sampling is expensive, so it happens only when the
+ * status may have changed: after a role change, after a new entry, or after a fixed number of steps.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Entry, RaftStatus } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
 
-/** A node as it is looked at. */
+/** One sample of a node's Raft status. */
 export interface Sight {
   readonly id: NodeId;
-  /** Counts the processes that ran on the node. */
+  /** The ordinal of the current process on the node. */
   readonly process: number;
   readonly status: RaftStatus;
 }
 
-/** A judge of Raft states. */
+/** Checks a property of sampled Raft statuses. */
 export interface StatusJudge {
   readonly name: string;
   readonly promise: string;
   readonly violations: readonly Violation[];
   /**
-   * `others` looks at the other nodes as they are, or were when they ended; with the last process before that was
-   * admitted, since what it acknowledged may count after a disk was lost.
+   * Checks one sample. `others` samples the other nodes, or returns their final status if they are down. It also
+   * includes each node's last admitted process, whose acknowledgements may still count after the disk was lost.
    */
   saw(sight: Sight, others: () => readonly Sight[]): void;
   applied?(node: { readonly id: NodeId }, entry: Entry): void;
@@ -32,13 +32,14 @@ const STEPS_BETWEEN_LOOKS = 16;
 
 interface Watched {
   view: NodeView;
-  /** Of the last process before that was admitted: after a lost disk several may end before one is again. */
+  /** The last earlier process that was admitted. After a lost disk, several processes may exit before readmission. */
   former: NodeView | undefined;
   role: NodeView["replica"]["role"];
   index: number;
   steps: number;
 }
 
+/** Adapts a status check to the `Checker` interface. */
 export class StatusWatch implements Checker {
   readonly name: string;
   readonly promise: string;

@@ -1,6 +1,7 @@
-/** A tombstone that was reported effective ends a message: nobody gets it again, under a later token or at all. */
+/** Checks from the history that a message is never delivered again after a successful tombstone. */
 import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 
+/** Reports a grant that follows a successful tombstone. */
 export const tombstoneFinal: HistoryJudge = eachMessage({
   name: "tombstone-final",
   promise: "a tombstone reported effective is final",

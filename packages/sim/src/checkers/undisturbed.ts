@@ -1,25 +1,26 @@
 /**
- * A node that cannot win an election does not call one: it asks first, and that changes nothing. So a node
- * that was cut off comes back in the term that it knew, and unseats nobody (dissertation §9.6). What can be
- * seen of it: nobody campaigns in one term after another while no other node follows into any of them.
+ * Checks that pre-vote prevents disruption (Raft dissertation §9.6). A node that cannot win an election does not
+ * increment its term, so it rejoins after a partition without deposing the leader. The observable symptom of a
+ * violation is a node that campaigns in term after term while no other node enters any of those terms.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, NodeView, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
 /**
- * Campaigns in a row that nobody heard of. Some can be, since links that carried the pre-vote may break right after
- * it: where links flap and lose a fifth of all frames, one seed in twenty thousand has four.
+ * The maximum number of consecutive campaigns that no other node notices. A few are legitimate, because links can fail
+ * right after the pre-vote: with flapping links and 20% frame loss, one seed in 20,000 has four.
  */
 const LONELY_MAX = 6;
 
 interface Campaigns {
-  /** The term of the latest. */
+  /** The term of the latest campaign. */
   term: number;
-  /** How many in a row no other node has followed. */
+  /** The number of consecutive campaigns whose term no other node has reached. */
   lonely: number;
 }
 
+/** Counts each node's consecutive unnoticed campaigns. */
 export class Undisturbed implements Checker {
   readonly name = "undisturbed";
   readonly promise = "a node that was cut off comes back without disturbing the others";

@@ -1,8 +1,9 @@
-/** The list of one checker's findings; long lists say no more than short ones. */
+/** Collects the violations of one checker. Only the first few are kept, because more add no information. */
 import type { Violation } from "./checker.ts";
 
 const FINDINGS_MAX = 5;
 
+/** A bounded list of violations of one property. */
 export class Verdicts {
   readonly #checker: string;
   readonly #promise: string;
