@@ -156,35 +156,35 @@ export class Auditor {
   #execute(command: AuditedCommand, at: Moment): void {
     const { requestKey, counted, kind, queueId } = command;
     if (requestKey === undefined) {
-      this.#carryOut(command, at);
+      this.#dispatch(command, at);
       return;
     }
-    const known = this.#ledger.find(requestKey, counted);
-    if (known === "expired") {
+    const previous = this.#ledger.find(requestKey, counted);
+    if (previous === "expired") {
       const outcome = refused("session-expired");
-      this.#note(requestKey, { index: at.index, outcome, replayed: true });
+      this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
       return;
     }
-    if (known === undefined) {
-      const outcome = this.#carryOut(command, at);
-      const worthless =
+    if (previous === undefined) {
+      const outcome = this.#dispatch(command, at);
+      const isRetryable =
         outcome.kind === "refused" || (outcome.kind === "granted" && outcome.grants.length === 0);
-      if (!worthless) this.#ledger.remember(requestKey, counted, { kind, queueId, outcome });
-      this.#note(requestKey, { index: at.index, outcome, replayed: false });
+      if (!isRetryable) this.#ledger.remember(requestKey, counted, { kind, queueId, outcome });
+      this.#recordExecution(requestKey, { index: at.index, outcome, replayed: false });
       return;
     }
-    const isSame = known.kind === kind && known.queueId === queueId;
-    const outcome = isSame ? known.outcome : refused("request-id-reused");
-    this.#note(requestKey, { index: at.index, outcome, replayed: true });
+    const isSame = previous.kind === kind && previous.queueId === queueId;
+    const outcome = isSame ? previous.outcome : refused("request-id-reused");
+    this.#recordExecution(requestKey, { index: at.index, outcome, replayed: true });
   }
 
-  #note(key: string, execution: Execution): void {
+  #recordExecution(key: string, execution: Execution): void {
     const executions = this.executions.get(key);
     if (executions === undefined) this.executions.set(key, [execution]);
     else executions.push(execution);
   }
 
-  #carryOut(command: AuditedCommand, at: Moment): AuditedOutcome {
+  #dispatch(command: AuditedCommand, at: Moment): AuditedOutcome {
     switch (command.kind) {
       case "reserveQueue":
         return this.catalogue.reserve(command.name);
@@ -247,15 +247,15 @@ export class Auditor {
       case "receive": {
         const leaseMs = command.leaseMs ?? queue.number("visibilityTimeoutMs");
         if (fifo !== undefined) {
-          const asked = { ...command, leaseMs };
-          return { kind: "granted", grants: this.#fifoRules.receive(queue, fifo, asked, at) };
+          const options = { ...command, leaseMs };
+          return { kind: "granted", grants: this.#fifoRules.receive(queue, fifo, options, at) };
         }
-        const room = command.inFlightMax - queue.counters.inFlight;
-        if (room <= 0) return refused("in-flight-limit");
-        const asked = { ...command, limit: Math.min(command.limit, room), leaseMs };
+        const capacity = command.inFlightMax - queue.counters.inFlight;
+        if (capacity <= 0) return refused("in-flight-limit");
+        const options = { ...command, limit: Math.min(command.limit, capacity), leaseMs };
         const grants = queue.hasGroups
-          ? this.fairRules.receive(queue, asked, at)
-          : rules.receive(queue, asked, at);
+          ? this.fairRules.receive(queue, options, at)
+          : rules.receive(queue, options, at);
         return { kind: "granted", grants };
       }
       case "tombstone":

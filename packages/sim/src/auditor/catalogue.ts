@@ -3,7 +3,7 @@
  */
 import { type AuditedOutcome, done, refused } from "./outcome.ts";
 
-interface Named {
+interface CatalogueEntry {
   readonly id: number;
   readonly name: string;
   state: "reserved" | "active" | "deleting";
@@ -17,50 +17,50 @@ export interface NameChange {
 
 /** Tracks the lifecycle of queue names. */
 export class AuditedCatalogue {
-  readonly #byName = new Map<string, Named>();
-  readonly #byId = new Map<number, Named>();
+  readonly #byName = new Map<string, CatalogueEntry>();
+  readonly #byId = new Map<number, CatalogueEntry>();
   #nextId = 1;
   /** For each name, the indexes at which it started or stopped resolving to a usable queue, in ascending order. */
   readonly changes: Map<string, NameChange[]> = new Map();
 
   reserve(name: string): AuditedOutcome {
     if (this.#byName.has(name)) return done(false);
-    const named: Named = { id: this.#nextId, name, state: "reserved" };
+    const entry: CatalogueEntry = { id: this.#nextId, name, state: "reserved" };
     this.#nextId += 1;
-    this.#byName.set(name, named);
-    this.#byId.set(named.id, named);
+    this.#byName.set(name, entry);
+    this.#byId.set(entry.id, entry);
     return done(true);
   }
 
   confirm(id: number, index: number): AuditedOutcome {
-    const named = this.#byId.get(id);
-    if (named === undefined) return refused("queue-not-found");
-    if (named.state === "deleting") return refused("wrong-state");
-    const changed = named.state === "reserved";
-    named.state = "active";
-    if (changed) this.#note(named.name, { index, isActive: true });
+    const entry = this.#byId.get(id);
+    if (entry === undefined) return refused("queue-not-found");
+    if (entry.state === "deleting") return refused("wrong-state");
+    const changed = entry.state === "reserved";
+    entry.state = "active";
+    if (changed) this.#recordChange(entry.name, { index, isActive: true });
     return done(changed);
   }
 
   markDeleting(id: number, index: number): AuditedOutcome {
-    const named = this.#byId.get(id);
-    if (named === undefined) return refused("queue-not-found");
-    const changed = named.state !== "deleting";
-    if (named.state === "active") this.#note(named.name, { index, isActive: false });
-    named.state = "deleting";
+    const entry = this.#byId.get(id);
+    if (entry === undefined) return refused("queue-not-found");
+    const changed = entry.state !== "deleting";
+    if (entry.state === "active") this.#recordChange(entry.name, { index, isActive: false });
+    entry.state = "deleting";
     return done(changed);
   }
 
   forget(id: number): AuditedOutcome {
-    const named = this.#byId.get(id);
-    if (named === undefined) return done(false);
-    if (named.state !== "deleting") return refused("wrong-state");
+    const entry = this.#byId.get(id);
+    if (entry === undefined) return done(false);
+    if (entry.state !== "deleting") return refused("wrong-state");
     this.#byId.delete(id);
-    this.#byName.delete(named.name);
+    this.#byName.delete(entry.name);
     return done(true);
   }
 
-  #note(name: string, change: NameChange): void {
+  #recordChange(name: string, change: NameChange): void {
     const changes = this.changes.get(name);
     if (changes === undefined) this.changes.set(name, [change]);
     else changes.push(change);

@@ -150,7 +150,7 @@ export interface AuditedEntry {
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
 const ENTRY_VERSION_MAX = 3;
-const BURIED = 0xffff_ffff;
+const DEAD_LETTER_DELAY = 0xffff_ffff;
 const BODY_FIXED_BYTES = 8;
 const TASK_ID_BYTES = 16;
 /** Length of the hash that represents a message group, a deduplication id or an attempt id. */
@@ -174,7 +174,7 @@ const NUMBERS = [
 export function readEntry(data: Uint8Array): AuditedEntry | string {
   const reader = new ByteReader(data);
   const version = reader.u8();
-  if (version < 1 || version > ENTRY_VERSION_MAX) return "an entry of another version";
+  if (version < 1 || version > ENTRY_VERSION_MAX) return "the entry has an unknown version";
   reader.skip(1);
   const clusterTimeMs = reader.u48();
   reader.skip(6);
@@ -185,7 +185,7 @@ export function readEntry(data: Uint8Array): AuditedEntry | string {
     if (typeof command === "string") return command;
     commands.push(command);
   }
-  return reader.ok ? { clusterTimeMs, commands } : "an entry that is cut short";
+  return reader.ok ? { clusterTimeMs, commands } : "the entry is truncated";
 }
 
 function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | string {
@@ -201,7 +201,7 @@ function readCommand(data: Uint8Array, reader: ByteReader): AuditedCommand | str
   const fields = new ByteReader(data, position, fieldsEnd);
   const command = readFields(kind, common, data, fields);
   reader.skip(end - position);
-  if (!reader.ok || !fields.ok) return `a command of kind ${kind} that is cut short`;
+  if (!reader.ok || !fields.ok) return `a command of kind ${kind} is truncated`;
   return command;
 }
 
@@ -304,7 +304,7 @@ function readPlain(kind: number, common: Common, reader: ByteReader): AuditedCom
     return { requestKey, counted, queueId, kind: "raiseLevel", level: reader.u8() };
   }
   const plain = PLAIN.get(kind);
-  if (plain === undefined) return `a command of kind ${kind}`;
+  if (plain === undefined) return `unknown command kind ${kind}`;
   return { requestKey, counted, queueId, kind: plain };
 }
 
@@ -401,7 +401,7 @@ function readFailures(reader: ByteReader): AuditedLease[] {
   const leases: AuditedLease[] = [];
   for (let left = reader.u16(); left > 0 && reader.ok; left--) {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
-    const isBuried = ms === BURIED;
+    const isBuried = ms === DEAD_LETTER_DELAY;
     const lease = { sequence, token, ms: isBuried ? 0 : ms, revives: false, isBuried };
     leases.push({ ...lease, failure: reader.text() });
   }

@@ -7,7 +7,7 @@ import { type Grant, isRedelivered, type Message, type Queue, setPlace } from ".
 import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
 
 /** The default fairness settings. */
-const USUAL = { inFlightMin: 30, inFlightPercent: 10 } as const;
+const DEFAULT_FAIRNESS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
 /** The candidates of one receive and the grants that it made. */
 export interface Choice {
@@ -29,7 +29,7 @@ export class FairRules {
 
   receive(
     queue: Queue,
-    asked: Pick<Asked, "limit" | "maxBytes" | "leaseMs">,
+    options: Pick<Asked, "limit" | "maxBytes" | "leaseMs">,
     at: Moment,
   ): readonly Grant[] {
     this.#rules.touched.add(queue);
@@ -40,40 +40,40 @@ export class FairRules {
     const ready = [...queue.live.values()]
       .filter(({ place }) => place === "ready")
       .sort((a, b) => rankOf(a) - rankOf(b));
-    const isSpent = (message: Message): boolean =>
+    const isExhausted = (message: Message): boolean =>
       isRedelivered(message) && this.#rules.isExhausted(message);
-    const worthy = ready.filter((message) => !isSpent(message));
+    const deliverable = ready.filter((message) => !isExhausted(message));
     const chosen: Message[] = [];
-    let bytesLeft = asked.maxBytes;
+    let bytesLeft = options.maxBytes;
     for (const message of ready) {
-      if (isSpent(message)) {
+      if (isExhausted(message)) {
         this.#rules.bury(message, at);
         continue;
       }
       const bytes = roundedBytes(message.bytes);
-      const isFull = chosen.length === asked.limit || (bytes > bytesLeft && chosen.length > 0);
+      const isFull = chosen.length === options.limit || (bytes > bytesLeft && chosen.length > 0);
       if (isFull) break;
       bytesLeft -= bytes;
       chosen.push(message);
       setPlace(message, "leased");
     }
-    const grants = this.#rules.grant(chosen, asked.leaseMs, at);
-    if (grants.length > 0) this.choices.push({ noisy, ready: worthy, grants });
+    const grants = this.#rules.grant(chosen, options.leaseMs, at);
+    if (grants.length > 0) this.choices.push({ noisy, ready: deliverable, grants });
     return grants;
   }
 }
 
 /** Returns the groups whose in-flight messages exceed the thresholds. Ungrouped messages belong to no group. */
 function noisyGroupsOf(queue: Queue): Set<string> {
-  const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? USUAL;
-  const held = new Map<string, number>();
+  const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? DEFAULT_FAIRNESS;
+  const inFlightByGroup = new Map<string, number>();
   let inFlight = 0;
   for (const { place, group } of queue.live.values()) {
     if (place !== "leased") continue;
     inFlight += 1;
-    if (group !== "") held.set(group, (held.get(group) ?? 0) + 1);
+    if (group !== "") inFlightByGroup.set(group, (inFlightByGroup.get(group) ?? 0) + 1);
   }
-  const noisy = [...held].filter(
+  const noisy = [...inFlightByGroup].filter(
     ([, count]) => count >= inFlightMin && count / inFlight > inFlightPercent / 100,
   );
   return new Set(noisy.map(([group]) => group));

@@ -43,7 +43,7 @@ export class FifoRules {
   #store(queue: Queue, send: AuditedFifoSend & { readonly id: MessageId }, at: Moment): void {
     const delayedUntil = at.now + queue.number("delayMs");
     const enqueuedSecond = Math.floor(at.now / 1_000);
-    const what = {
+    const arrival = {
       ...send,
       entry: at.index,
       enqueuedSecond,
@@ -52,17 +52,17 @@ export class FifoRules {
       failure: "",
       delayedUntil,
     };
-    const message = this.#rules.append(queue, what, at);
+    const message = this.#rules.append(queue, arrival, at);
     if (delayedUntil > at.now) this.#rules.hold(message, "delayed", delayedUntil);
     else setPlace(message, "ready");
   }
 
-  receive(queue: Queue, fifo: Fifo, asked: Asked, at: Moment): readonly Grant[] {
-    const { attempt, leaseMs } = asked;
+  receive(queue: Queue, fifo: Fifo, options: Asked, at: Moment): readonly Grant[] {
+    const { attempt, leaseMs } = options;
     const again = attempt === undefined ? undefined : this.#grantAgain(fifo, attempt, at);
     if (again !== undefined) return again;
     this.#rules.touched.add(queue);
-    const grants = this.#rules.grant(this.#choose(fifo, asked, at), leaseMs, at);
+    const grants = this.#rules.grant(this.#choose(fifo, options, at), leaseMs, at);
     if (attempt !== undefined && leaseMs > 0 && grants.length > 0) {
       const deadline = at.now + leaseMs;
       fifo.attempts.set(attempt, { atMs: at.now, deadline, leaseMs, grants });
@@ -71,12 +71,12 @@ export class FifoRules {
   }
 
   /** Visits the groups in round-robin order and takes the ready messages at the head of each. */
-  #choose(fifo: Fifo, asked: Asked, at: Moment): Message[] {
+  #choose(fifo: Fifo, options: Asked, at: Moment): Message[] {
     const chosen: Message[] = [];
-    let bytesLeft = asked.maxBytes;
+    let bytesLeft = options.maxBytes;
     for (;;) {
       const group = fifo.groups.next();
-      if (group === undefined || chosen.length === asked.limit) return chosen;
+      if (group === undefined || chosen.length === options.limit) return chosen;
       for (const message of group) {
         if (message.place !== "ready") break;
         if (isRedelivered(message) && this.#rules.isExhausted(message)) {
@@ -84,7 +84,7 @@ export class FifoRules {
           continue;
         }
         const bytes = roundedBytes(message.bytes);
-        const isFull = chosen.length === asked.limit || (bytes > bytesLeft && chosen.length > 0);
+        const isFull = chosen.length === options.limit || (bytes > bytesLeft && chosen.length > 0);
         if (isFull) return chosen;
         bytesLeft -= bytes;
         chosen.push(message);

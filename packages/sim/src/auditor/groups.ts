@@ -15,7 +15,7 @@ export class Groups<M extends Grouped> {
   /** The messages of each group, keyed by sequence number, which is also the insertion order. */
   readonly #groups = new Map<string, Map<number, M>>();
   /** The groups whose head message is ready, in the order in which they became ready. */
-  readonly #round = new Set<string>();
+  readonly #rotation = new Set<string>();
 
   join(message: M): void {
     const group = this.#groups.get(message.group);
@@ -29,7 +29,7 @@ export class Groups<M extends Grouped> {
     const group = this.#groups.get(name);
     if (group === undefined) return;
     // A group with a new head message goes to the back of the rotation.
-    if (firstOf(group) === message) this.#round.delete(name);
+    if (firstOf(group) === message) this.#rotation.delete(name);
     group.delete(sequence);
     this.follow(name);
     if (group.size === 0) this.#groups.delete(name);
@@ -37,20 +37,20 @@ export class Groups<M extends Grouped> {
 
   /** Updates the rotation after a message of the group has changed state. */
   follow(name: string): void {
-    if (firstOf(this.#groups.get(name))?.place === "ready") this.#round.add(name);
-    else this.#round.delete(name);
+    if (firstOf(this.#groups.get(name))?.place === "ready") this.#rotation.add(name);
+    else this.#rotation.delete(name);
   }
 
   /** Returns the messages of the group that is served next. */
   next(): Iterable<M> | undefined {
-    for (const name of this.#round) return this.#groups.get(name)?.values();
+    for (const name of this.#rotation) return this.#groups.get(name)?.values();
     return undefined;
   }
 
   /** Returns the head message with the lowest sequence number among the groups that can be received from. */
   oldest(): M | undefined {
     let oldest: M | undefined;
-    for (const name of this.#round) {
+    for (const name of this.#rotation) {
       const first = firstOf(this.#groups.get(name));
       if (first === undefined) continue;
       if (oldest === undefined || first.sequence < oldest.sequence) oldest = first;
@@ -60,7 +60,7 @@ export class Groups<M extends Grouped> {
 
   clear(): void {
     this.#groups.clear();
-    this.#round.clear();
+    this.#rotation.clear();
   }
 }
 

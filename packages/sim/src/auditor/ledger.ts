@@ -11,7 +11,7 @@ const SESSION_WINDOW = 64;
 
 interface Session {
   highest: number;
-  readonly answers: Map<number, Remembered>;
+  readonly outcomes: Map<number, Remembered>;
 }
 
 /** The stored outcome of a request. */
@@ -38,7 +38,7 @@ export class Ledger {
 
   openSession(): void {
     this.#opened += 1;
-    this.#sessions.set(this.#opened, { highest: 0, answers: new Map() });
+    this.#sessions.set(this.#opened, { highest: 0, outcomes: new Map() });
   }
 
   /** Returns "expired" if the outcome of the request can no longer be determined. */
@@ -48,16 +48,16 @@ export class Ledger {
     if (session === undefined || counted.count <= session.highest - SESSION_WINDOW) {
       return "expired";
     }
-    return session.answers.get(counted.count);
+    return session.outcomes.get(counted.count);
   }
 
-  remember(key: string, counted: Counted | undefined, what: Remembered): void {
+  remember(key: string, counted: Counted | undefined, stored: Remembered): void {
     if (counted === undefined) {
-      this.#current.set(key, what);
+      this.#current.set(key, stored);
       return;
     }
     const session = this.#sessions.get(counted.session);
-    session?.answers.set(counted.count, what);
+    session?.outcomes.set(counted.count, stored);
     if (session !== undefined) session.highest = Math.max(session.highest, counted.count);
   }
 }

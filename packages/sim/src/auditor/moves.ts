@@ -10,7 +10,7 @@ import { isSameKind, type Moment, type Rules } from "./rules.ts";
 const RUNNING_MAX = 100;
 const REMEMBERED_MAX = 10;
 /** The default rate of a task, in messages per second. */
-const USUAL_RATE = 10_000;
+const DEFAULT_RATE = 10_000;
 const STEP_MS = 100;
 /** The longest pause that a task may compensate for by moving faster. */
 const SAVED_MS_MAX = 200;
@@ -89,7 +89,7 @@ export class Moves {
       id: command.taskId,
       source,
       destination: command.destination,
-      rate: command.perSecond === 0 ? USUAL_RATE : command.perSecond,
+      rate: command.perSecond === 0 ? DEFAULT_RATE : command.perSecond,
       horizon: source.nextSequence,
       toMove: source.counters.available,
       startedAt: at.now,

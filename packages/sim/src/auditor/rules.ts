@@ -56,12 +56,12 @@ export interface Asked {
 }
 
 /** The scheduled expiry of a lease or a delay. */
-interface Alarm {
+interface Timer {
   readonly atMs: number;
   readonly message: Message;
 }
 
-function alarmBefore(a: Alarm, b: Alarm): boolean {
+function timerBefore(a: Timer, b: Timer): boolean {
   if (a.atMs !== b.atMs) return a.atMs < b.atMs;
   const [one, other] = [a.message, b.message];
   if (one.queue.id !== other.queue.id) return one.queue.id < other.queue.id;
@@ -75,13 +75,13 @@ export class Rules {
   readonly messages: Message[] = [];
   /** The queues that the current entry changed. */
   readonly touched: Set<Queue> = new Set();
-  readonly #alarms = new Heap<Alarm>(alarmBefore);
-  #retiredSecond = -1;
+  readonly #timers = new Heap<Timer>(timerBefore);
+  #retentionSecond = -1;
 
   send(queue: Queue, sends: readonly AuditedSend[], at: Moment): MessageId[] {
     return sends.map((send) => {
       const delayMs = send.delayMs ?? queue.number("delayMs");
-      const what = {
+      const arrival = {
         ...send,
         id: messageIdOf(queue.id, queue.nextSequence),
         entry: at.index,
@@ -91,16 +91,16 @@ export class Rules {
         failure: "",
         delayedUntil: at.now + delayMs,
       };
-      const message = this.append(queue, what, at);
+      const message = this.append(queue, arrival, at);
       if (delayMs > 0) this.hold(message, "delayed", at.now + delayMs);
       else setPlace(message, "ready");
       return message.id;
     });
   }
 
-  append(queue: Queue, what: Arrival, at: Moment): Message {
-    const { id, body, bytes, group, entry, offset, enqueuedSecond, source, count } = what;
-    const { delayedUntil, failure } = what;
+  append(queue: Queue, arrival: Arrival, at: Moment): Message {
+    const { id, body, bytes, group, entry, offset, enqueuedSecond, source, count } = arrival;
+    const { delayedUntil, failure } = arrival;
     const message: Message = {
       id,
       body,
@@ -138,13 +138,17 @@ export class Rules {
   hold(message: Message, place: "delayed" | "leased", untilMs: number): void {
     message.visibleAt = untilMs;
     setPlace(message, place);
-    this.#alarms.push({ atMs: untilMs, message });
+    this.#timers.push({ atMs: untilMs, message });
   }
 
-  receive(queue: Queue, asked: Pick<Asked, "limit" | "maxBytes" | "leaseMs">, at: Moment): Grant[] {
+  receive(
+    queue: Queue,
+    options: Pick<Asked, "limit" | "maxBytes" | "leaseMs">,
+    at: Moment,
+  ): Grant[] {
     this.touched.add(queue);
     const chosen: Message[] = [];
-    let bytesLeft = asked.maxBytes;
+    let bytesLeft = options.maxBytes;
     // Redelivered messages come before new ones, and each class is ordered by sequence number.
     for (const redelivered of [true, false]) {
       const ready = redelivered ? queue.redelivered : queue.fresh;
@@ -156,15 +160,15 @@ export class Rules {
           continue;
         }
         const bytes = roundedBytes(message.bytes);
-        const isFull = chosen.length === asked.limit || (bytes > bytesLeft && chosen.length > 0);
-        if (isFull) return this.grant(chosen, asked.leaseMs, at);
+        const isFull = chosen.length === options.limit || (bytes > bytesLeft && chosen.length > 0);
+        if (isFull) return this.grant(chosen, options.leaseMs, at);
         bytesLeft -= bytes;
         chosen.push(message);
         setPlace(message, "leased");
         ready.pop();
       }
     }
-    return this.grant(chosen, asked.leaseMs, at);
+    return this.grant(chosen, options.leaseMs, at);
   }
 
   grant(chosen: readonly Message[], leaseMs: number, at: Moment): Grant[] {
@@ -188,11 +192,11 @@ export class Rules {
       queue.grants.push(grant);
       message.grant = grant;
       message.isShownAgain = false;
-      if (leaseMs > 0) this.#alarms.push({ atMs: message.visibleAt, message });
+      if (leaseMs > 0) this.#timers.push({ atMs: message.visibleAt, message });
       return grant;
     });
     // A zero-length lease expires immediately.
-    if (leaseMs === 0) for (const message of chosen) this.#comeBack(message, "deadline", at);
+    if (leaseMs === 0) for (const message of chosen) this.#requeue(message, "deadline", at);
     return grants;
   }
 
@@ -204,7 +208,7 @@ export class Rules {
     switch (kind) {
       case "tombstone":
         // In a FIFO queue the group may have advanced since the lease expired.
-        if (queue.fifo !== undefined && isOver(message, at)) return "not-in-flight";
+        if (queue.fifo !== undefined && isExpired(message, at)) return "not-in-flight";
         leave(message, "tombstoned", at);
         return "ok";
       case "undelivered":
@@ -212,21 +216,21 @@ export class Rules {
         return this.#undo(message, at);
       case "extend":
       case "release":
-        if (isOver(message, at))
+        if (isExpired(message, at))
           return lease.revives ? this.#revive(message, lease.ms, at) : "not-in-flight";
         if (kind === "release") message.failure = "";
         return kind === "extend" && lease.ms > 0
           ? this.#extend(message, lease.ms, at)
           : this.#release(message, lease.ms, at);
       case "fail":
-        if (isOver(message, at)) return "not-in-flight";
+        if (isExpired(message, at)) return "not-in-flight";
         return this.#fail(message, lease, at);
     }
   }
 
   #extend(message: Message, ms: number, at: Moment): Settled {
     const { grant } = message;
-    assert(grant !== undefined, "a leased message has a grant");
+    assert(grant !== undefined, "a leased message must have a grant");
     if (at.now + ms - grant.grantedAt > LEASE_TOTAL_MS_MAX) return "too-long";
     grant.deadlines.push(at.now + ms);
     this.hold(message, "leased", at.now + ms);
@@ -255,7 +259,7 @@ export class Rules {
 
   #release(message: Message, ms: number, at: Moment): Settled {
     endLease(message, "released", at.now);
-    if (this.#isBuriedAtOnce(message)) this.bury(message, at);
+    if (this.#deadLettersImmediately(message)) this.bury(message, at);
     else if (ms > 0) this.hold(message, "delayed", at.now + ms);
     else setPlace(message, "ready");
     return "ok";
@@ -271,13 +275,13 @@ export class Rules {
     }
     // If the lease has already expired, the message becomes ready again, which requeues its group in the rotation.
     if (message.place === "ready") setPlace(message, "gone");
-    this.#comeBack(message, "undelivered", at);
+    this.#requeue(message, "undelivered", at);
     return "ok";
   }
 
-  #comeBack(message: Message, end: "deadline" | "undelivered", at: Moment): void {
+  #requeue(message: Message, end: "deadline" | "undelivered", at: Moment): void {
     if (message.place === "leased") endLease(message, end, at.now);
-    if (this.#isBuriedAtOnce(message)) this.bury(message, at);
+    if (this.#deadLettersImmediately(message)) this.bury(message, at);
     else setPlace(message, "ready");
   }
 
@@ -289,7 +293,7 @@ export class Rules {
   }
 
   /** In a FIFO queue, an exhausted message is dead-lettered only when a receive finds it at the head of its group. */
-  #isBuriedAtOnce(message: Message): boolean {
+  #deadLettersImmediately(message: Message): boolean {
     return message.queue.fifo === undefined && this.isExhausted(message);
   }
 
@@ -302,13 +306,13 @@ export class Rules {
   bury(message: Message, at: Moment): void {
     const policy = this.#policyOf(message.queue);
     const target = policy === undefined ? undefined : this.queues.get(policy.queueId);
-    assert(target !== undefined, "a dead letter has somewhere to go");
+    assert(target !== undefined, "a dead letter must have a target queue");
     leave(message, "dead-lettered", at);
     this.touched.add(message.queue);
-    const buried = { ...message, source: message.queue.id };
+    const deadLetter = { ...message, source: message.queue.id };
     // In a FIFO queue, retention restarts on arrival.
     const now = target.fifo === undefined ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
-    setPlace(this.append(target, { ...buried, ...now }, at), "ready");
+    setPlace(this.append(target, { ...deadLetter, ...now }, at), "ready");
   }
 
   /** Returns the oldest message that could be received. */
@@ -346,27 +350,27 @@ export class Rules {
   passTime(at: Moment): number {
     let steps = TIME_STEPS_MAX;
     for (;;) {
-      const alarm = this.#alarms.peek();
-      if (alarm === undefined || alarm.atMs > at.now) break;
-      const { message } = alarm;
+      const timer = this.#timers.peek();
+      if (timer === undefined || timer.atMs > at.now) break;
+      const { message } = timer;
       const isCurrent =
-        message.visibleAt === alarm.atMs &&
+        message.visibleAt === timer.atMs &&
         (message.place === "leased" || message.place === "delayed");
       if (isCurrent) {
         if (steps === 0) return 0;
         steps -= 1;
         this.touched.add(message.queue);
-        if (message.place === "leased") this.#comeBack(message, "deadline", at);
+        if (message.place === "leased") this.#requeue(message, "deadline", at);
         else setPlace(message, "ready");
       }
-      this.#alarms.pop();
+      this.#timers.pop();
     }
-    return this.#retire(steps, at);
+    return this.#applyRetention(steps, at);
   }
 
-  #retire(steps: number, at: Moment): number {
+  #applyRetention(steps: number, at: Moment): number {
     const second = Math.floor(at.now / 1_000);
-    if (this.#retiredSecond >= second) return steps;
+    if (this.#retentionSecond >= second) return steps;
     let left = steps;
     for (const id of [...this.queues.keys()].sort((a, b) => a - b)) {
       const queue = this.queues.get(id);
@@ -380,7 +384,7 @@ export class Rules {
         leave(message, "expired", at);
       }
     }
-    this.#retiredSecond = second;
+    this.#retentionSecond = second;
     return left;
   }
 }
@@ -390,7 +394,7 @@ export function isSameKind(one: Queue, other: Queue): boolean {
   return (one.fifo === undefined) === (other.fifo === undefined);
 }
 
-function isOver(message: Message, at: Moment): boolean {
+function isExpired(message: Message, at: Moment): boolean {
   return message.place !== "leased" || message.visibleAt <= at.now;
 }
 

@@ -41,34 +41,34 @@ const SECOND_MS = 1_000;
 const MINUTE_MS = 60_000;
 
 /** The text printed by `--help`. */
-export const HELP: string = `Whole clusters under virtual time, one run for each seed, with faults and judges.
+export const HELP: string = `Simulates whole clusters under virtual time: one run per seed, with fault injection and checkers.
 
-  npm run sim                              20 seeds that nobody has tried
-  npm run sim -- --seeds 2000              more of them
-  npm run sim -- --minutes 30              as many as come in half an hour
-  npm run sim -- --seed 42 --trace         one seed again, with all that happened
+  npm run sim                              run 20 fresh seeds
+  npm run sim -- --seeds 2000              run 2,000 fresh seeds
+  npm run sim -- --minutes 30              run fresh seeds for 30 minutes
+  npm run sim -- --seed 42 --trace         replay one seed and print its trace
   npm run sim -- --first 1 --seeds 100 --twice
-                                           100 fixed seeds, each twice, with equal traces
-  npm run sim -- --regressions             every seed and plan that ever failed
-  npm run sim -- --plan 42:q1YqSy0…       a plan that a failure was shrunk to, as it was printed
+                                           run 100 fixed seeds twice each and compare the traces
+  npm run sim -- --regressions             run every seed and plan that has failed before
+  npm run sim -- --plan 42:q1YqSy0…       replay a shrunk plan from its printed code
 
-  --seeds N          how many seeds (20, or without limit with --minutes)
-  --minutes M        minutes of real time in which new runs begin
-  --first S          the first seed; by default one that depends on the time; "commit": one of the commit,
-                     so that who tries it again tries the same seeds
-  --seed S           this seed alone
-  --plan PLAN        this plan alone: a word that was printed, or a file such as .kqueuey/sim/42.json
-  --regressions      the plans of packages/sim/seeds/regressions.json
-  --virtual SECONDS  virtual seconds of load with faults, as busy as it comes; by default each seed has its own size
-  --workers K        threads (as many as processors)
+  --seeds N          number of seeds (default: 20, or unlimited with --minutes)
+  --minutes M        start new runs for M minutes of real time
+  --first S          first seed (default: derived from the time); "commit" derives it from the commit,
+                     so that a rerun uses the same seeds
+  --seed S           run only this seed
+  --plan PLAN        run only this plan: a printed plan code, or a file such as .kqueuey/sim/42.json
+  --regressions      run the plans in packages/sim/seeds/regressions.json
+  --virtual SECONDS  length of the fault phase, with unthrottled load (default: each seed draws its size)
+  --workers K        number of threads (default: one per CPU)
   --twice            run each plan twice and compare the traces
-  --trace            print what happened
-  --json             print one JSON value at the end, progress to standard error
-  --shrink SECONDS   time to shrink a failure in; 0: don't (60)
-  --failures N       stop at so many failures (20)
-  -h, --help         this text
+  --trace            print the trace of each run
+  --json             print the result as JSON, and progress to standard error
+  --shrink SECONDS   time limit for shrinking a failure; 0 disables shrinking (default: 60)
+  --failures N       stop after N failures (default: 20)
+  -h, --help         show this help
 
-Exit codes: 0 every promise held, 1 the program crashed, 2 the command line is wrong, 3 a promise was broken.
+Exit codes: 0 no violations, 1 the simulator crashed, 2 invalid command line, 3 a checker found a violation.
 `;
 
 /** The inputs from which a fresh first seed is derived. */
@@ -88,12 +88,12 @@ export function parseOptions(
   return {
     source: sourceOf(flags, fresh),
     faultyMs: faultyMsOf(flags.virtual),
-    workers: whole("--workers", flags.workers, 1),
+    workers: integer("--workers", flags.workers, 1),
     twice: flags.twice,
     trace: flags.trace,
     json: flags.json,
     shrinkMs: number("--shrink", flags.shrink, 0) * SECOND_MS,
-    failuresMax: whole("--failures", flags.failures, 1),
+    failuresMax: integer("--failures", flags.failures, 1),
   };
 }
 
@@ -145,49 +145,52 @@ function faultyMsOf(virtual: string | undefined): number | undefined {
   return Math.round(number("--virtual", virtual, 0.1) * SECOND_MS);
 }
 
-const SEEDS_BY_DEFAULT = 20;
+const DEFAULT_SEEDS = 20;
 
 function sourceOf(flags: Flags, fresh: Freshness): Source {
   const { seed, plan, regressions, first, seeds, minutes } = flags;
   const chosen = [seed, plan, first ?? seeds ?? minutes].filter((each) => each !== undefined);
   if (chosen.length + (regressions ? 1 : 0) > 1) {
-    throw new UsageError("only one of --seed, --plan, --regressions and --first/--seeds/--minutes");
+    throw new UsageError(
+      "use only one of --seed, --plan, --regressions and --first/--seeds/--minutes",
+    );
   }
   if (plan !== undefined) return { kind: "plan", text: plan };
   if (regressions) return { kind: "regressions" };
   if (seed !== undefined) {
-    return { kind: "seeds", first: whole("--seed", seed, 0), count: 1, forMs: undefined };
+    return { kind: "seeds", first: integer("--seed", seed, 0), count: 1, forMs: undefined };
   }
   const forMs = minutes === undefined ? undefined : number("--minutes", minutes, 0) * MINUTE_MS;
-  const some = forMs === undefined ? SEEDS_BY_DEFAULT : undefined;
+  const defaultCount = forMs === undefined ? DEFAULT_SEEDS : undefined;
   return {
     kind: "seeds",
     first: firstSeed(first, fresh),
-    count: seeds === undefined ? some : whole("--seeds", seeds, 1),
+    count: seeds === undefined ? defaultCount : integer("--seeds", seeds, 1),
     forMs,
   };
 }
 
 /** The size of the seed range reserved for each millisecond or commit. */
-const SEEDS_OF_ONE = 1_000;
+const SEED_RANGE = 1_000;
 
 function firstSeed(first: string | undefined, { now, commit }: Freshness): number {
-  if (first === undefined) return (now % 1_000_000_000) * SEEDS_OF_ONE;
-  if (first !== "commit") return whole("--first", first, 0);
+  if (first === undefined) return (now % 1_000_000_000) * SEED_RANGE;
+  if (first !== "commit") return integer("--first", first, 0);
   // Ten hex digits keep the resulting seeds within the safe integer range.
-  return Number.parseInt(commit?.slice(0, 10) ?? "0", 16) * SEEDS_OF_ONE;
+  return Number.parseInt(commit?.slice(0, 10) ?? "0", 16) * SEED_RANGE;
 }
 
-function number(name: string, text: string, least: number): number {
+function number(name: string, text: string, minimum: number): number {
   const value = text.trim() === "" ? Number.NaN : Number(text);
-  if (!Number.isFinite(value) || value < least) {
-    throw new UsageError(`${name} must be a number, ${least} or more, not "${text}"`);
+  if (!Number.isFinite(value) || value < minimum) {
+    throw new UsageError(`${name} must be a number of at least ${minimum}, got "${text}"`);
   }
   return value;
 }
 
-function whole(name: string, text: string, least: number): number {
-  const value = number(name, text, least);
-  if (!Number.isSafeInteger(value)) throw new UsageError(`${name} must be a whole number`);
+function integer(name: string, text: string, minimum: number): number {
+  const value = number(name, text, minimum);
+  if (!Number.isSafeInteger(value))
+    throw new UsageError(`${name} must be an integer, got "${text}"`);
   return value;
 }

@@ -26,7 +26,9 @@ export function planOfCode(text: string): Plan | undefined {
   try {
     plan = JSON.parse(inflateRawSync(Buffer.from(code, "base64url"), { dictionary }).toString());
   } catch (error) {
-    throw new PlanError(`no plan of this version of the simulator: ${String(error)}`);
+    throw new PlanError(
+      `the plan code is invalid or was made by another version of the simulator: ${String(error)}`,
+    );
   }
   return decodePlan(plan);
 }

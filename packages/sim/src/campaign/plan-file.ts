@@ -17,7 +17,7 @@ export function readPlan(text: string): Plan {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new PlanError(`not JSON: ${String(error)}`);
+    throw new PlanError(`the plan is not valid JSON: ${String(error)}`);
   }
   return decodePlan(value);
 }
@@ -27,11 +27,11 @@ export function decodePlan(value: unknown): Plan {
   const { strikes: _, ...sample } = planOf(1, { faultyMs: 1_000 });
   const { movers: __, rare: ___, ...workload } = sample.workload;
   checkShape(value, { ...sample, workload }, "plan");
-  const strikes = field(value, "strikes");
-  if (!Array.isArray(strikes)) throw new PlanError("plan.strikes must be a list");
+  const strikes = field(value, "faults");
+  if (!Array.isArray(strikes)) throw new PlanError("plan.faults must be a list");
   for (const strike of strikes) {
     if (typeof field(strike, "kind") !== "string" || typeof field(strike, "atMs") !== "number") {
-      throw new PlanError("each of plan.strikes has a kind and a time");
+      throw new PlanError("each item of plan.faults must have a kind and an atMs");
     }
   }
   // Decoder: the shape was validated against a sample plan above.

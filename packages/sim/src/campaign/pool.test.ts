@@ -22,8 +22,8 @@ function poolOf(script: string): Pool {
   return pool;
 }
 
-test("a job that never ends, or that ends its thread, fails; the next one has a new thread", async () => {
-  const fine = lostOutcome({ checker: "none", promise: "none", what: "answered" }, 1);
+test("a job that hangs or exits its thread fails, and the next job runs on a new thread", async () => {
+  const fine = lostOutcome({ checker: "none", promise: "none", what: "completed" }, 1);
   const pool = poolOf(`
     if (plan.seed === 1) for (;;);
     if (plan.seed === 2) process.exit(5);
@@ -39,8 +39,8 @@ test("a job that never ends, or that ends its thread, fails; the next one has a 
     found.push(violations.map(({ checker, what }) => `${checker}: ${what}`));
   }
   expect(found).toEqual([
-    ["hang: 1500 ms were too few"],
+    ["hang: not finished after 1500 ms"],
     ["crash: exit code 5"],
-    ["none: answered"],
+    ["none: completed"],
   ]);
 });

@@ -46,8 +46,8 @@ export class Pool {
     const worker = this.#idle.pop() ?? (await this.#nextFree());
     this.#busy.add(worker);
     const outcome = await this.#runOn(worker, job);
-    const mayStay = this.#busy.delete(worker);
-    this.#release(mayStay ? worker : startWorker(this.#workerPath));
+    const isReusable = this.#busy.delete(worker);
+    this.#release(isReusable ? worker : startWorker(this.#workerPath));
     return outcome;
   }
 
@@ -94,22 +94,22 @@ export class Pool {
         worker.off("message", settle).off("error", failed).off("exit", ended);
         resolve(outcome);
       };
-      const lose = (checker: string, promise: string, what: string): void => {
+      const failJob = (checker: string, promise: string, what: string): void => {
         this.#busy.delete(worker);
         settle(lostOutcome({ checker, promise, what }, performance.now() - began));
         void worker.terminate();
       };
       const crashed = "the simulator does not crash";
-      const failed = (error: unknown): void => lose("crash", crashed, String(error));
-      const ended = (code: number): void => lose("crash", crashed, `exit code ${code}`);
+      const failed = (error: unknown): void => failJob("crash", crashed, String(error));
+      const ended = (code: number): void => failJob("crash", crashed, `exit code ${code}`);
       const before = processorMs();
-      const look = (): void => {
+      const checkLimit = (): void => {
         // Per-thread CPU time is not available, so divide the CPU time of the process evenly among the threads.
         const leftMs = limit - (processorMs() - before) / this.threads;
-        if (leftMs > 0) timer = setTimeout(look, Math.max(leftMs, 100));
-        else lose("hang", "every run comes to an end", `${limit} ms were too few`);
+        if (leftMs > 0) timer = setTimeout(checkLimit, Math.max(leftMs, 100));
+        else failJob("hang", "every run terminates", `not finished after ${limit} ms`);
       };
-      let timer = setTimeout(look, limit);
+      let timer = setTimeout(checkLimit, limit);
       worker.on("message", settle).on("error", failed).on("exit", ended);
       worker.postMessage(job);
     });

@@ -23,7 +23,7 @@ const PATH = fileURLToPath(new URL("../../seeds/regressions.json", import.meta.u
 /** Reads `seeds/regressions.json`. Throws `PlanError`. */
 export function readRegressions(): Regression[] {
   const list: unknown = JSON.parse(readFileSync(PATH, "utf8"));
-  if (!Array.isArray(list)) throw new PlanError("the regressions are a list");
+  if (!Array.isArray(list)) throw new PlanError("regressions.json must contain a list");
   return list.map(decode);
 }
 

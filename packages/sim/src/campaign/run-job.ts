@@ -16,7 +16,7 @@ export function runJob(job: Job): Outcome {
     return { violations, acknowledged, tombstones, faults, virtualMs, steps, ms, runs, trace };
   } catch (error) {
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    const promise = "the code's own assertions hold";
+    const promise = "no assertion in the code fails";
     return lostOutcome({ checker: "assertion", promise, what }, performance.now() - began);
   }
 }
@@ -25,13 +25,16 @@ function compare(first: RunResult, second: RunResult): Violation[] {
   const length = Math.max(first.trace.length, second.trace.length);
   for (let at = 0; at < length; at++) {
     const [one, other] = [first.trace[at], second.trace[at]];
-    if (one !== other) return [differs(`line ${at + 1}: "${one}", then "${other}"`)];
+    if (one !== other)
+      return [differs(`the traces differ at line ${at + 1}: "${one}" versus "${other}"`)];
   }
   if (first.steps === second.steps) return [];
-  return [differs(`equal traces, but ${first.steps} events, then ${second.steps}`)];
+  return [
+    differs(`the traces are equal, but the runs had ${first.steps} and ${second.steps} events`),
+  ];
 }
 
 function differs(what: string): Violation {
-  const promise = "the same plan runs the same, byte for byte";
+  const promise = "the same plan always produces the same trace";
   return { checker: "determinism", promise, what };
 }

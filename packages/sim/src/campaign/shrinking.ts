@@ -57,14 +57,16 @@ export async function shrinkFailure(
   say(`${failure.name}, shrunk:`);
   for (const line of describeShrunk(failure.plan, plan)) say(line);
   for (const { checker, promise, what } of last.violations.slice(0, 3)) {
-    say(`  broken: ${promise}`);
+    say(`  violated: ${promise}`);
     say(`    found by ${checker}: ${what.slice(0, 600)}`);
   }
   if (!failsAgain)
-    say("  it did not fail again: a thread remembers what an earlier run did, or was slow");
-  say("  what happened:");
+    say(
+      "  the failure did not reproduce: a thread kept state from an earlier run, or was too slow",
+    );
+  say("  summary:");
   for (const line of tellStory(last.trace, LINES_SHOWN)) say(`  ${line}`);
   say(`  replay: ${replay}`);
-  say(`  the plan: ${path}, all of the trace: ${relative(process.cwd(), `${base}.trace.txt`)}`);
+  say(`  plan: ${path}, full trace: ${relative(process.cwd(), `${base}.trace.txt`)}`);
   return { name: failure.name, plan, path, replay };
 }

@@ -11,19 +11,19 @@ const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];
 /** The maximum send rate of a run that is not busy, in messages per second. */
 const RATE_MAX = 40;
 /** The estimated response time of a send, in ms, which adds to a sender's pauses. */
-const ANSWER_MS = 15;
+const RESPONSE_MS = 15;
 
 /** Generates the plan of a seed, with a size that is also drawn from the seed. */
 export function sizedPlanOf(seed: number): Plan {
   const random = stream(seed, "size");
   const plan = planOf(seed, { faultyMs: random.pick(FAULTY_MS) });
   const isBusy = random.chance(1, 6);
-  return isBusy ? plan : { ...plan, workload: calm(plan.workload) };
+  return isBusy ? plan : { ...plan, workload: throttle(plan.workload) };
 }
 
 /** Lengthens the senders' pauses so that they send at most `RATE_MAX` messages per second. */
-function calm(workload: WorkloadPlan): WorkloadPlan {
+function throttle(workload: WorkloadPlan): WorkloadPlan {
   const { senders, sendMax, pauseMs } = workload;
   const betweenMs = (1_000 * senders * (sendMax + 1)) / 2 / RATE_MAX;
-  return { ...workload, pauseMs: Math.max(pauseMs, Math.round(2 * (betweenMs - ANSWER_MS))) };
+  return { ...workload, pauseMs: Math.max(pauseMs, Math.round(2 * (betweenMs - RESPONSE_MS))) };
 }

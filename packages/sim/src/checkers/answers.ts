@@ -10,7 +10,7 @@ import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
 /** The rejections that depend on replicated state: in-flight messages, string attributes and the last purge. */
-const JUDGED: ReadonlySet<string> = new Set([
+const CHECKED_REJECTIONS: ReadonlySet<string> = new Set([
   "in-flight-limit",
   "not-as-expected",
   "purged-recently",
@@ -19,7 +19,7 @@ const JUDGED: ReadonlySet<string> = new Set([
 /** Compares the responses in the history with the model. */
 export class Answers implements Checker {
   readonly name = "answers";
-  readonly promise = "clients are told what the log says";
+  readonly promise = "client responses match the log";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
   /** The executions of FIFO receives, keyed by queue and attempt id. */
@@ -64,14 +64,14 @@ export class Answers implements Checker {
       case "done":
       case "task":
         if (executions.some((each) => isSame(each.outcome, answer))) return undefined;
-        return `told ${describe(answer)}, the log says ${describeAll(executions)}`;
+        return `the response was ${describe(answer)}, but the log has ${describeAll(executions)}`;
       case "granted":
         return this.#judgeGrant(answer.messages, executions);
       case "refused":
         // The model knows nothing about requests that were rejected before they reached the log.
-        if (!JUDGED.has(answer.reason)) return undefined;
-        if (executions.some((each) => isRefusal(each, answer.reason))) return undefined;
-        return `told ${describe(answer)}, the log says ${describeAll(executions)}`;
+        if (!CHECKED_REJECTIONS.has(answer.reason)) return undefined;
+        if (executions.some((each) => isRejection(each, answer.reason))) return undefined;
+        return `the response was ${describe(answer)}, but the log has ${describeAll(executions)}`;
       case "unknown":
       case "described":
       case "found":
@@ -90,22 +90,22 @@ export class Answers implements Checker {
     for (const told of messages) {
       const grant = granted.find((each) => each.token === told.token);
       if (grant === undefined)
-        return `${told.body} was granted under ${told.token}, not in the log`;
+        return `${told.body} was granted with token ${told.token}, which is not in the log`;
       const { message } = grant;
       if (message.id !== told.messageId || message.body !== told.body) {
-        return `told ${told.body} (${told.messageId}) for ${message.body} (${message.id})`;
+        return `the response has ${told.body} (${told.messageId}) instead of ${message.body} (${message.id})`;
       }
       if (grant.receiveCount !== told.receiveCount) {
-        return `${told.body} was received ${grant.receiveCount} times, told ${told.receiveCount}`;
+        return `${told.body} has receive count ${grant.receiveCount}, but the response says ${told.receiveCount}`;
       }
       if (grant.failure !== (told.failure ?? "")) {
-        return `${told.body} had failed by "${grant.failure}", told "${told.failure ?? ""}"`;
+        return `${told.body} has last error "${grant.failure}", but the response says "${told.failure ?? ""}"`;
       }
       if (told.deadline !== undefined && !grant.deadlines.includes(told.deadline)) {
-        return `${told.body} is leased until ${grant.deadlines.join(", ")}, told ${told.deadline}`;
+        return `${told.body} is leased until ${grant.deadlines.join(", ")}, but the response says ${told.deadline}`;
       }
       if (told.grantedAt !== undefined && told.grantedAt !== grant.grantedAt) {
-        return `${told.body} was granted at ${grant.grantedAt}, told ${told.grantedAt}`;
+        return `${told.body} was granted at ${grant.grantedAt}, but the response says ${told.grantedAt}`;
       }
     }
     return undefined;
@@ -137,7 +137,7 @@ function isSame(outcome: AuditedOutcome, answer: Answer): boolean {
   }
 }
 
-function isRefusal({ outcome }: Execution, reason: string): boolean {
+function isRejection({ outcome }: Execution, reason: string): boolean {
   return outcome.kind === "refused" && outcome.reason === reason;
 }
 
@@ -156,7 +156,7 @@ function describe(answer: Answer | AuditedOutcome): string {
     case "task":
       return `a task, moved ${answer.moved}`;
     case "refused":
-      return `refused: ${answer.reason}`;
+      return `rejected: ${answer.reason}`;
     case "granted":
     case "unknown":
     case "described":
@@ -167,6 +167,6 @@ function describe(answer: Answer | AuditedOutcome): string {
 }
 
 function describeAll(executions: readonly Execution[]): string {
-  if (executions.length === 0) return "nothing of it";
-  return executions.map((each) => `at ${each.index} ${describe(each.outcome)}`).join("; ");
+  if (executions.length === 0) return "no such request";
+  return executions.map((each) => `${describe(each.outcome)} at index ${each.index}`).join("; ");
 }

@@ -11,7 +11,7 @@ import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { Verdicts } from "./verdicts.ts";
 
 /** One call of an attempt, as recorded in the log and as seen by its client. */
-interface Try {
+interface AttemptCall {
   readonly call: number;
   readonly index: number;
   readonly grants: readonly Grant[];
@@ -22,7 +22,7 @@ interface Try {
 /** Compares consecutive calls that share an attempt id. */
 export class Attempts implements Checker {
   readonly name = "attempts";
-  readonly promise = "an attempt that is made again is given the same messages and receipts";
+  readonly promise = "a retried receive attempt returns the same messages and receipts";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -35,11 +35,11 @@ export class Attempts implements Checker {
   }
 
   ended(end: RunEnd): void {
-    const attempts = this.#triesOf(end.history);
+    const attempts = this.#callsOf(end.history);
     if (attempts.size === 0) return;
     const extended = extendedTokens(end.history);
-    for (const [name, tries] of attempts) {
-      const ordered = [...tries].sort((a, b) => a.index - b.index);
+    for (const [name, calls] of attempts) {
+      const ordered = [...calls].sort((a, b) => a.index - b.index);
       for (let i = 1; i < ordered.length; i++) {
         const [before, after] = [ordered[i - 1], ordered[i]];
         if (before === undefined || after === undefined) continue;
@@ -50,12 +50,12 @@ export class Attempts implements Checker {
   }
 
   /** Groups the calls by queue and attempt id. */
-  #triesOf(history: History): Map<string, Try[]> {
-    const attempts = new Map<string, Try[]>();
+  #callsOf(history: History): Map<string, AttemptCall[]> {
+    const attempts = new Map<string, AttemptCall[]>();
     for (const call of history.calls()) {
       const { operation } = call.invoked;
       if (operation.kind !== "receive" || operation.attempt === undefined) continue;
-      const made = this.#tryOf(call);
+      const made = this.#attemptCallOf(call);
       if (made === undefined) continue;
       const name = `${operation.queue} ${operation.attempt}`;
       const known = attempts.get(name);
@@ -65,7 +65,7 @@ export class Attempts implements Checker {
     return attempts;
   }
 
-  #tryOf({ invoked, answered }: Call): Try | undefined {
+  #attemptCallOf({ invoked, answered }: Call): AttemptCall | undefined {
     const executions = this.#auditor.executions.get(invoked.requestKey ?? "") ?? [];
     const execution = executions.find(isGrant);
     if (execution?.outcome.kind !== "granted") return undefined;
@@ -75,7 +75,7 @@ export class Attempts implements Checker {
   }
 
   /** Whether every lease of `before` was still active and unchanged when `after` was executed. */
-  #isUntouched(before: Try, after: Try, extended: ReadonlySet<string>): boolean {
+  #isUntouched(before: AttemptCall, after: AttemptCall, extended: ReadonlySet<string>): boolean {
     const now = this.#auditor.at(after.index)?.now ?? 0;
     return before.grants.every(
       ({ message, token, endedAt }) =>
@@ -84,14 +84,14 @@ export class Attempts implements Checker {
     );
   }
 
-  #compare(name: string, before: Try, after: Try): void {
+  #compare(name: string, before: AttemptCall, after: AttemptCall): void {
     const tokens = new Set(before.grants.map(({ token }) => token));
     const other = after.told.find(({ token }) => !tokens.has(token));
     if (other === undefined) return;
-    const first = before.grants.map(({ message, token }) => `${message.body} under ${token}`);
+    const first = before.grants.map(({ message, token }) => `${message.body} with token ${token}`);
     this.#verdicts.broken(
-      `${name}: call ${before.call} was granted ${first.join(", ")}, ` +
-        `call ${after.call} was told ${other.body} under ${other.token}`,
+      `${name}: call ${before.call} was granted ${first.join(", ")}, but call ${after.call} ` +
+        `returned ${other.body} with token ${other.token}`,
     );
   }
 }

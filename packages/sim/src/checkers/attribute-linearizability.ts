@@ -23,7 +23,7 @@ interface Zone {
 interface Register {
   readonly zones: Map<number, Zone>;
   isAmbiguous: boolean;
-  complaint: string | undefined;
+  error: string | undefined;
 }
 
 /** Checks each attribute of each queue as a separate register. */
@@ -33,7 +33,7 @@ export const attributeLinearizability: HistoryJudge = {
   judge: (history, broken) => {
     for (const [name, register] of registersOf(history)) {
       if (register.isAmbiguous) continue;
-      const what = register.complaint ?? conflictOf([...register.zones.values()]);
+      const what = register.error ?? conflictOf([...register.zones.values()]);
       if (what !== undefined) broken(`${name}: ${what}`);
     }
   },
@@ -45,7 +45,7 @@ function registersOf(history: History): Map<string, Register> {
     const name = `${queue}.${attribute}`;
     let register = registers.get(name);
     if (register === undefined) {
-      register = { zones: new Map(), isAmbiguous: false, complaint: undefined };
+      register = { zones: new Map(), isAmbiguous: false, error: undefined };
       registers.set(name, register);
     }
     return register;
@@ -104,11 +104,11 @@ function noteRead(register: Register, value: number, read: { begin: number; end:
   if (zone === undefined) {
     // If the history never writes the attribute, its value cannot be checked.
     if (register.zones.size === 0) return;
-    register.complaint ??= `${value} was read at ${read.begin}, never written`;
+    register.error ??= `${value} was read at ${read.begin} but never written`;
     return;
   }
   if (read.end < zone.writtenFrom) {
-    register.complaint ??= `${value} was read by ${read.end}, written from ${zone.writtenFrom}`;
+    register.error ??= `${value} was read by ${read.end}, before its write began at ${zone.writtenFrom}`;
   }
   zone.isRead = true;
   zone.firstEnd = Math.min(zone.firstEnd, read.end);
@@ -124,7 +124,7 @@ function conflictOf(zones: readonly Zone[]): string | undefined {
   for (let i = 1; i < forward.length; i++) {
     const [before, after] = [forward[i - 1], forward[i]];
     if (before === undefined || after === undefined || after.firstEnd >= before.lastBegin) continue;
-    return `${before.value} was the value until ${before.lastBegin}, ${after.value} from ${after.firstEnd}`;
+    return `the value was ${before.value} until ${before.lastBegin}, but also ${after.value} from ${after.firstEnd}`;
   }
   const backward = placed
     .filter((zone) => zone.firstEnd >= zone.lastBegin)
@@ -135,7 +135,7 @@ function conflictOf(zones: readonly Zone[]): string | undefined {
     while ((forward[at + 1]?.firstEnd ?? Number.POSITIVE_INFINITY) < zone.lastBegin) at += 1;
     const around = forward[at];
     if (around === undefined || zone.firstEnd >= around.lastBegin) continue;
-    return `${zone.value} was written and overwritten while ${around.value} was the value`;
+    return `${zone.value} was written and overwritten while the value was ${around.value}`;
   }
   return undefined;
 }

@@ -12,7 +12,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Compares deliveries with the log index at which each message was dead-lettered. */
 export class AuditedDeadLetters implements Checker {
   readonly name = "audited-dead-letters";
-  readonly promise = "a dead letter moves exactly once, in one step";
+  readonly promise = "a message is dead-lettered exactly once, atomically";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -27,17 +27,17 @@ export class AuditedDeadLetters implements Checker {
   ended(end: RunEnd): void {
     const moved = new Map<MessageId, Message>();
     // A message that a move task redrove may be dead-lettered again.
-    const again = new Set<MessageId>();
+    const redriven = new Set<MessageId>();
     for (const message of this.#auditor.rules.messages) {
       if (message.fate === "moved") {
         moved.delete(message.id);
-        again.add(message.id);
+        redriven.add(message.id);
       }
       if (message.fate !== "dead-lettered") continue;
-      if (moved.has(message.id)) this.#verdicts.broken(`${message.body}: moved twice`);
+      if (moved.has(message.id)) this.#verdicts.broken(`${message.body}: dead-lettered twice`);
       moved.set(message.id, message);
     }
-    for (const id of again) moved.delete(id);
+    for (const id of redriven) moved.delete(id);
     for (const message of messagesOf(end.history).values()) {
       for (const { queue, token, messageId } of message.deliveries) {
         const grant = this.#auditor.queuesByName.get(queue)?.grants[token - 1];
@@ -45,11 +45,11 @@ export class AuditedDeadLetters implements Checker {
         if (grant === undefined || left === undefined) continue;
         if (left.queue.name === queue && grant.index > left.leftAt) {
           this.#verdicts.broken(
-            `${message.body}: left ${queue} at ${left.leftAt}, granted at ${grant.index}`,
+            `${message.body}: left ${queue} at index ${left.leftAt}, but was granted from it at index ${grant.index}`,
           );
         }
         if (left.queue.name !== queue && grant.index < left.leftAt) {
-          this.#verdicts.broken(`${message.body}: granted from ${queue} before it went there`);
+          this.#verdicts.broken(`${message.body}: granted from ${queue} before it was moved there`);
         }
       }
     }

@@ -7,7 +7,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Reports a message that is granted before its delay expires, or that stays delayed afterwards. */
 export class AuditedDelays implements Checker {
   readonly name = "audited-delays";
-  readonly promise = "a delayed message does not come before its delay is over, and comes then";
+  readonly promise = "a delayed message becomes available when its delay expires, and not before";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -26,13 +26,17 @@ export class AuditedDelays implements Checker {
         if (grantedAt === undefined || grant === undefined) continue;
         const { notBefore } = grant;
         if (grantedAt >= notBefore) continue;
-        this.#verdicts.broken(`${message.body}: delayed until ${notBefore}, out at ${grantedAt}`);
+        this.#verdicts.broken(
+          `${message.body}: delayed until ${notBefore}, but granted at ${grantedAt}`,
+        );
       }
     }
     for (const message of this.#auditor.rules.messages) {
       if (message.place !== "delayed" || !end.drained) continue;
       if (message.visibleAt > this.#auditor.now) continue;
-      this.#verdicts.broken(`${message.body}: delayed until ${message.visibleAt}, still not there`);
+      this.#verdicts.broken(
+        `${message.body}: delayed until ${message.visibleAt}, but still not available`,
+      );
     }
   }
 }

@@ -41,21 +41,24 @@ export class AuditedMoves implements Checker {
         }
         const kept = replica.machine.moveTasks(queueId(source.id))?.length;
         if (kept === tasks.length) continue;
-        this.#verdicts.broken(`node ${id} knows ${kept} tasks of ${source.name}`);
+        this.#verdicts.broken(
+          `node ${id} has ${kept} move tasks of ${source.name}, which differs from the model`,
+        );
       }
     }
     for (const task of this.#auditor.moves.all) this.#judgePace(task, end.drained);
   }
 
-  #compare(node: NodeId, machine: QueueMachine, account: TaskAfter): void {
-    const tasks = machine.moveTasks(queueId(account.source)) ?? [];
-    const task = tasks.find(({ taskId }) => toHex(taskId) === account.id);
+  #compare(node: NodeId, machine: QueueMachine, expected: TaskAfter): void {
+    const tasks = machine.moveTasks(queueId(expected.source)) ?? [];
+    const task = tasks.find(({ taskId }) => toHex(taskId) === expected.id);
     const status = task?.failure === "none" ? task.status : `${task?.status} ${task?.failure}`;
-    const { moved, toMove } = account;
-    if (status === account.status && task?.moved === moved && task.toMove === toMove) return;
+    const { moved, toMove } = expected;
+    if (status === expected.status && task?.moved === moved && task.toMove === toMove) return;
     this.#verdicts.broken(
-      `at index ${machine.appliedIndex} node ${node} says of a task of queue ${account.source}: ` +
-        `${status}, moved ${task?.moved} of ${task?.toMove}; it should be ${account.status}, ${moved} of ${toMove}`,
+      `at index ${machine.appliedIndex} node ${node} reports a task of queue ${expected.source} as ` +
+        `${status}, moved ${task?.moved} of ${task?.toMove}; expected ${expected.status}, ${moved} of ` +
+        `${toMove}`,
     );
   }
 
@@ -63,11 +66,13 @@ export class AuditedMoves implements Checker {
     for (const { dueAt, takenAt } of task.late) {
       if (!oneLeaderBetween(this.#auditor, dueAt, takenAt)) continue;
       this.#verdicts.broken(
-        `a step of ${task.source.name} was due at ${dueAt}, taken at ${takenAt}`,
+        `a move step of ${task.source.name} was due at ${dueAt}, but ran at ${takenAt}`,
       );
     }
-    const isOver = task.status !== "running" || task.source.isDeleted;
-    if (isOver || !drained || this.#auditor.now <= nextStepOf(task) + LATE_MS) return;
-    this.#verdicts.broken(`a task of ${task.source.name} is due since ${nextStepOf(task)}`);
+    const isFinished = task.status !== "running" || task.source.isDeleted;
+    if (isFinished || !drained || this.#auditor.now <= nextStepOf(task) + LATE_MS) return;
+    this.#verdicts.broken(
+      `a move task of ${task.source.name} has been due since ${nextStepOf(task)}`,
+    );
   }
 }

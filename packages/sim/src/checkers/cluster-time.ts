@@ -23,7 +23,7 @@ const SILENCE_MS = 200;
 /** Compares the timestamp of each entry with true virtual time. */
 export class ClusterTime implements Checker {
   readonly name = "cluster-time";
-  readonly promise = "a lease ends early by at most the drift between two clocks";
+  readonly promise = "a lease expires early by at most the drift between two clocks";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   #nowMs = 0;
   #index = 0;
@@ -61,7 +61,7 @@ export class ClusterTime implements Checker {
       const aheadMs = ms - known.ms - (this.#nowMs - known.atMs) * DRIFT;
       if (aheadMs > TOLERANCE_MS) {
         this.#verdicts.broken(
-          `entry ${entry.index}, applied at node ${node.id}, is ${Math.round(aheadMs)} ms ahead of time`,
+          `the timestamp of entry ${entry.index}, applied on node ${node.id}, is ${Math.round(aheadMs)} ms ahead of true time`,
         );
       }
     }
@@ -81,6 +81,8 @@ export class ClusterTime implements Checker {
     if (!this.#isKept || !drained || most === undefined || last === undefined) return;
     const behindMs = most.ms - last.ms - (last.atMs - most.atMs) * DRIFT;
     if (behindMs <= BEHIND_MS) return;
-    this.#verdicts.broken(`at the end it is ${Math.round(behindMs)} ms behind`);
+    this.#verdicts.broken(
+      `cluster time is ${Math.round(behindMs)} ms behind at the end of the run`,
+    );
   }
 }

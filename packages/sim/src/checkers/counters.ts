@@ -9,7 +9,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Compares the available, in-flight and delayed counts with the model. */
 export class Counters implements Checker {
   readonly name = "counters";
-  readonly promise = "a queue's counters are right after every entry";
+  readonly promise = "a queue's counters are correct after every entry";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -22,8 +22,8 @@ export class Counters implements Checker {
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
-    const account = this.#auditor.at(entry.index);
-    for (const queue of account?.queues ?? []) this.#compare(node.id, machine, queue);
+    const expected = this.#auditor.at(entry.index);
+    for (const queue of expected?.queues ?? []) this.#compare(node.id, machine, queue);
   }
 
   ended(end: RunEnd): void {
@@ -38,19 +38,19 @@ export class Counters implements Checker {
   #compare(
     node: NodeId,
     machine: QueueMachine,
-    account: { id: number; available: number; inFlight: number; delayed: number },
+    expected: { id: number; available: number; inFlight: number; delayed: number },
   ): void {
-    const view = machine.describe(queueId(account.id));
+    const view = machine.describe(queueId(expected.id));
     const isSame =
       view !== undefined &&
-      view.available === account.available &&
-      view.inFlight === account.inFlight &&
-      view.delayed === account.delayed;
+      view.available === expected.available &&
+      view.inFlight === expected.inFlight &&
+      view.delayed === expected.delayed;
     if (isSame) return;
     this.#verdicts.broken(
       `at index ${machine.appliedIndex} node ${node} has ${view?.available} available, ` +
-        `${view?.inFlight} in flight, ${view?.delayed} delayed in queue ${account.id}; it should have ` +
-        `${account.available}, ${account.inFlight}, ${account.delayed}`,
+        `${view?.inFlight} in flight, ${view?.delayed} delayed in queue ${expected.id}; expected ` +
+        `${expected.available}, ${expected.inFlight}, ${expected.delayed}`,
     );
   }
 }

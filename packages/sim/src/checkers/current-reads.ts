@@ -17,7 +17,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Compares each read with the states of the model during the call. */
 export class CurrentReads implements Checker {
   readonly name = "current-reads";
-  readonly promise = "reads of counters, attributes and names are current";
+  readonly promise = "reads of counters, attributes and names are linearizable";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
   /** Parallel ascending arrays that record when the model reached each index. */
@@ -54,27 +54,27 @@ export class CurrentReads implements Checker {
       const listed = new Set(answer.queues);
       for (const name of listed) this.#judgeName(call, name, true);
       for (const name of this.#auditor.catalogue.changes.keys()) {
-        const isMeant = name.startsWith(operation.prefix) && !listed.has(name);
-        if (isMeant) this.#judgeName(call, name, false);
+        const isOmitted = name.startsWith(operation.prefix) && !listed.has(name);
+        if (isOmitted) this.#judgeName(call, name, false);
       }
     } else if (operation.kind === "describe" && answer.kind === "described") {
       this.#judgeState(call, operation.queue, answer);
     }
   }
 
-  #judgeName(call: Call, name: string, isThere: boolean): void {
+  #judgeName(call: Call, name: string, exists: boolean): void {
     const { floor, ceiling } = this.#windowOf(call);
     const changes = this.#auditor.catalogue.changes.get(name) ?? [];
     // Consider the state at the floor and every change up to the ceiling.
     let before = false;
     for (const { index, isActive } of changes) {
       if (index <= floor) before = isActive;
-      else if (index <= ceiling && isActive === isThere) return;
+      else if (index <= ceiling && isActive === exists) return;
     }
-    if (before === isThere) return;
+    if (before === exists) return;
     this.#verdicts.broken(
-      `call ${call.invoked.call}: ${name} was ${isThere ? "there" : "not there"}, ` +
-        `which it was never between indexes ${floor} and ${ceiling}`,
+      `call ${call.invoked.call}: ${name} was reported as ${exists ? "existing" : "missing"}, ` +
+        `which was never true between indexes ${floor} and ${ceiling}`,
     );
   }
 
@@ -95,11 +95,11 @@ export class CurrentReads implements Checker {
     const groups =
       fairness === undefined
         ? ""
-        : `${fairness.noisyGroups} noisy groups, ${fairness.availableQuiet} available of others, `;
+        : `${fairness.noisyGroups} noisy groups, ${fairness.availableQuiet} available in quiet groups, `;
     this.#verdicts.broken(
-      `call ${call.invoked.call} on ${name}: told ${counters.available} available, ` +
-        `${counters.inFlight} in flight, ${counters.delayed} delayed, ${groups}` +
-        `which it was never between indexes ${floor} and ${ceiling}`,
+      `call ${call.invoked.call} on ${name} returned ${counters.available} available, ` +
+        `${counters.inFlight} in flight, ${counters.delayed} delayed, ${groups}which was never true ` +
+        `between indexes ${floor} and ${ceiling}`,
     );
   }
 

@@ -7,7 +7,7 @@ import { type HistoryJudge, unlessMoved } from "./history-checker.ts";
 /** Reports a message delivered from a third queue, or from its source after dead-lettering. */
 export const deadLetterOnce: HistoryJudge = unlessMoved({
   name: "dead-letter-once",
-  promise: "a dead letter moves exactly once",
+  promise: "a message is dead-lettered exactly once",
   judgeMessage: (message) => {
     const home = message.sendings[0]?.queue;
     const arrived = message.deliveries.find((delivery) => delivery.queue !== home);
@@ -23,6 +23,6 @@ export const deadLetterOnce: HistoryJudge = unlessMoved({
     );
     return back === undefined
       ? undefined
-      : `delivered from ${home} after it was in ${arrived.queue}`;
+      : `delivered from ${home} after it was delivered from ${arrived.queue}`;
   },
 });

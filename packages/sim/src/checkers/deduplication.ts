@@ -23,7 +23,7 @@ export const deduplication: HistoryJudge = {
   name: "deduplication",
   promise: "a deduplication id stores at most one message in five minutes",
   judge: (history, broken) => {
-    const forgets = forgettingOf(history);
+    const resets = resetsOf(history);
     for (const [name, sendings] of sendingsOf(history)) {
       const stored = storedOf(history, sendings);
       for (let i = 1; i < stored.length; i++) {
@@ -33,7 +33,7 @@ export const deduplication: HistoryJudge = {
         const between = { from: first.from, until: Math.max(first.until, second.until) };
         if (between.until - between.from >= WINDOW_MS - SLACK_MS) continue;
         const queue = sendings[0]?.sending.queue ?? "";
-        if (mayHaveForgotten(forgets.get(queue) ?? [], between)) continue;
+        if (mayHaveReset(resets.get(queue) ?? [], between)) continue;
         broken(
           `${name} stored ${first.id} after ${first.from} and ${second.id} by ${second.until}`,
         );
@@ -42,14 +42,14 @@ export const deduplication: HistoryJudge = {
   },
 };
 
-interface SendingOf {
+interface SendWithBody {
   readonly body: string;
   readonly sending: Sending;
 }
 
 /** Groups the sends by queue and deduplication id. */
-function sendingsOf(history: History): Map<string, SendingOf[]> {
-  const all = new Map<string, SendingOf[]>();
+function sendingsOf(history: History): Map<string, SendWithBody[]> {
+  const all = new Map<string, SendWithBody[]>();
   for (const { body, sendings } of messagesOf(history).values()) {
     for (const sending of sendings) {
       const { deduplicationId } = sending.message;
@@ -64,10 +64,10 @@ function sendingsOf(history: History): Map<string, SendingOf[]> {
 }
 
 /** Returns the messages that are known to be stored, in order. */
-function storedOf(history: History, sendings: readonly SendingOf[]): Stored[] {
+function storedOf(history: History, sendings: readonly SendWithBody[]): Stored[] {
   const messages = messagesOf(history);
   const stored = new Map<MessageId, Stored>();
-  const note = (id: MessageId, from: number, until: number): void => {
+  const record = (id: MessageId, from: number, until: number): void => {
     const known = stored.get(id);
     stored.set(id, {
       id,
@@ -76,14 +76,14 @@ function storedOf(history: History, sendings: readonly SendingOf[]): Stored[] {
     });
   };
   // A message reported as a duplicate may have been stored by any send whose outcome is unknown.
-  const unanswered = sendings.filter(({ sending }) => sending.outcome === "unknown");
-  const earliest = Math.min(...unanswered.map(({ sending }) => sending.invokedAt));
+  const indeterminate = sendings.filter(({ sending }) => sending.outcome === "unknown");
+  const earliest = Math.min(...indeterminate.map(({ sending }) => sending.invokedAt));
   for (const { body, sending } of sendings) {
     const { messageId, answeredAt, invokedAt } = sending;
     const from = Math.min(invokedAt, earliest);
-    if (messageId !== undefined) note(messageId, from, answeredAt);
+    if (messageId !== undefined) record(messageId, from, answeredAt);
     for (const delivery of messages.get(body)?.deliveries ?? []) {
-      note(delivery.messageId, from, delivery.answeredAt);
+      record(delivery.messageId, from, delivery.answeredAt);
     }
   }
   return [...stored.values()].sort((a, b) => a.from - b.from || a.until - b.until);
@@ -95,7 +95,7 @@ interface Span {
 }
 
 /** Returns, per queue, the time spans of purges and deletions, which clear its deduplication ids. */
-function forgettingOf(history: History): Map<string, Span[]> {
+function resetsOf(history: History): Map<string, Span[]> {
   const spans = new Map<string, Span[]>();
   for (const { invoked, answered } of history.calls()) {
     const { operation } = invoked;
@@ -108,6 +108,6 @@ function forgettingOf(history: History): Map<string, Span[]> {
   return spans;
 }
 
-function mayHaveForgotten(spans: readonly Span[], between: Span): boolean {
+function mayHaveReset(spans: readonly Span[], between: Span): boolean {
   return spans.some(({ from, until }) => from <= between.until && until >= between.from);
 }

@@ -10,18 +10,20 @@ const EARLY_MS = 5;
 /** Reports a message that is delivered before its own delay has elapsed. */
 export const delays: HistoryJudge = {
   name: "delays",
-  promise: "a delayed message does not come before its delay is over",
+  promise: "a delayed message is not delivered before its delay expires",
   judge: (history: History, broken) => {
     for (const message of messagesOf(history).values()) {
       const [first] = message.deliveries;
       // The queue's default delay can change, so `audited-delays` checks that one.
-      const asked = message.sendings.map((sending) => sending.message.delayMs ?? 0);
-      if (first === undefined || asked.length === 0) continue;
-      const delayMs = Math.min(...asked);
+      const requested = message.sendings.map((sending) => sending.message.delayMs ?? 0);
+      if (first === undefined || requested.length === 0) continue;
+      const delayMs = Math.min(...requested);
       const sentAt = Math.min(...message.sendings.map((sending) => sending.invokedAt));
       const earliest = sentAt + delayMs * (1 - EARLY_RATIO) - EARLY_MS;
       if (first.answeredAt >= earliest) continue;
-      broken(`${message.body}: sent at ${sentAt} with ${delayMs} ms, came at ${first.answeredAt}`);
+      broken(
+        `${message.body}: sent at ${sentAt} with a delay of ${delayMs} ms, but delivered at ${first.answeredAt}`,
+      );
     }
   },
 };

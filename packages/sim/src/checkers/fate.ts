@@ -13,7 +13,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Accounts for every acknowledged message at the end of a run. */
 export class Fate implements Checker {
   readonly name = "fate";
-  readonly promise = "an acknowledged message ends in exactly one place";
+  readonly promise = "an acknowledged message ends in exactly one state";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -26,41 +26,43 @@ export class Fate implements Checker {
   }
 
   ended(end: RunEnd): void {
-    const places = this.#places();
+    const records = this.#recordsById();
     const messages = messagesOf(end.history);
     for (const message of messages.values()) {
       for (const sending of message.sendings) {
         const { outcome, messageId, answeredAt } = sending;
         if (outcome !== "acknowledged" || messageId === undefined) continue;
-        const stored = places.get(messageId) ?? [];
+        const stored = records.get(messageId) ?? [];
         if (stored.length === 0) {
-          this.#verdicts.broken(`${message.body}: acknowledged at ${answeredAt}, not in the log`);
+          this.#verdicts.broken(
+            `${message.body}: acknowledged at ${answeredAt}, but not in the log`,
+          );
           continue;
         }
         const isOther = ({ body }: Message): boolean =>
-          body !== message.body && !isRepetition(sending, messages.get(body)?.sendings ?? []);
+          body !== message.body && !isDuplicate(sending, messages.get(body)?.sendings ?? []);
         if (stored.some(isOther)) {
-          this.#verdicts.broken(`${message.body}: acknowledged as ${stored[0]?.body}`);
+          this.#verdicts.broken(`${message.body}: acknowledged with the id of ${stored[0]?.body}`);
         }
       }
     }
-    this.#judgePlaces(places);
+    this.#checkRecords(records);
     for (const node of end.nodes) this.#judgeBodies(node);
   }
 
   /** Maps each message id to its record in every queue that has held it. */
-  #places(): Map<MessageId, Message[]> {
-    const places = new Map<MessageId, Message[]>();
+  #recordsById(): Map<MessageId, Message[]> {
+    const records = new Map<MessageId, Message[]>();
     for (const message of this.#auditor.rules.messages) {
-      const stored = places.get(message.id);
-      if (stored === undefined) places.set(message.id, [message]);
+      const stored = records.get(message.id);
+      if (stored === undefined) records.set(message.id, [message]);
       else stored.push(message);
     }
-    return places;
+    return records;
   }
 
-  #judgePlaces(places: ReadonlyMap<MessageId, readonly Message[]>): void {
-    for (const stored of places.values()) {
+  #checkRecords(records: ReadonlyMap<MessageId, readonly Message[]>): void {
+    for (const stored of records.values()) {
       const here = stored.filter((each) => each.fate !== "dead-lettered" && each.fate !== "moved");
       if (here.length === 1) continue;
       const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.place}`);
@@ -80,12 +82,14 @@ export class Fate implements Checker {
     });
     for (const [entry, missing] of live) {
       if (missing === 0) continue;
-      this.#verdicts.broken(`node ${id} keeps ${-missing} bodies too many of entry ${entry}`);
+      this.#verdicts.broken(
+        `node ${id} has ${-missing} more live bodies in entry ${entry} than the model`,
+      );
     }
   }
 }
 
 /** Whether the send is a duplicate of one of the others. */
-function isRepetition(sending: Sending, others: readonly Sending[]): boolean {
+function isDuplicate(sending: Sending, others: readonly Sending[]): boolean {
   return others.some((other) => repeats(sending, other));
 }

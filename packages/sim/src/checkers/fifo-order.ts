@@ -11,7 +11,7 @@ import { Verdicts } from "./verdicts.ts";
 /** All messages that a group has ever had, in order. */
 interface GroupHistory {
   readonly messages: Message[];
-  readonly places: Map<Message, number>;
+  readonly positions: Map<Message, number>;
   /** For each message, the time by which all earlier messages had left. */
   readonly clearFrom: number[];
 }
@@ -19,7 +19,7 @@ interface GroupHistory {
 /** Reports a delivery that overtakes an earlier message of the same group. */
 export class FifoOrder implements Checker {
   readonly name = "fifo-order";
-  readonly promise = "the messages of a group are handed out in the order in which they were sent";
+  readonly promise = "the messages of a group are delivered in the order in which they were sent";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -47,8 +47,8 @@ export class FifoOrder implements Checker {
       if (before === undefined) continue;
       const { body, queue } = told.message;
       this.#verdicts.broken(
-        `call ${call}: ${body} was handed out from ${queue.name} at ${told.grantedAt}, ` +
-          `${before.body} before it was there until ${before.leftAtMs}`,
+        `call ${call}: ${body} was delivered from ${queue.name} at ${told.grantedAt}, but the earlier ` +
+          `${before.body} was in the queue until ${before.leftAtMs}`,
       );
     }
   }
@@ -57,10 +57,10 @@ export class FifoOrder implements Checker {
 /** Finds an earlier message of the group that is still in the queue and not in the same response. */
 function stillBefore(
   { message, grantedAt }: ToldGrant,
-  { messages, places, clearFrom }: GroupHistory,
+  { messages, positions, clearFrom }: GroupHistory,
   given: ReadonlySet<Message>,
 ): Message | undefined {
-  for (let at = places.get(message) ?? 0; (clearFrom[at] ?? 0) > grantedAt; at--) {
+  for (let at = positions.get(message) ?? 0; (clearFrom[at] ?? 0) > grantedAt; at--) {
     const before = messages[at - 1];
     if (before === undefined) return undefined;
     if (before.leftAtMs > grantedAt && !given.has(before)) return before;
@@ -75,12 +75,12 @@ function groupsOf(messages: readonly Message[]): Map<string, GroupHistory> {
     const name = groupNameOf(message);
     let group = groups.get(name);
     if (group === undefined) {
-      group = { messages: [], places: new Map(), clearFrom: [] };
+      group = { messages: [], positions: new Map(), clearFrom: [] };
       groups.set(name, group);
     }
     const before = group.messages.at(-1);
     group.clearFrom.push(Math.max(group.clearFrom.at(-1) ?? 0, before?.leftAtMs ?? 0));
-    group.places.set(message, group.messages.length);
+    group.positions.set(message, group.messages.length);
     group.messages.push(message);
   }
   return groups;

@@ -20,7 +20,7 @@ interface Lease {
 /** Reports overlapping leases that violate the lock on a message group. */
 export class GroupLock implements Checker {
   readonly name = "group-lock";
-  readonly promise = "a message in flight keeps back what comes after it in its group";
+  readonly promise = "an in-flight message blocks the later messages of its group";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -54,8 +54,8 @@ export class GroupLock implements Checker {
       );
       if (before !== undefined) {
         this.#verdicts.broken(
-          `${lease.body} was handed out under ${lease.token} at ${lease.from}, ` +
-            `${before.body} was leased under ${before.token} until ${before.until}`,
+          `${lease.body} was delivered with token ${lease.token} at ${lease.from}, while ${before.body} ` +
+            `was leased with token ${before.token} until ${before.until}`,
         );
       }
       live.push(lease);

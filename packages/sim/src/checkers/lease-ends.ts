@@ -14,7 +14,7 @@ const BOUND_MS = 5_000;
 /** Reports leases whose expiry was processed late or never. */
 export class LeaseEnds implements Checker {
   readonly name = "lease-ends";
-  readonly promise = "a message comes back within a bound after its deadline";
+  readonly promise = "a message is requeued within a bound after its deadline";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -34,16 +34,20 @@ export class LeaseEnds implements Checker {
 
   #judge(grant: Grant, drained: boolean): void {
     const deadline = grant.deadlines.at(-1) ?? 0;
-    const name = `${grant.message.body} under ${grant.token}`;
+    const name = `${grant.message.body} with token ${grant.token}`;
     if (grant.end === undefined) {
       if (drained && this.#auditor.now > deadline + BOUND_MS) {
-        this.#verdicts.broken(`${name}: the lease ended at ${deadline}, nobody noticed`);
+        this.#verdicts.broken(
+          `${name}: the lease expired at ${deadline}, but the message was never requeued`,
+        );
       }
       return;
     }
     const endedAt = grant.endedAt ?? 0;
     if (grant.end !== "deadline" || endedAt <= deadline + BOUND_MS) return;
     if (!oneLeaderBetween(this.#auditor, deadline, endedAt)) return;
-    this.#verdicts.broken(`${name}: the lease ended at ${deadline}, noticed at ${endedAt}`);
+    this.#verdicts.broken(
+      `${name}: the lease expired at ${deadline}, but the message was requeued at ${endedAt}`,
+    );
   }
 }

@@ -11,7 +11,7 @@ const GRACE_MS = 2_500;
 /** Reports a delivery whose lease had expired when the response arrived. */
 export const liveLease: HistoryJudge = {
   name: "live-lease",
-  promise: "nobody is given a lease that has run out",
+  promise: "no consumer receives an expired lease",
   judge: (history, broken) => {
     for (const message of messagesOf(history).values()) {
       for (const delivery of message.deliveries) {
@@ -21,7 +21,7 @@ export const liveLease: HistoryJudge = {
           continue;
         if (clusterTimeMs < deadline + (isLeaders ? 0 : GRACE_MS)) continue;
         broken(
-          `${message.body}: node ${node} handed out token ${token} at ${clusterTimeMs}, its lease ended at ${deadline}`,
+          `${message.body}: node ${node} delivered token ${token} at ${clusterTimeMs}, but its lease expired at ${deadline}`,
         );
       }
     }

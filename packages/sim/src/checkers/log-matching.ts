@@ -15,7 +15,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Compares every applied entry with the first one applied at its index. */
 export class LogMatching implements Checker {
   readonly name = "log-matching";
-  readonly promise = "replicas apply one log, and every leader has what was committed before it";
+  readonly promise = "all replicas apply the same log, and every leader has all committed entries";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
   /** The last index that each node's current process applied. */
@@ -49,12 +49,14 @@ export class LogMatching implements Checker {
   #define(id: NodeId, entry: Entry): void {
     const next = this.#auditor.index + 1;
     if (entry.index !== next) {
-      this.#verdicts.broken(`node ${id} applied ${entry.index} when ${next} was the next`);
+      this.#verdicts.broken(
+        `node ${id} applied index ${entry.index}, but the next index was ${next}`,
+      );
       return;
     }
     this.#auditor.audit(entry);
-    const complaint = this.#auditor.complaints.pop();
-    if (complaint !== undefined) this.#verdicts.broken(complaint);
+    const error = this.#auditor.complaints.pop();
+    if (error !== undefined) this.#verdicts.broken(error);
   }
 
   #compare(id: NodeId, entry: Entry, known: Entry): void {
@@ -63,8 +65,8 @@ export class LogMatching implements Checker {
     if (isOfKind && equalBytes(withoutContents(entry, known), withoutContents(known, known)))
       return;
     this.#verdicts.broken(
-      `node ${id} applied another entry at ${entry.index}: ${entry.kind} of term ${entry.term}, ` +
-        `not ${known.kind} of term ${known.term}`,
+      `node ${id} applied a different entry at index ${entry.index}: ${entry.kind} of term ` +
+        `${entry.term} instead of ${known.kind} of term ${known.term}`,
     );
   }
 
@@ -77,7 +79,7 @@ export class LogMatching implements Checker {
     const last = this.#auditor.at(this.#auditor.index);
     if (last === undefined || last.term > term || lastIndex >= this.#auditor.index) return;
     this.#verdicts.broken(
-      `node ${node.id} leads term ${term} with ${lastIndex} entries, ${this.#auditor.index} were applied`,
+      `node ${node.id} leads term ${term} with ${lastIndex} entries, but ${this.#auditor.index} were applied`,
     );
   }
 }

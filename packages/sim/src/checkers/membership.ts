@@ -10,7 +10,7 @@ import type { Violation } from "./checker.ts";
 import type { Sight, StatusJudge } from "./status-watch.ts";
 import { Verdicts } from "./verdicts.ts";
 
-interface Led {
+interface LeaderState {
   readonly term: number;
   readonly commit: number;
   readonly membership: Group;
@@ -20,9 +20,10 @@ interface Led {
 /** Checks each leader's commit index and each applied membership. */
 export class Membership implements StatusJudge {
   readonly name = "membership";
-  readonly promise = "what is committed is on majorities of the voters, also while they change";
+  readonly promise =
+    "committed entries are durable on a quorum of voters, including during membership changes";
   readonly #verdicts = new Verdicts(this.name, this.promise);
-  readonly #led = new Map<NodeId, Led>();
+  readonly #leaders = new Map<NodeId, LeaderState>();
   /** Every applied membership, in ascending index order. */
   readonly #applied: { readonly index: number; readonly group: Group }[] = [];
 
@@ -36,7 +37,7 @@ export class Membership implements StatusJudge {
     if (entry.kind !== "membership" || entry.index <= (last?.index ?? 0)) return;
     const group = decodeMembership(entry.data);
     if (group === undefined) {
-      this.#verdicts.broken(`index ${entry.index} holds no membership`);
+      this.#verdicts.broken(`the entry at index ${entry.index} is not a valid membership`);
       return;
     }
     if (last !== undefined) this.#judgeStep(last.group, group, entry.index);
@@ -45,14 +46,14 @@ export class Membership implements StatusJudge {
 
   #judgeStep(before: Group, after: Group, index: number): void {
     if (after.lastIncarnation < before.lastIncarnation) {
-      this.#verdicts.broken(`index ${index} gives incarnations a second time`);
+      this.#verdicts.broken(`the membership at index ${index} reuses incarnation numbers`);
     }
     for (const member of after.members) {
       const known = before.members.find((each) => each.id === member.id);
       if (known === undefined || known.incarnation === member.incarnation) continue;
       if (member.role !== "voter" && member.incarnation > known.incarnation) continue;
       this.#verdicts.broken(
-        `index ${index} makes node ${member.id} a voter under incarnation ${member.incarnation} at once`,
+        `the membership at index ${index} makes node ${member.id} a voter directly with new incarnation ${member.incarnation}`,
       );
     }
     const [old, next] = [votersOf(before), votersOf(after)];
@@ -60,23 +61,25 @@ export class Membership implements StatusJudge {
     const leaves = old.filter((each) => !has(next, each)).length;
     const isJoint = after.outgoing.length > 0;
     if (isJoint || before.outgoing.length > 0 || joins + leaves <= 1) return;
-    this.#verdicts.broken(`index ${index} lets ${joins} voters in and ${leaves} out in one step`);
+    this.#verdicts.broken(
+      `the membership at index ${index} adds ${joins} voters and removes ${leaves} in one step`,
+    );
   }
 
   saw(sight: Sight, others: () => readonly Sight[]): void {
     const { id, status } = sight;
     if (status.role !== "leader") {
-      this.#led.delete(id);
+      this.#leaders.delete(id);
       return;
     }
     const { term, commit, membership, membershipCommitted: isCommitted } = status;
-    const known = this.#led.get(id);
+    const known = this.#leaders.get(id);
     const before = known?.term === term ? known : undefined;
-    this.#led.set(id, { term, commit, membership, isCommitted });
+    this.#leaders.set(id, { term, commit, membership, isCommitted });
     if (before === undefined) return;
     if (isOther(before.membership, membership) && !before.isCommitted && commit === before.commit) {
       this.#verdicts.broken(
-        `node ${id} of term ${term} changes the membership before the last change is committed`,
+        `node ${id} of term ${term} changed the membership before the previous change was committed`,
       );
     }
     if (commit === before.commit) return;
@@ -86,7 +89,9 @@ export class Membership implements StatusJudge {
     const groups = [membership, before.membership, ...between.map((each) => each.group)];
     if (groups.some((group) => isOnMajorities(group, commit, nodes))) return;
     const durable = nodes.map((each) => describe(each.id, each.status)).join(", ");
-    this.#verdicts.broken(`node ${id} of term ${term} committed ${commit}; durable are ${durable}`);
+    this.#verdicts.broken(
+      `node ${id} of term ${term} committed index ${commit}, but the durable indexes are ${durable}`,
+    );
   }
 }
 

@@ -25,7 +25,7 @@ export const noAcknowledgedSendLost: HistoryJudge = {
       if (sent === undefined || message.deliveries.length > 0) continue;
       if (message.showings.length > 0 || excused.has(sent.queue)) continue;
       if (sent.messageId !== undefined && seen.has(sent.messageId)) continue;
-      broken(`${message.body}: acknowledged at ${sent.answeredAt}, never seen again`);
+      broken(`${message.body}: acknowledged at ${sent.answeredAt}, but never delivered`);
     }
   },
 };

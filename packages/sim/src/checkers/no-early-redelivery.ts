@@ -41,10 +41,10 @@ function judgePair(
   if (mayHaveEnded(message, before.queue, before.token)) return undefined;
   if (before.deadline !== undefined && after.grantedAt !== undefined) {
     if (after.grantedAt >= before.deadline) return undefined;
-    return `leased under ${before.token} until ${before.deadline}, under ${after.token} at ${after.grantedAt}`;
+    return `leased with token ${before.token} until ${before.deadline}, but granted with token ${after.token} at ${after.grantedAt}`;
   }
   if (before.remainingMs === undefined) return undefined;
   const endsAt = before.invokedAt + before.remainingMs * (1 - EARLY_RATIO) - EARLY_MS;
   if (after.answeredAt >= endsAt) return undefined;
-  return `token ${after.token} came ${Math.round(endsAt - after.answeredAt)} ms before token ${before.token} ended`;
+  return `token ${after.token} was delivered ${Math.round(endsAt - after.answeredAt)} ms before token ${before.token} expired`;
 }

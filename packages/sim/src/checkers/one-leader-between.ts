@@ -4,8 +4,8 @@ import type { Auditor } from "../auditor/auditor.ts";
 /** Whether the last timestamped entry before `from` and the first entry at or after `to` have the same term. */
 export function oneLeaderBetween(auditor: Auditor, from: number, to: number): boolean {
   // Entries without a timestamp, such as the first entry of a term, inherit the time of the previous entry.
-  const told = auditor.at(lastBefore(auditor, from))?.now ?? 0;
-  const before = auditor.at(lastBefore(auditor, told) + 1);
+  const stampedAt = auditor.at(lastBefore(auditor, from))?.now ?? 0;
+  const before = auditor.at(lastBefore(auditor, stampedAt) + 1);
   const after = auditor.at(lastBefore(auditor, to) + 1);
   return before !== undefined && after !== undefined && before.term === after.term;
 }

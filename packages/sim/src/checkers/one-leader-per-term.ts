@@ -6,7 +6,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Records the leader of each term. */
 export class OneLeaderPerTerm implements Checker {
   readonly name = "one-leader-per-term";
-  readonly promise = "at most one node leads a term";
+  readonly promise = "each term has at most one leader";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #leaders = new Map<number, NodeId>();
 
@@ -20,7 +20,7 @@ export class OneLeaderPerTerm implements Checker {
     const known = this.#leaders.get(term);
     if (known === undefined) this.#leaders.set(term, node.id);
     else if (known !== node.id) {
-      this.#verdicts.broken(`nodes ${known} and ${node.id} lead term ${term}`);
+      this.#verdicts.broken(`nodes ${known} and ${node.id} are both leaders of term ${term}`);
     }
   }
 }

@@ -17,7 +17,7 @@ interface Lease {
 /** Reports overlapping leases of one message. */
 export class OneLeaseAtATime implements Checker {
   readonly name = "one-lease-at-a-time";
-  readonly promise = "at most one live lease of a message, in cluster time";
+  readonly promise = "a message has at most one active lease, in cluster time";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -53,7 +53,7 @@ function overlapOf(leases: readonly Lease[]): string | undefined {
   for (let i = 1; i < ordered.length; i++) {
     const [before, after] = [ordered[i - 1], ordered[i]];
     if (before === undefined || after === undefined || after.from >= before.until) continue;
-    return `leased under ${before.token} until ${before.until}, under ${after.token} from ${after.from}`;
+    return `leased with token ${before.token} until ${before.until}, and with token ${after.token} from ${after.from}`;
   }
   return undefined;
 }

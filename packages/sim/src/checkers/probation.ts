@@ -7,7 +7,7 @@ import type { Violation } from "./checker.ts";
 import type { Sight, StatusJudge } from "./status-watch.ts";
 import { Verdicts } from "./verdicts.ts";
 
-interface Remembered {
+interface NodeRecord {
   process: number;
   term: number;
   vote: number;
@@ -20,15 +20,15 @@ interface Remembered {
   /** The highest durable index of the node's log. */
   durable: number;
   /** The node restarted with an older term or a shorter log. Its disk is stale, so it cannot remember its votes. */
-  isTurnedBack: boolean;
+  isRolledBack: boolean;
 }
 
 /** Tracks each node's votes, incarnation and probation across restarts. */
 export class Probation implements StatusJudge {
   readonly name = "probation";
-  readonly promise = "a node that forgot neither votes nor leads until it is admitted again";
+  readonly promise = "a node with lost state neither votes nor leads until it is readmitted";
   readonly #verdicts = new Verdicts(this.name, this.promise);
-  readonly #remembered = new Map<NodeId, Remembered>();
+  readonly #records = new Map<NodeId, NodeRecord>();
 
   get violations(): readonly Violation[] {
     return this.#verdicts.list;
@@ -37,14 +37,14 @@ export class Probation implements StatusJudge {
   saw({ id, process, status }: Sight): void {
     const { term, vote, incarnation, probation } = status;
     if (probation && status.role !== "follower") {
-      this.#verdicts.broken(`node ${id} is ${status.role} of term ${term} in probation`);
+      this.#verdicts.broken(`node ${id} is ${status.role} of term ${term} while in probation`);
     }
-    const known = this.#remembered.get(id);
+    const known = this.#records.get(id);
     if (known === undefined) {
       const { durable } = status;
       const kept = status.voteIsDurable ? { term, vote } : { term: 0, vote: 0 };
       const first = { process, term, vote, kept, incarnation, highest: incarnation, durable };
-      this.#remembered.set(id, { ...first, isInProbation: probation, isTurnedBack: false });
+      this.#records.set(id, { ...first, isInProbation: probation, isRolledBack: false });
       return;
     }
     const hasOldDisk =
@@ -54,10 +54,10 @@ export class Probation implements StatusJudge {
     const isOldDisk = process !== known.process && incarnation !== known.incarnation;
     if (known.isInProbation && !probation && incarnation <= known.highest && !isOldDisk) {
       this.#verdicts.broken(
-        `node ${id} left its probation under incarnation ${incarnation}, it had ${known.highest} before`,
+        `node ${id} left probation with incarnation ${incarnation}, but it had already used ${known.highest}`,
       );
     }
-    const isTurnedBack = known.incarnation === incarnation && (known.isTurnedBack || hasOldDisk);
+    const isRolledBack = known.incarnation === incarnation && (known.isRolledBack || hasOldDisk);
     const highest = Math.max(known.highest, incarnation);
     const { durable } = status;
     const kept = status.voteIsDurable ? { term, vote } : known.kept;
@@ -71,21 +71,21 @@ export class Probation implements StatusJudge {
       isInProbation: probation,
       durable,
     };
-    Object.assign(known, now, { isTurnedBack });
+    Object.assign(known, now, { isRolledBack });
   }
 
-  #judgeVote(known: Remembered, { id, process, status }: Sight): void {
+  #judgeVote(known: NodeRecord, { id, process, status }: Sight): void {
     const { term, vote, incarnation, probation } = status;
     // A new process knows only the durable vote, and a new term starts without a vote.
     const last = process === known.process ? known : known.kept;
     const before = last.term === term ? last.vote : 0;
     if (probation && process === known.process && vote !== before) {
-      this.#verdicts.broken(`node ${id} voted for ${vote} in term ${term} in probation`);
+      this.#verdicts.broken(`node ${id} voted for ${vote} in term ${term} while in probation`);
     }
-    if (known.incarnation !== incarnation || known.isTurnedBack) return;
+    if (known.incarnation !== incarnation || known.isRolledBack) return;
     if (before === 0 || vote === before) return;
     this.#verdicts.broken(
-      `node ${id} voted for ${before} in term ${term} and forgot it: now ${vote}`,
+      `node ${id} voted for ${before} in term ${term}, but its vote is now ${vote}`,
     );
   }
 }

@@ -16,7 +16,7 @@ import { Verdicts } from "./verdicts.ts";
 /** Checks the delivery order and counters of queues with message groups. */
 export class QuietFirst implements Checker {
   readonly name = "quiet-first";
-  readonly promise = "messages of quiet groups are handed out before those of noisy ones";
+  readonly promise = "messages of quiet groups are delivered before those of noisy groups";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -29,8 +29,8 @@ export class QuietFirst implements Checker {
   }
 
   applied(node: { readonly id: NodeId }, entry: Entry, machine: QueueMachine): void {
-    for (const account of this.#auditor.at(entry.index)?.queues ?? []) {
-      this.#compare(node.id, machine, account);
+    for (const expected of this.#auditor.at(entry.index)?.queues ?? []) {
+      this.#compare(node.id, machine, expected);
     }
   }
 
@@ -47,14 +47,15 @@ export class QuietFirst implements Checker {
   #compare(
     node: NodeId,
     machine: QueueMachine,
-    account: FairnessCounts & { readonly id: number },
+    expected: FairnessCounts & { readonly id: number },
   ): void {
-    const view = machine.describe(queueId(account.id));
-    const { noisyGroups, availableQuiet } = account;
+    const view = machine.describe(queueId(expected.id));
+    const { noisyGroups, availableQuiet } = expected;
     if (view?.noisyGroups === noisyGroups && view.availableQuiet === availableQuiet) return;
     this.#verdicts.broken(
       `at index ${machine.appliedIndex} node ${node} has ${view?.noisyGroups} noisy groups in queue ` +
-        `${account.id}, ${view?.availableQuiet} available of others; it should have ${noisyGroups}, ${availableQuiet}`,
+        `${expected.id} and ${view?.availableQuiet} available in quiet groups; expected ` +
+        `${noisyGroups}, ${availableQuiet}`,
     );
   }
 
@@ -72,9 +73,9 @@ export class QuietFirst implements Checker {
         const grant = queue?.grants[told.token - 1];
         const choice = grant === undefined ? undefined : choices.get(grant);
         if (choice === undefined) continue;
-        const place = choice.ready.findIndex(({ id }) => id === told.messageId);
-        this.#judge(`call ${call}`, told, { choice, place, last });
-        last = place;
+        const position = choice.ready.findIndex(({ id }) => id === told.messageId);
+        this.#judge(`call ${call}`, told, { choice, position, last });
+        last = position;
       }
     }
   }
@@ -85,21 +86,21 @@ export class QuietFirst implements Checker {
   #judge(
     name: string,
     told: GrantedMessage,
-    of: { readonly choice: Choice; readonly place: number; readonly last: number },
+    of: { readonly choice: Choice; readonly position: number; readonly last: number },
   ): void {
-    const { choice, place, last } = of;
+    const { choice, position, last } = of;
     const { ready, noisy, grants } = choice;
-    const message = ready[place];
+    const message = ready[position];
     if (message === undefined) {
-      this.#verdicts.broken(`${name}: ${told.body} was handed out and was not ready`);
+      this.#verdicts.broken(`${name}: ${told.body} was delivered but was not ready`);
       return;
     }
-    if (place > last && place < grants.length) return;
+    if (position > last && position < grants.length) return;
     // In the correct order, the last granted message would have been delivered instead of this one.
-    const before = ready[place > last ? grants.length - 1 : last];
+    const before = ready[position > last ? grants.length - 1 : last];
     const kind = noisy.has(message.group) ? "of a noisy group" : "of a quiet group";
     this.#verdicts.broken(
-      `${name}: ${told.body}, ${kind}, was handed out before ${before?.body}, which was to come first`,
+      `${name}: ${told.body}, ${kind}, was delivered before ${before?.body}, which should have come first`,
     );
   }
 }

@@ -8,13 +8,13 @@ import { type HistoryJudge, unlessMoved } from "./history-checker.ts";
 /** Reports a grant whose receive count is not above that of the previous grant. */
 export const receiveCount: HistoryJudge = unlessMoved({
   name: "receive-count",
-  promise: "the receive count is the number of grants handed out",
+  promise: "the receive count is the number of delivered grants",
   judgeMessage: (message) => {
     for (const queue of queuesOf(message)) {
       let before = 0;
       for (const grant of grantsOf(message, queue)) {
         if (grant.receiveCount <= before) {
-          return `the grant under ${grant.token} is number ${grant.receiveCount}, after number ${before}`;
+          return `the grant with token ${grant.token} has receive count ${grant.receiveCount}, after count ${before}`;
         }
         before = wasUndone(message, queue, grant.token) ? before : grant.receiveCount;
       }

@@ -8,18 +8,18 @@ import { eachMessage, type HistoryJudge } from "./history-checker.ts";
 /** Reports accepted stale or forged receipts, and decreasing tokens. */
 export const staleReceipt: HistoryJudge = eachMessage({
   name: "stale-receipt",
-  promise: "a stale receipt changes nothing, and fencing tokens only grow",
-  judgeMessage: (message) => findForged(message) ?? findShrinking(message) ?? findStale(message),
+  promise: "a stale receipt changes nothing, and fencing tokens only increase",
+  judgeMessage: (message) => findForged(message) ?? findDecreasing(message) ?? findStale(message),
 });
 
 /** Forged receipts belong to no message and are recorded under the empty body. */
 function findForged(message: MessageHistory): string | undefined {
   if (message.body !== "") return undefined;
   const worked = message.showings.find((shown) => shown.result === "ok");
-  return worked === undefined ? undefined : `${worked.action} worked with an invented receipt`;
+  return worked === undefined ? undefined : `${worked.action} succeeded with a forged receipt`;
 }
 
-function findShrinking(message: MessageHistory): string | undefined {
+function findDecreasing(message: MessageHistory): string | undefined {
   // Deliveries are in completion order. One that completed before another was invoked must have the smaller token.
   const newest = new Map<string, { token: number; answeredAt: number }>();
   for (const delivery of message.deliveries) {
@@ -45,7 +45,7 @@ function findStale(message: MessageHistory): string | undefined {
         delivery.answeredAt < shown.invokedAt,
     );
     if (newer !== undefined) {
-      return `${shown.action} worked under ${shown.token} though ${newer.token} was out`;
+      return `${shown.action} succeeded with token ${shown.token} after token ${newer.token} was delivered`;
     }
   }
   return undefined;

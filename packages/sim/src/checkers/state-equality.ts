@@ -20,7 +20,7 @@ interface Known {
 /** Compares the state hashes of all replicas. */
 export class StateEquality implements Checker {
   readonly name = "state-equality";
-  readonly promise = "replicas that applied equally much are in equal states";
+  readonly promise = "replicas at the same index have the same state";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   /** The first hash seen at each index. */
   readonly #hashes: (Known | undefined)[] = [];
@@ -37,7 +37,7 @@ export class StateEquality implements Checker {
       this.#hashes[entry.index] = { hash, node: node.id };
     } else if (known.hash !== hash) {
       this.#verdicts.broken(
-        `at index ${entry.index} node ${node.id} is at ${hash}, node ${known.node} at ${known.hash}`,
+        `at index ${entry.index} node ${node.id} has hash ${hash}, but node ${known.node} has ${known.hash}`,
       );
     }
   }

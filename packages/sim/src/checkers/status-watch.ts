@@ -28,7 +28,7 @@ export interface StatusJudge {
   applied?(node: { readonly id: NodeId }, entry: Entry): void;
 }
 
-const STEPS_BETWEEN_LOOKS = 16;
+const STEPS_BETWEEN_SAMPLES = 16;
 
 interface Watched {
   view: NodeView;
@@ -74,19 +74,19 @@ export class StatusWatch implements Checker {
         known.view !== view ||
         known.role !== role ||
         (known.index !== index && role.role === "leader") ||
-        known.steps >= STEPS_BETWEEN_LOOKS;
+        known.steps >= STEPS_BETWEEN_SAMPLES;
       if (!isDue) return;
       if (known.view !== view && isAdmitted(known.view)) known.former = known.view;
       Object.assign(known, { view, role, index, steps: 0 });
     }
-    this.#look(view);
+    this.#sample(view);
   }
 
   ended(end: RunEnd): void {
-    for (const view of end.nodes) this.#look(view);
+    for (const view of end.nodes) this.#sample(view);
   }
 
-  #look(view: NodeView): void {
+  #sample(view: NodeView): void {
     this.#judge.saw(sightOf(view), () =>
       [...this.#watched.values()]
         .filter((each) => each.view.id !== view.id)

@@ -11,19 +11,19 @@ import { Verdicts } from "./verdicts.ts";
  * The maximum number of consecutive campaigns that no other node notices. A few are legitimate, because links can fail
  * right after the pre-vote: with flapping links and 20% frame loss, one seed in 20,000 has four.
  */
-const LONELY_MAX = 6;
+const UNNOTICED_MAX = 6;
 
 interface Campaigns {
   /** The term of the latest campaign. */
   term: number;
   /** The number of consecutive campaigns whose term no other node has reached. */
-  lonely: number;
+  unnoticed: number;
 }
 
 /** Counts each node's consecutive unnoticed campaigns. */
 export class Undisturbed implements Checker {
   readonly name = "undisturbed";
-  readonly promise = "a node that was cut off comes back without disturbing the others";
+  readonly promise = "a partitioned node rejoins without disrupting the cluster";
   readonly #verdicts = new Verdicts(this.name, this.promise);
   readonly #campaigns = new Map<NodeId, Campaigns>();
   readonly #terms = new Map<NodeId, number>();
@@ -38,21 +38,21 @@ export class Undisturbed implements Checker {
     if (this.#terms.get(id) !== term) {
       this.#terms.set(id, term);
       for (const [other, campaigns] of this.#campaigns) {
-        if (other !== id && term >= campaigns.term) campaigns.lonely = 0;
+        if (other !== id && term >= campaigns.term) campaigns.unnoticed = 0;
       }
     }
     if (role !== "candidate") return;
     const known = this.#campaigns.get(id);
     if (known === undefined) {
-      this.#campaigns.set(id, { term, lonely: 1 });
+      this.#campaigns.set(id, { term, unnoticed: 1 });
       return;
     }
     if (known.term === term) return;
     known.term = term;
-    known.lonely += 1;
-    if (known.lonely === LONELY_MAX + 1) {
+    known.unnoticed += 1;
+    if (known.unnoticed === UNNOTICED_MAX + 1) {
       this.#verdicts.broken(
-        `node ${id} campaigned in ${known.lonely} terms, the last of them ${term}, without any other node`,
+        `node ${id} campaigned in ${known.unnoticed} consecutive terms, up to term ${term}, that no other node entered`,
       );
     }
   }

@@ -1,7 +1,7 @@
 /** Collects the violations of one checker. Only the first few are kept, because more add no information. */
 import type { Violation } from "./checker.ts";
 
-const FINDINGS_MAX = 5;
+const VIOLATIONS_MAX = 5;
 
 /** A bounded list of violations of one property. */
 export class Verdicts {
@@ -15,7 +15,7 @@ export class Verdicts {
   }
 
   broken(what: string): void {
-    if (this.list.length === FINDINGS_MAX) return;
+    if (this.list.length === VIOLATIONS_MAX) return;
     this.list.push({ checker: this.#checker, promise: this.#promise, what });
   }
 }
