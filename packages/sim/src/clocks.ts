@@ -1,23 +1,25 @@
 /**
- * Each node's own clocks. True virtual time is the world's; a node has a monotonic clock of its own rate and
- * origin, and a wall clock that may be wrong and jump.
+ * The simulated clocks of a node. `World` holds true virtual time. Each node has a monotonic clock with its own rate
+ * and origin, and a wall clock that can be wrong and can jump.
  */
 import { type MonotonicMs, monotonic, type WallTimeMs, wallTime } from "@kqueuey/base";
 
 /** How one node's clocks differ from true time. */
 export interface ClockPlan {
-  /** Millionths that the monotonic clock runs too fast; negative: too slow. Promised is 500 at most. */
+  /** The drift of the monotonic clock in parts per million (negative is slow). The guarantees assume at most 500. */
   readonly driftPpm: number;
-  /** What the monotonic clock shows when the world begins, ms. */
+  /** The reading of the monotonic clock at the start of the simulation, in ms. */
   readonly originMs: number;
-  /** By how much the wall clock is wrong from the beginning, ms. */
+  /** The initial error of the wall clock, in ms. */
   readonly wallOffsetMs: number;
 }
 
+/** Clocks without drift or offset. */
 export const TRUE_CLOCK: ClockPlan = { driftPpm: 0, originMs: 0, wallOffsetMs: 0 };
 
 const WALL_EPOCH_MS = 1_700_000_000_000;
 
+/** Converts true virtual time into one node's clock readings. */
 export class NodeClocks {
   readonly #plan: ClockPlan;
   readonly #rate: number;
@@ -29,7 +31,7 @@ export class NodeClocks {
     this.#wallOffsetMs = plan.wallOffsetMs;
   }
 
-  /** What the monotonic clock shows at true time `trueMs`; never goes back. */
+  /** Returns the monotonic clock's reading at true time `trueMs`. */
   monotonic(trueMs: number): MonotonicMs {
     return monotonic(this.#plan.originMs + trueMs * this.#rate);
   }
@@ -38,7 +40,7 @@ export class NodeClocks {
     return wallTime(Math.max(0, WALL_EPOCH_MS + Math.floor(trueMs) + this.#wallOffsetMs));
   }
 
-  /** Somebody sets the wall clock. */
+  /** Steps the wall clock forwards or backwards. */
   jump(byMs: number): void {
     this.#wallOffsetMs += byMs;
   }

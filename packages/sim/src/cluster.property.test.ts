@@ -1,3 +1,4 @@
+/** Tests a simulated three-node cluster under load, with one specific fault per test. */
 import { must, type NodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { judgeHistory } from "./checkers/judge-history.ts";
@@ -10,7 +11,7 @@ interface Scene {
   readonly workload: Workload;
 }
 
-/** Three nodes under load; everything in virtual time. */
+/** Starts three nodes and runs a workload on them for two virtual seconds. */
 function underLoad(seed: number, visibilityTimeoutMs = 1_000): Scene {
   const cluster = new SimCluster({ seed, nodes: 3 });
   cluster.startAll();
@@ -30,7 +31,7 @@ function followerOf(cluster: SimCluster): NodeId {
   );
 }
 
-/** Lets everything pending end, then judges. */
+/** Drains all queues, then checks the history and compares the replicas. */
 function settle({ cluster, workload }: Scene): void {
   workload.stopSending();
   workload.drain();
@@ -118,7 +119,7 @@ describe("a whole cluster under virtual time", () => {
     };
     expect(cluster.world.runUntil(() => pages().length > 0, 120_000)).toBe(true);
     cluster.crash(hurt, "process");
-    // The first record of each page file: one of them at least holds something that no later checkpoint wrote again.
+    // Corrupt the first record of every page file. At least one holds data that no later checkpoint rewrote.
     for (const path of pages()) cluster.disk(hurt).overwrite(path, 16, new Uint8Array(64));
     let ends = 0;
     cluster.onDeath = ({ node }) => {

@@ -1,6 +1,6 @@
 /**
- * A whole cluster in one process under virtual time: the real engine of every node, over simulated
- * disks and a simulated network. Nodes can crash, lose power, restart, pause, lose their disks.
+ * A simulated cluster: the real engine of every node, running in one process under virtual time on simulated disks and
+ * a simulated network. Nodes can crash, lose power, restart, pause and lose their disks.
  */
 import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
 import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
@@ -15,30 +15,31 @@ import { type NetworkFaults, SimNetwork } from "./network.ts";
 import { type EngineDoor, NodeProcess } from "./node-process.ts";
 import { World } from "./world.ts";
 
+/** The configuration of a simulated cluster. */
 export interface ClusterOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly diskFaults?: Partial<DiskFaults>;
-  /** The network when nothing is wrong with it. */
+  /** The behaviour of the network when no fault is active. */
   readonly network?: NetworkFaults;
-  /** Small ones make checkpoints, compaction and snapshots happen in short runs. */
+  /** Small sizes make checkpoints, compaction and snapshots happen in short runs. */
   readonly checkpointEveryBytes?: number;
   readonly walSegmentBytes?: number;
   readonly retainedBytesMax?: number;
   readonly cacheBytesMax?: number;
   readonly reserveBytes?: number;
   readonly requestTimeoutMs?: number;
-  /** Every node is started with the operator's word that it may begin a cluster. */
+  /** Whether every node starts with the flag that allows it to bootstrap a cluster. */
   readonly bootstrap?: boolean;
-  /** Directories name the cluster's nodes, as they do where these have addresses. */
+  /** Whether data directories record the cluster's members, as they do when nodes have addresses. */
   readonly namesMembers?: boolean;
-  /** One for each node; true clocks by default. */
+  /** One per node. The default is `TRUE_CLOCK`. */
   readonly clocks?: readonly ClockPlan[];
-  /** Who is told of everything that happens. */
+  /** The checkers that are notified of events. */
   readonly observers?: readonly Checker[];
 }
 
-/** Group 0, the only one for now. */
+/** Raft group 0, currently the only group. */
 export const GROUP: GroupId = groupId(0);
 
 interface SimNode {
@@ -46,43 +47,44 @@ interface SimNode {
   readonly disk: SimulatedDisk;
   readonly clocks: NodeClocks;
   process: NodeProcess | undefined;
-  /** Processes that ran on it so far. */
+  /** The number of processes started on the node so far. */
   processes: number;
   view: NodeView | undefined;
-  /** The membership that it acted under when its last process ended. */
+  /** The membership that the node used when its last process ended. */
   lastMembership: Membership | undefined;
-  /** What the disk had counted of injected failures when the process began. */
+  /** The disk's count of injected errors when the current process started. */
   injectedBefore: number;
 }
 
-/** What a node ended with that it must not have. */
+/** A node process that stopped by itself with a fatal error. */
 export interface Death {
   readonly node: NodeId;
   readonly reason: string;
   readonly atMs: number;
-  /** Requests to its disk that were made to fail since the process began. */
+  /** The number of disk errors injected since the process started. */
   readonly injected: number;
 }
 
+/** Owns the nodes, disks and network of a simulation and exposes the operations that faults use. */
 export class SimCluster {
   readonly world: World = new World();
   readonly network: SimNetwork;
   readonly random: Prng;
-  /** Nodes that stopped by themselves and had no excuse. */
+  /** Fatal errors that no injected fault explains. */
   readonly deaths: Death[] = [];
-  /** Told when a node stops by itself; true when there is a reason for it. */
+  /** Called when a node stops by itself. Returns true if an injected fault explains it. */
   onDeath: ((death: Death) => boolean) | undefined;
-  /** One line an event, for people and for comparing runs. */
+  /** One line per event, for reading and for comparing runs. */
   readonly trace: string[] = [];
   readonly #options: ClusterOptions;
   readonly #observers: readonly Checker[];
-  /** Those of the observers that want to hear of steps, and of applied entries: most do not. */
+  /** The observers that implement `stepped` and `applied`, respectively. Most implement neither. */
   readonly #steppers: readonly Checker[];
   readonly #appliers: readonly Checker[];
   readonly #nodes = new Map<NodeId, SimNode>();
   readonly #founders: readonly NodeId[];
   readonly #retired = new Set<NodeId>();
-  /** Nodes whose program is of the first level of features: they say so, and could do more. */
+  /** Nodes that pose as an older version by advertising only feature level 1, although their code supports more. */
   readonly older: Set<NodeId> = new Set();
 
   constructor(options: ClusterOptions) {
@@ -115,19 +117,19 @@ export class SimCluster {
     });
   }
 
-  /** Everybody who belongs to the cluster, or is to. */
+  /** The current and joining members of the cluster. */
   get ids(): NodeId[] {
     return [...this.#nodes.keys()].filter((id) => !this.#retired.has(id));
   }
 
-  /** One more machine, with an empty disk and nothing running yet: it is to join those that are there. */
+  /** Adds a machine with an empty disk and no process, which will join the existing cluster. */
   enlist(): NodeId {
     const id = nodeId(Math.max(...this.#nodes.keys()) + 1);
     this.#addNode(id);
     return id;
   }
 
-  /** The node is no part of the cluster any more. It can be started all the same, as people do. */
+  /** Marks the node as removed from the cluster. It can still be started, as an operator might do by mistake. */
   retire(id: NodeId): void {
     this.#retired.add(id);
   }
@@ -144,7 +146,7 @@ export class SimCluster {
     for (const id of this.ids) if (!this.isUp(id)) this.start(id);
   }
 
-  /** Starts the node's process on what its disk holds. */
+  /** Starts the node's process on the current contents of its disk. */
   start(id: NodeId): void {
     const node = this.#node(id);
     assert(node.process === undefined, "the node is up already");
@@ -172,7 +174,7 @@ export class SimCluster {
     process.open();
   }
 
-  /** The node's process is gone at once; with `power` also what its disk had not synced. */
+  /** Kills the node's process. A `power` crash may also lose unsynced data. */
   crash(id: NodeId, kind: CrashKind): void {
     const node = this.#node(id);
     if (node.process === undefined) return;
@@ -180,12 +182,12 @@ export class SimCluster {
     this.#end(node, kind);
   }
 
-  /** The process will be gone before its `effect`th request to disk or network from now. */
+  /** Schedules a crash just before the process's `effect`th disk or network request from now. */
   crashAtEffect(id: NodeId, effect: number, kind: CrashKind): void {
     this.#node(id).process?.arm(effect, kind);
   }
 
-  /** The process stops running and goes on later as if no time had passed. */
+  /** Suspends the process. When it resumes, it is unaware of the pause. */
   pause(id: NodeId): void {
     const { process } = this.#node(id);
     if (process === undefined) return;
@@ -200,12 +202,12 @@ export class SimCluster {
     process.resume();
   }
 
-  /** The node's present process, to stall or to disarm. */
+  /** Returns the node's current process, for example to stall it or to cancel a scheduled crash. */
   process(id: NodeId): NodeProcess | undefined {
     return this.#node(id).process;
   }
 
-  /** Loses the disk of a node that is down, or one folder of it. */
+  /** Erases the disk of a stopped node, or one directory on it. */
   wipe(id: NodeId, folder = ""): void {
     this.log(id, `wipe ${folder}`);
     const node = this.#node(id);
@@ -213,7 +215,9 @@ export class SimCluster {
     if (folder === "") node.lastMembership = undefined;
   }
 
-  /** The membership that the node acts under, or will when it is up again; undefined if it has none or may not act. */
+  /**
+   * Returns the membership that the node uses or will use after a restart; undefined if it has none or is in probation.
+   */
   membershipOf(id: NodeId): Membership | undefined {
     const status = this.replica(id)?.raft.status();
     if (status === undefined) return this.#node(id).lastMembership;
@@ -228,7 +232,7 @@ export class SimCluster {
     return this.#node(id).disk.image();
   }
 
-  /** The node's engine as clients reach it; undefined while it is down. */
+  /** Returns the client endpoint of the node's engine, or undefined while the node is down. */
   engine(id: NodeId): EngineDoor | undefined {
     return this.#node(id).process?.door;
   }
@@ -237,7 +241,7 @@ export class SimCluster {
     return this.#node(id).process?.engine.replica(GROUP);
   }
 
-  /** The nodes that are up, as observers see them. */
+  /** Returns the running nodes as observers see them. */
   views(): NodeView[] {
     const views: NodeView[] = [];
     for (const node of this.#nodes.values()) {
@@ -247,18 +251,18 @@ export class SimCluster {
     return views;
   }
 
-  /** What the node's monotonic clock shows. */
+  /** Returns the reading of the node's monotonic clock. */
   monotonicMs(id: NodeId): MonotonicMs {
     return this.#node(id).clocks.monotonic(this.world.nowMs);
   }
 
-  /** Sets a node's wall clock forward or back. */
+  /** Steps a node's wall clock forwards or backwards. */
   jumpClock(id: NodeId, byMs: number): void {
     this.log(id, `wall clock jumps by ${byMs} ms`);
     this.#node(id).clocks.jump(byMs);
   }
 
-  /** The node that leads in the highest term, if one does. */
+  /** Returns the leader with the highest term, if there is one. */
   leader(): NodeId | undefined {
     let best: { readonly id: NodeId; readonly term: number } | undefined;
     for (const [id, node] of this.#nodes) {
@@ -269,7 +273,7 @@ export class SimCluster {
     return best?.id;
   }
 
-  /** Runs until some node leads and its state knows the cluster's secret. */
+  /** Runs until a node is leader and has applied the cluster's secret. */
   awaitLeader(limitMs: number): NodeId {
     const ready = (): boolean => {
       const id = this.leader();
@@ -311,7 +315,7 @@ export class SimCluster {
         retainedBytesMax: options.retainedBytesMax ?? 64 * 1024,
         cacheBytesMax: options.cacheBytesMax ?? 64 * 1024,
         ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
-        // Compaction is to happen in short runs.
+        // Allow compaction immediately, so that it happens in short runs.
         sparseLastsMs: 0,
       },
       walSegmentBytes: options.walSegmentBytes ?? 256 * 1024,
@@ -352,7 +356,7 @@ export class SimCluster {
     if (this.onDeath?.(death) !== true) this.deaths.push(death);
   }
 
-  /** Loss of power is silent: no peer hears a connection close. */
+  /** A power loss is silent: no peer sees its connection close. */
   #end(node: SimNode, kind: CrashKind): void {
     node.lastMembership = this.membershipOf(node.id);
     node.process?.end();

@@ -1,4 +1,7 @@
-/** Checksums and digests without a host: slower than native ones, equal on every machine. */
+/**
+ * Checksums and digests in pure JavaScript. They are slower than native ones, but need no host API and are identical
+ * everywhere.
+ */
 
 const TABLE = makeTable();
 
@@ -21,14 +24,14 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return ~c >>> 0;
 }
 
-/** Sixteen bytes that differ for different inputs as far as no adversary is at work. */
+/** A non-cryptographic 16-byte digest. */
 export function digest16(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;
   let a = 0x9e3779b9 ^ length;
   let b = 0x85ebca6b ^ length;
   let c = 0xc2b2ae35 ^ length;
   let d = 0x27d4eb2f ^ length;
-  // Four lanes in one pass: they differ in their seeds and factors.
+  // Four lanes with different seeds and multipliers are computed in one pass.
   for (let i = 0; i < length; i++) {
     const byte = bytes[i] ?? 0;
     a = rotated(Math.imul(a ^ byte, 0x01000193));

@@ -1,40 +1,40 @@
-/** What a simulated disk does wrong. */
-/** A chance of `of` in `outOf`; integers. */
+/** The latency and fault settings of a simulated disk. */
+/** A probability of `of` in `outOf`. Both are integers. */
 export interface Chance {
   readonly of: number;
   readonly outOf: number;
 }
 
-/** A range of virtual ms to draw from, both ends included. */
+/** An inclusive range of virtual milliseconds from which a latency is drawn. */
 export interface LatencyMs {
   readonly from: number;
   readonly to: number;
 }
 
-/** What the disk does wrong, to be changed at any time. */
+/** The disk's current faults. They can be changed at any time. */
 export interface DiskFaults {
   readLatencyMs: LatencyMs;
   writeLatencyMs: LatencyMs;
   syncLatencyMs: LatencyMs;
-  /** How often a sync (or a write to a dsync file) takes `slowSyncMs` longer. */
+  /** The probability that an fsync, or a write to a dsync file, takes `slowSyncMs` longer. */
   slowSync: Chance;
   slowSyncMs: number;
   readError: Chance;
-  /** A failed write leaves any of its sectors written. */
+  /** A failed write may leave any subset of its sectors written. */
   writeError: Chance;
-  /** After a failed sync its pages count as clean, and are lost with the power. */
+  /** After a failed fsync its pages are marked clean, and a power loss discards them. */
   syncError: Chance;
-  /** Bytes that all files together may have; beyond, `no-space`. */
+  /** The total size of all files, beyond which requests fail with `no-space`. */
   capacityBytes: number;
-  /** The next write lands in another place, and is reported as done. */
+  /** The next write is misdirected to another location and reported as successful. */
   strayWrite: boolean;
-  /** The disk lies: syncs succeed and make nothing durable. Not survivable; tests that must fail use it. */
+  /** Fsyncs succeed without making anything durable. This is not survivable; only tests that must fail use it. */
   ignoreSync: boolean;
 }
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 
-/** A disk that only takes its time. */
+/** Returns the settings of a healthy disk, which has only latency. */
 export function noDiskFaults(): DiskFaults {
   return {
     readLatencyMs: { from: 0, to: 1 },

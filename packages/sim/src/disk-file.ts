@@ -1,35 +1,36 @@
 /**
- * One file of the simulated disk: what a reader sees now (`current`, the page cache) and what would be
- * there after the power went off (`durable`). Pages are never changed in place, so the two, and images
- * of the disk, share them; a page that is absent holds zeroes.
+ * A file on the simulated disk, with two views: what a reader sees now (`current`, the page cache) and what would
+ * survive a power loss (`durable`). Pages are immutable, so both views and disk images share them. An absent page holds
+ * zeroes.
  */
 import { assert, type Prng } from "@kqueuey/base";
 
 const PAGE_BYTES = 4096;
-/** Sectors are written whole or not at all; anything larger may tear. */
+/** A sector is written atomically. Anything larger can tear. */
 const SECTOR_BYTES = 512;
 
-/** What a sync promises: the pages and the length as they were when it was asked for. */
+/** What an fsync makes durable: the dirty pages and the file length at the time of the request. */
 export interface DirtyPages {
   readonly pages: ReadonlyMap<number, Uint8Array | undefined>;
   readonly bytes: number;
 }
 
-/** Which unsynced sectors survive a loss of power. */
+/** Which unsynced sectors survive a power loss. */
 type Survival = "none" | "all" | "prefix" | "any";
 
+/** The cached and durable contents of one file. */
 export class SimulatedFile {
   readonly kind = "file";
   #current = new Map<number, Uint8Array>();
   #durable = new Map<number, Uint8Array>();
   #bytes = 0;
   #durableBytes = 0;
-  /** Pages that the next sync makes durable. */
+  /** The pages that the next fsync makes durable. */
   readonly #dirty = new Set<number>();
-  /** Pages that a failed sync marked clean: no later sync writes them (as Linux does). */
+  /** Pages that a failed fsync marked clean. As on Linux, no later fsync writes them. */
   readonly #abandoned = new Set<number>();
 
-  /** A file of its own with what a reader of this one sees, durable. */
+  /** Returns an independent file in which the current contents are durable. */
   copy(): SimulatedFile {
     const copy = new SimulatedFile();
     copy.#current = new Map(this.#current);
@@ -76,7 +77,7 @@ export class SimulatedFile {
     }
   }
 
-  /** The page with `part` at `offset` in it, as a page of its own. */
+  /** Returns a copy of the page with `part` written at `offset`. */
   #changed(page: number, part: Uint8Array, offset: number): Uint8Array {
     const changed = new Uint8Array(PAGE_BYTES);
     const before = this.#current.get(page);
@@ -85,7 +86,7 @@ export class SimulatedFile {
     return changed;
   }
 
-  /** Zeroes from `from` up to `to`. */
+  /** Fills the range from `from` up to `to` with zeroes. */
   zero(from: number, to: number): void {
     const first = Math.ceil(from / PAGE_BYTES);
     const end = Math.floor(to / PAGE_BYTES);
@@ -97,13 +98,13 @@ export class SimulatedFile {
     this.#bytes = Math.max(this.#bytes, to);
   }
 
-  /** Zeroes inside of one page; a page that is not there is zero already. */
+  /** Zeroes a range within one page. An absent page is already zero. */
   #zeroPart(from: number, to: number): void {
     if (to <= from || !this.#current.has(Math.floor(from / PAGE_BYTES))) return;
     this.write(from, new Uint8Array(to - from));
   }
 
-  /** The file is at least so long; what is new in it reads as zeroes. */
+  /** Grows the file to at least `bytes`. The new part reads as zeroes. */
   extend(bytes: number): void {
     this.#bytes = Math.max(this.#bytes, bytes);
   }
@@ -121,14 +122,14 @@ export class SimulatedFile {
     this.#bytes = bytes;
   }
 
-  /** What is unsynced now. */
+  /** Returns all unsynced pages. */
   dirtyPages(): DirtyPages {
     const pages = new Map<number, Uint8Array | undefined>();
     for (const page of this.#dirty) pages.set(page, this.#current.get(page));
     return { pages, bytes: this.#bytes };
   }
 
-  /** What is unsynced now of so many bytes from `position` on: all that a synchronous write of them promises. */
+  /** Returns the unsynced pages in a range, which is all that a synchronous write of that range makes durable. */
   dirtyPagesOf(position: number, length: number): DirtyPages {
     const pages = new Map<number, Uint8Array | undefined>();
     const last = Math.floor((position + length - 1) / PAGE_BYTES);
@@ -138,7 +139,7 @@ export class SimulatedFile {
     return { pages, bytes: this.#bytes };
   }
 
-  /** A sync of `synced` succeeded. Pages changed since it was asked for stay dirty. */
+  /** Completes a successful fsync. Pages that changed after it was requested stay dirty. */
   makeDurable(synced: DirtyPages): void {
     for (const [page, bytes] of synced.pages) {
       if (bytes === undefined) this.#durable.delete(page);
@@ -148,7 +149,7 @@ export class SimulatedFile {
     this.#durableBytes = synced.bytes;
   }
 
-  /** A sync of `synced` failed: its pages count as clean, readers see them, the disk has them not. */
+  /** Completes a failed fsync. Its pages are marked clean and stay readable, but never reach the medium. */
   abandon(synced: DirtyPages): void {
     for (const page of synced.pages.keys()) {
       this.#dirty.delete(page);
@@ -156,7 +157,7 @@ export class SimulatedFile {
     }
   }
 
-  /** A write that was under way when its process died: any of its sectors are there, the others not. */
+  /** Performs a torn write, in which a random subset of the sectors is written. */
   writePart(position: number, bytes: Uint8Array, random: Prng): void {
     const survival = drawSurvival(random);
     const cut = random.between(0, bytes.length);
@@ -168,7 +169,7 @@ export class SimulatedFile {
     }
   }
 
-  /** The power goes off: of what was not synced, any sectors survive. */
+  /** Simulates a power loss, which a random subset of the unsynced sectors survives. */
   losePower(random: Prng): void {
     const survival = drawSurvival(random);
     const unsynced = [...new Set([...this.#dirty, ...this.#abandoned])].sort((a, b) => a - b);
@@ -195,7 +196,9 @@ export class SimulatedFile {
     this.#dropBeyondEnd();
   }
 
-  /** Puts bytes on the medium itself: durable and seen at once, whatever else is unsynced. */
+  /**
+   * Writes directly to the medium. The bytes are immediately visible and durable, regardless of other unsynced data.
+   */
   overwrite(position: number, bytes: Uint8Array): void {
     const end = Math.min(position + bytes.length, this.#bytes);
     for (let at = position; at < end; ) {
@@ -212,7 +215,7 @@ export class SimulatedFile {
     }
   }
 
-  /** Changes bytes on the medium itself, as decay does: durable and seen at once. */
+  /** Replaces the contents on the medium, as bit rot would. The change is immediately visible and durable. */
   corrupt(change: (bytes: Uint8Array) => Uint8Array): void {
     const changed = change(this.read(0, this.#bytes));
     this.#current.clear();
@@ -230,7 +233,7 @@ export class SimulatedFile {
     this.#abandoned.delete(page);
   }
 
-  /** A length that shrank takes the rest of its last page with it. */
+  /** Discards the data beyond the end of the file, including the rest of its last page. */
   #dropBeyondEnd(): void {
     const keep = Math.ceil(this.#bytes / PAGE_BYTES);
     for (const page of [...this.#current.keys()]) if (page >= keep) this.#current.delete(page);

@@ -1,30 +1,32 @@
 /**
- * The names of the simulated disk. A name that was made, changed or removed survives a loss of power
- * only if its folder was synced since; of the others, those of one folder survive up to some point in
- * their order (file systems journal names in order), and a rename happens as a whole.
+ * The directory tree of the simulated disk. A created, renamed or removed entry is certain to survive a power loss only
+ * if its directory was fsynced. Of the unsynced changes in a directory, a prefix survives, because file systems journal
+ * them in order. A rename is atomic.
  */
 import { assert, type Prng } from "@kqueuey/base";
 import type { SimulatedFile } from "./disk-file.ts";
 
+/** A directory, with its current and its durable entries. */
 export class SimulatedFolder {
   readonly kind = "directory";
   readonly current: Map<string, SimulatedFile | SimulatedFolder> = new Map();
   readonly durable: Map<string, SimulatedFile | SimulatedFolder> = new Map();
 }
 
+/** A file or a directory. */
 export type SimulatedNode = SimulatedFile | SimulatedFolder;
 
-/** A name set to a node, or removed. */
+/** A directory entry that is set to a node, or removed. */
 interface NameChange {
   readonly folder: SimulatedFolder;
   readonly name: string;
   readonly node: SimulatedNode | undefined;
 }
 
-/** The tree of names, as seen and as durable. */
+/** The directory tree, with its visible and its durable state. */
 export class SimulatedNames {
   root: SimulatedFolder = new SimulatedFolder();
-  /** Changes that are seen and not durable, oldest first; each happens as a whole. */
+  /** Visible changes that are not yet durable, oldest first. Each inner list is atomic. */
   #pending: (readonly NameChange[])[] = [];
 
   find(path: string): SimulatedNode | undefined {
@@ -47,12 +49,12 @@ export class SimulatedNames {
     return node?.kind === "file" ? node : undefined;
   }
 
-  /** Gives `node` the name; its folder must exist. */
+  /** Links `node` at `path`. The parent directory must exist. */
   link(path: string, node: SimulatedNode): void {
     this.#change([{ ...this.#place(path), node }]);
   }
 
-  /** Takes the name away, and before it every name below it. */
+  /** Removes the entry, after recursively removing everything below it. */
   unlink(path: string): void {
     const node = this.find(path);
     if (node?.kind === "directory") {
@@ -68,7 +70,7 @@ export class SimulatedNames {
     this.#change([removed, { ...this.#place(to), node }]);
   }
 
-  /** Makes the folder's names durable, and with them what happened before in folders they share a rename with. */
+  /** Makes the directory's entries durable, along with earlier changes in directories that share a rename with it. */
   sync(folder: SimulatedFolder): void {
     const folders = new Set([folder]);
     const synced = new Set<readonly NameChange[]>();
@@ -81,7 +83,7 @@ export class SimulatedNames {
     this.#pending = this.#pending.filter((changes) => !synced.has(changes));
   }
 
-  /** The power goes off: names and files fall back to what is durable, or a little further. */
+  /** Simulates a power loss: entries and files revert to their durable state, plus some unsynced changes. */
   losePower(random: Prng): void {
     const stopped = new Set<SimulatedFolder>();
     const mode = random.pick(["none", "all", "some"]);
@@ -95,7 +97,7 @@ export class SimulatedNames {
     fallBack(this.root, random);
   }
 
-  /** Every path with its node, folders before what is in them, sorted. */
+  /** Yields every path with its node in sorted order, each directory before its contents. */
   *walk(path = ""): Generator<readonly [string, SimulatedNode]> {
     const folder = this.folder(path);
     if (folder === undefined) return;
@@ -107,12 +109,12 @@ export class SimulatedNames {
     }
   }
 
-  /** Everything that is seen now, as a tree of its own, durable. */
+  /** Returns an independent tree in which the current state is durable. */
   copy(): SimulatedFolder {
     return copyFolder(this.root);
   }
 
-  /** Puts a copied tree in the place of everything. */
+  /** Replaces the whole tree with a copy of `root`. */
   replace(root: SimulatedFolder): void {
     this.root = copyFolder(root);
     this.#pending = [];

@@ -1,6 +1,4 @@
-/**
- * A simulated disk as one process sees it: each request takes its time, and is torn, refused or lost as the faults say.
- */
+/** The `Disk` port of one simulated process. Each request has a latency and may be torn, failed or lost by a fault. */
 import { assert, equalBytes, type Prng } from "@kqueuey/base";
 import {
   assertDiskPath,
@@ -17,38 +15,39 @@ import type { Chance, DiskFaults, LatencyMs } from "./disk-faults.ts";
 import { SimulatedFile } from "./disk-file.ts";
 import { SimulatedFolder, type SimulatedNames, type SimulatedNode } from "./disk-names.ts";
 
+/** The scheduler and the random generator of a simulated disk. */
 export interface SimulatedDiskPorts {
   /** Calls `task` after `delayMs` virtual ms. */
   readonly schedule: (delayMs: number, task: () => void) => void;
   readonly random: Prng;
 }
 
-/** Between the disk and the process that uses it. */
+/** Lets the process intercept disk requests and completions, to simulate crashes and pauses. */
 export interface ProcessGate {
-  /** Asked before each request; false: the process is gone by then, nothing is asked for. */
+  /** Called before each request. Returns false if the process has crashed, in which case the request is dropped. */
   mayAsk(): boolean;
-  /** An answer for the process: at once, when it goes on after a pause, or never. */
+  /** Delivers a completion to the process: immediately, after a pause, or never. */
   answer(tell: () => void): void;
 }
 
-/** A count that the disk and its processes share. */
+/** A counter shared between the disk and its processes. */
 export interface Tally {
   count: number;
 }
 
 interface OpenFile {
-  /** Its name when it was opened. */
+  /** The path at which the file was opened. */
   readonly path: string;
   readonly file: SimulatedFile;
   readonly options: OpenOptions;
 }
 
-/** A request under way: `tear` leaves what a crash in the middle of it leaves. */
+/** A request in flight. `tear` applies the partial effect that a crash during the request leaves. */
 interface Request {
   readonly tear: (() => void) | undefined;
 }
 
-/** How a request is carried out. */
+/** The latency, possible failure and effect of a request. */
 interface Plan<T> {
   readonly latencyMs: number;
   readonly error?: { readonly chance: Chance; readonly failed?: () => void };
@@ -56,7 +55,7 @@ interface Plan<T> {
   readonly carryOut: () => DiskResult<T>;
 }
 
-/** The disk as one process sees it. */
+/** Implements `Disk` for the lifetime of one process. */
 export class DiskProcess implements Disk {
   readonly #ports: SimulatedDiskPorts;
   readonly #names: SimulatedNames;
@@ -88,7 +87,7 @@ export class DiskProcess implements Disk {
     return this.#requests.size;
   }
 
-  /** Names of open files that nobody can want: they were removed, or others write and read them already. */
+  /** Returns the paths of leaked handles: the file was removed, or it already has a writer and a reader. */
   leftOpen(): string[] {
     const named = new Set<SimulatedNode>();
     for (const [, node] of this.#names.walk()) named.add(node);
@@ -321,7 +320,7 @@ export class DiskProcess implements Disk {
     });
   }
 
-  /** Writes elsewhere in the same file or into another; the file has the length that it would have had. */
+  /** Writes to a wrong offset or a wrong file. The intended file still grows as if the write had succeeded. */
   #writeAstray(meant: SimulatedFile, position: number, bytes: Uint8Array): void {
     const { random } = this.#ports;
     this.#injected.count += 1;
@@ -390,10 +389,10 @@ export class DiskProcess implements Disk {
   }
 }
 
-/** A file is open once for who writes it and once for who reads it. */
+/** A file may be open once for writing and once for reading. */
 const USERS_MAX = 2;
 
-/** Stray writes land on multiples of this. */
+/** Misdirected writes land on multiples of this. */
 const BLOCK_BYTES = 4096;
 
 const DONE: DiskResult<undefined> = { ok: true, value: undefined };
@@ -407,7 +406,7 @@ function parentOf(path: string): string {
   return slash < 0 ? "" : path.slice(0, slash);
 }
 
-/** A file replaces a file, a folder an empty folder. */
+/** A file can replace a file, and a directory can replace an empty directory. */
 function replaceable(node: SimulatedNode, replaced: SimulatedNode): boolean {
   if (node.kind === "file") return replaced.kind === "file";
   return replaced.kind === "directory" && replaced.current.size === 0;

@@ -1,3 +1,4 @@
+/** Tests the simulated disk: the `Disk` contract, power loss and injected faults. */
 import { equalBytes, must, Prng } from "@kqueuey/base";
 import type { Disk, DiskDone, DiskResult, FileHandle } from "@kqueuey/storage";
 import { DISK_CONTRACT } from "@kqueuey/storage/testing";
@@ -12,7 +13,7 @@ function makeDisk(seed = 1, faults: Partial<DiskFaults> = {}) {
   return { world, medium: new SimulatedDisk(ports, faults) };
 }
 
-/** Makes a request and lets virtual time pass until it is answered. */
+/** Issues a request and advances virtual time until it completes. */
 function answered<T>(world: World, request: (done: DiskDone<T>) => void): DiskResult<T> {
   let answer: DiskResult<T> | undefined;
   request((result) => {
@@ -28,7 +29,7 @@ function value<T>(world: World, request: (done: DiskDone<T>) => void): T {
   return result.value;
 }
 
-/** A durable file of `bytes` zeroes named "a", open. */
+/** Creates and opens a durable file "a" that holds `bytes` zeroes. */
 function durableFile(world: World, disk: Disk, bytes: number, dsync = false): FileHandle {
   const made = value<FileHandle>(world, (done) => disk.open("a", { mode: "create" }, done));
   value<undefined>(world, (done) => disk.allocate(made, { from: 0, to: bytes }, done));

@@ -1,8 +1,8 @@
 /**
- * A disk under virtual time that does what real ones do to us: takes its time, loses what was not
- * synced, tears writes between sectors, refuses, fills up, decays. It outlives the process that uses
- * it: `start` gives the `Disk` of one process, `crash` ends that process. Everything is drawn from one
- * generator, so a seed replays. Passes the same contract suite as the real disk.
+ * A simulated disk under virtual time. Like a real one it has latency, loses unsynced data, tears writes at sector
+ * boundaries, returns errors, fills up and corrupts data. It outlives its process: `start` returns the `Disk` of a new
+ * process and `crash` ends that process. All randomness comes from one generator, so a seed replays. It passes the same
+ * contract suite as the real disk.
  */
 import { assert } from "@kqueuey/base";
 import type { Disk } from "@kqueuey/storage";
@@ -16,19 +16,20 @@ import {
   type Tally,
 } from "./disk-process.ts";
 
-/** Everything on a disk at one moment: "yesterday's copy". */
+/** A point-in-time copy of a whole disk. */
 export interface DiskImage {
   readonly root: SimulatedFolder;
 }
 
-/** `power`: what was not synced may be lost. `process`: only requests under way are in doubt. */
+/** After a `power` crash, unsynced data may be lost. After a `process` crash, only in-flight requests are in doubt. */
 export type CrashKind = "power" | "process";
 
 const OPEN_GATE: ProcessGate = { mayAsk: () => true, answer: (tell) => tell() };
 
+/** The storage medium of one simulated node. */
 export class SimulatedDisk {
   readonly faults: DiskFaults;
-  /** Requests that were made to fail so far, full disks included. */
+  /** The number of injected errors so far, including out-of-space errors. */
   get injected(): number {
     return this.#injected.count;
   }
@@ -43,7 +44,7 @@ export class SimulatedDisk {
     this.faults = { ...noDiskFaults(), ...faults };
   }
 
-  /** The disk of a new process. The one before must have crashed. */
+  /** Returns the `Disk` for a new process. The previous process must have crashed. */
   start(gate: ProcessGate = OPEN_GATE): Disk {
     assert(this.#process === undefined, "the process before is still running");
     const parts = { names: this.#names, faults: this.faults, injected: this.#injected, gate };
@@ -51,35 +52,35 @@ export class SimulatedDisk {
     return this.#process;
   }
 
-  /** The process ends: nothing that it asked for is answered any more. */
+  /** Ends the process. Its in-flight requests never complete. */
   crash(kind: CrashKind): void {
     this.#process?.die(this.#ports.random);
     this.#process = undefined;
     if (kind === "power") this.#names.losePower(this.#ports.random);
   }
 
-  /** Requests that are not answered yet. */
+  /** The number of requests in flight. */
   get pending(): number {
     return this.#process?.pending ?? 0;
   }
 
-  /** Names of files that its process holds open and cannot want any more. */
+  /** Returns the paths of the file handles that the process has leaked. */
   leftOpen(): readonly string[] {
     return this.#process?.leftOpen() ?? [];
   }
 
-  /** Everything as it is now. */
+  /** Returns a copy of the disk's current contents. */
   image(): DiskImage {
     return { root: this.#names.copy() };
   }
 
-  /** Puts an image in the place of everything. The process must have crashed. */
+  /** Replaces the disk's contents with an image. The process must have crashed. */
   restore(image: DiskImage): void {
     assert(this.#process === undefined, "a running process keeps its files");
     this.#names.replace(image.root);
   }
 
-  /** Loses everything, or what is in one folder. The process must have crashed. */
+  /** Erases the whole disk, or the contents of one directory. The process must have crashed. */
   wipe(folder = ""): void {
     assert(this.#process === undefined, "a running process keeps its files");
     const names = [...(this.#names.folder(folder)?.current.keys() ?? [])];
@@ -96,13 +97,13 @@ export class SimulatedDisk {
     return files;
   }
 
-  /** What a reader would see in the file. */
+  /** Returns the file's current contents. */
   contents(path: string): Uint8Array {
     const file = this.#file(path);
     return file.read(0, file.bytes);
   }
 
-  /** Turns bit `bit` (0 … 7) of the byte at `position` over, on the medium itself. */
+  /** Flips bit `bit` (0 to 7) of the byte at `position`, directly on the medium. */
   flipBit(path: string, position: number, bit: number): void {
     const file = this.#file(path);
     const byte = file.read(position, 1)[0];
@@ -110,22 +111,22 @@ export class SimulatedDisk {
     file.overwrite(position, Uint8Array.of(byte ^ (1 << bit)));
   }
 
-  /** Bytes stand where they do not belong, on the medium itself; none beyond the file's end. */
+  /** Overwrites bytes directly on the medium, without extending the file. */
   overwrite(path: string, position: number, bytes: Uint8Array): void {
     this.#file(path).overwrite(position, bytes);
   }
 
-  /** What a reader would see of a part of the file. */
+  /** Returns a range of the file's current contents. */
   peek(path: string, position: number, length: number): Uint8Array {
     return this.#file(path).read(position, length);
   }
 
-  /** The file ends after `bytes`, on the medium itself. */
+  /** Truncates the file to `bytes`, directly on the medium. */
   cutFile(path: string, bytes: number): void {
     this.#file(path).corrupt((all) => all.slice(0, bytes));
   }
 
-  /** The file is gone, on the medium itself. */
+  /** Deletes the file, directly on the medium. */
   loseFile(path: string): void {
     this.#file(path);
     this.#names.unlink(path);

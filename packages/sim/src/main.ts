@@ -1,6 +1,6 @@
 /**
- * `npm run sim`: campaigns of simulated runs. Exit codes: 0 every promise held, 1 the program crashed,
- * 2 the command line is wrong, 3 a promise was broken. `--help` says the rest.
+ * Entry point of `npm run sim`, which runs campaigns of simulations. Exit codes: 0 no violations, 1 the simulator
+ * crashed, 2 invalid command line, 3 a checker found a violation. See `--help` for the options.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -97,7 +97,7 @@ function describeVerdict({ failures }: CampaignResult): string {
   return `${failures.length} runs broke a promise: ${failures.map(({ name }) => name).join(", ")}`;
 }
 
-/** Without git, or in a copy, nobody knows. A tree that was changed is marked so. */
+/** Describes the current commit, marked if the working tree is modified. It is "unknown" outside a git checkout. */
 function presentCommit(): string {
   const commit = git(["rev-parse", "--short", "HEAD"]);
   if (commit === undefined) return "unknown";

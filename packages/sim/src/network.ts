@@ -1,24 +1,27 @@
 /**
- * The simulated network between nodes. Each way between two nodes is a link of its own that can be cut,
- * slowed, lossy. Frames of a way arrive in order unless the weather reorders them. Above the links are the
- * connections, one a pair, as over TCP: what is sent without one is refused, one that breaks loses what
- * is under way and tells both ends, and a cut way alone tells nobody, because silence looks like patience.
+ * The simulated network between nodes. Each direction between two nodes is a separate link that can be cut, slowed or
+ * lossy. Frames on a link arrive in order unless a fault reorders them.
+ *
+ * Each pair of nodes also has a TCP-like connection. A send without a connection fails, and a broken connection loses
+ * its in-flight frames and notifies both ends. A cut link notifies neither end, because it looks like an idle one.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Channel } from "@kqueuey/replica";
 import { stream } from "./streams.ts";
 import type { World } from "./world.ts";
 
+/** The delay and error rates of all links. */
 export interface NetworkFaults {
-  /** Delay of a frame, ms. */
+  /** The range of a frame's delay, in ms. */
   readonly delayMs: { readonly from: number; readonly to: number };
-  /** Out of 10,000 frames, how many are lost. */
+  /** The number of frames lost out of 10,000. */
   readonly lossPer10k: number;
   readonly duplicatePer10k: number;
   /** Whether frames may overtake each other. */
   readonly reorder: boolean;
 }
 
+/** A healthy network with a short delay. */
 export const CALM_NETWORK: NetworkFaults = {
   delayMs: { from: 1, to: 2 },
   lossPer10k: 0,
@@ -26,27 +29,27 @@ export const CALM_NETWORK: NetworkFaults = {
   reorder: false,
 };
 
-/** How long it takes to make a connection, and how often one that fails is tried again, ms. */
+/** The time to establish a connection, and the interval between retries, in ms. */
 const CONNECT_MS = 2;
 const RETRY_MS = 50;
 
-/** Who receives frames at an address. */
+/** The callbacks through which a node receives frames and connection events. */
 export interface Receiver {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
-  /** A connection with the peer was made, or broke. */
+  /** Called when a connection to the peer is established. `onPeerDown` is called when it breaks. */
   onPeerUp?(peer: NodeId): void;
   onPeerDown?(peer: NodeId): void;
 }
 
-/** One way from a node to another. */
+/** One direction between two nodes. */
 interface Link {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly random: ReturnType<typeof stream>;
-  /** Cuts in force: it carries frames while there is none. */
+  /** The number of active cuts. The link carries frames only while this is 0. */
   cuts: number;
   slowMs: number;
-  /** When the last frame of each channel arrives. */
+  /** The arrival time of the last frame on each channel. */
   mainArrivalMs: number;
   bulkArrivalMs: number;
 }
@@ -56,20 +59,21 @@ interface Connection {
   readonly a: NodeId;
   readonly b: NodeId;
   up: boolean;
-  /** Counts breaks: a frame of an earlier one is lost. */
+  /** Counts how often the connection has broken. Frames from an earlier epoch are dropped. */
   epoch: number;
-  /** Somebody is dialling already. */
+  /** Whether a connection attempt is already scheduled. */
   dialling: boolean;
 }
 
+/** Delivers frames between nodes under virtual time. */
 export class SimNetwork {
   faults: NetworkFaults = CALM_NETWORK;
-  /** Frames that arrived, all in all. */
+  /** The total number of frames delivered. */
   delivered = 0;
   readonly #world: World;
   readonly #seed: number;
   readonly #receivers = new Map<NodeId, Receiver>();
-  /** By `from * NODES_MAX + to`. */
+  /** Keyed by `from * NODES_MAX + to`. */
   readonly #links = new Map<number, Link>();
   readonly #connections = new Map<number, Connection>();
 
@@ -78,18 +82,21 @@ export class SimNetwork {
     this.#seed = seed;
   }
 
-  /** A node is up: it connects with the others, and frames for it go to `receiver` from now on. */
+  /** Attaches a started node: it connects to the other nodes, and its frames go to `receiver`. */
   attach(id: NodeId, receiver: Receiver): void {
     const connections = [...this.#receivers.keys()].map((other) => this.#connection(id, other));
     for (const connection of connections) {
-      // The peer learns only now that the process it was connected with is gone.
+      // The peer learns only now that the process it was connected to is gone.
       if (connection.up) this.#break(connection);
       this.#dial(connection, CONNECT_MS);
     }
     this.#receivers.set(id, receiver);
   }
 
-  /** A node is gone: frames on their way to it are lost. A machine that lost its power says no good-bye. */
+  /**
+   * Detaches a stopped node and drops the frames in flight to it. After a power loss (`silently`), peers are not
+   * notified.
+   */
   detach(id: NodeId, silently = false): void {
     this.#receivers.delete(id);
     for (const other of this.#receivers.keys()) {
@@ -104,7 +111,7 @@ export class SimNetwork {
     return this.#receivers.has(id);
   }
 
-  /** Cuts the way from one node to another; the other way stays. The returned function mends it. */
+  /** Cuts one direction between two nodes. The returned function restores it. */
   cut(from: NodeId, to: NodeId): () => void {
     const link = this.#link(from, to);
     link.cuts += 1;
@@ -115,7 +122,7 @@ export class SimNetwork {
     };
   }
 
-  /** Cuts both ways between a node and everybody in `others`. */
+  /** Cuts both directions between a node and each node in `others`. */
   isolate(id: NodeId, others: readonly NodeId[]): () => void {
     const mends: (() => void)[] = [];
     for (const other of others) {
@@ -127,7 +134,7 @@ export class SimNetwork {
     };
   }
 
-  /** Frames from one node to another take longer until the returned function is called. */
+  /** Adds delay to one direction between two nodes, until the returned function is called. */
   slow(from: NodeId, to: NodeId, byMs: number): () => void {
     const link = this.#link(from, to);
     link.slowMs += byMs;
@@ -138,7 +145,7 @@ export class SimNetwork {
     };
   }
 
-  /** Mends every cut and every slow link. */
+  /** Restores every cut or slow link. */
   heal(): void {
     for (const link of this.#links.values()) {
       link.cuts = 0;
@@ -146,7 +153,7 @@ export class SimNetwork {
     }
   }
 
-  /** The node's connections break: what is under way is lost, both ends are told, and both dial again. */
+  /** Resets the node's connections: in-flight frames are lost, both ends are notified, and they reconnect. */
   breakConnections(id: NodeId): void {
     for (const other of this.#receivers.keys()) {
       if (other === id) continue;
@@ -209,7 +216,7 @@ export class SimNetwork {
     this.#receivers.get(b)?.onPeerDown?.(a);
   }
 
-  /** Makes the connection as soon as both nodes are up and hear each other. */
+  /** Establishes the connection as soon as both nodes are up and both directions work. */
   #dial(connection: Connection, afterMs: number): void {
     if (connection.dialling) return;
     connection.dialling = true;
@@ -251,7 +258,7 @@ export class SimNetwork {
   }
 }
 
-/** Above every node's number. */
+/** Greater than any node id. */
 const NODES_MAX = 0x1_0000;
 
 function joined(chunks: readonly Uint8Array[]): Uint8Array {

@@ -1,7 +1,6 @@
 /**
- * One process of a simulated node: the real engine between a simulated disk, network and clock. It can
- * stand still, and it can end between any two of its effects: what it would have asked for after that
- * moment never happens.
+ * One process of a simulated node: the real engine on a simulated disk, network and clock. The process can be paused,
+ * and it can crash between any two effects (disk or network requests), in which case no later effect happens.
  */
 import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Prng, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
@@ -20,10 +19,10 @@ import type { CrashKind, SimulatedDisk } from "./disk.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
 import type { World } from "./world.ts";
 
-/** How often the engine is told the time when nothing else happens, ms. */
+/** The interval at which an idle engine is run with the current time, in ms. */
 const TICK_MS = 10;
 
-/** What a process runs on. */
+/** The environment of a process. */
 export interface ProcessHost {
   readonly world: World;
   readonly network: SimNetwork;
@@ -32,26 +31,29 @@ export interface ProcessHost {
   readonly random: Prng;
   readonly config: NodeConfig;
   readonly events: NodeEvents;
-  /** The engine made a step. */
+  /** Called after each step of the engine. */
   stepped(): void;
-  /** The process came to the effect before which it was to end: it must be ended at once. */
+  /** Called when the process reaches its scheduled crash point. The host must then crash it immediately. */
   cameToItsEnd(kind: CrashKind): void;
 }
 
-/** A node's engine as its clients reach it: an answer of a process that is gone or stands still is not seen. */
+/**
+ * The client endpoint of a node's engine. Responses of a crashed process are dropped, and those of a paused one are
+ * held.
+ */
 export interface EngineDoor {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): number;
   cancel(handle: number): void;
   replica(group: GroupId): Replica | undefined;
-  /** The best cluster time known to the node, at this moment by its own clock. */
+  /** Returns the node's current estimate of cluster time, by its own clock. */
   clusterNow(group: GroupId): ClusterTimeMs | undefined;
 }
 
 type State =
   | { readonly kind: "running" }
-  /** Stands still; `late` is the time that was read before, to be used afterwards. */
+  /** The process is suspended. `late` holds clock readings from before the pause, which it uses when it resumes. */
   | { readonly kind: "paused"; readonly late: Readings | undefined }
-  /** Past its last effect: what it still says does not count. */
+  /** The process has passed its last effect, and anything that it still emits is ignored. */
   | { readonly kind: "ended" };
 
 interface Readings {
@@ -59,12 +61,13 @@ interface Readings {
   readonly wallMs: WallTimeMs;
 }
 
-/** The process ends before its `left`th effect from now. */
+/** A scheduled crash, which happens before the `left`th effect from now. */
 interface ArmedCrash {
   left: number;
   readonly kind: CrashKind;
 }
 
+/** Runs one node's engine and injects pauses, stalls and crashes into it. */
 export class NodeProcess {
   readonly id: NodeId;
   readonly engine: NodeEngine;
@@ -72,14 +75,14 @@ export class NodeProcess {
   readonly #host: ProcessHost;
   #state: State = { kind: "running" };
   #scheduled = false;
-  /** A run was asked for while it stood still. */
+  /** Whether a run was requested during a pause. */
   #woken = false;
-  /** What came in or out while it stood still, in order. */
+  /** The inputs and outputs held back during a pause, in order. */
   readonly #held: (() => void)[] = [];
   #armed: ArmedCrash | undefined;
-  /** The next clock that is read is used only so much later. */
+  /** The length of the stall between the next clock reading and its use. */
   #stallMs = 0;
-  /** It stops for so long right after its next answer. */
+  /** The length of the stall right after the next response. */
   #answerStallMs = 0;
 
   constructor(host: ProcessHost) {
@@ -112,20 +115,20 @@ export class NodeProcess {
     return this.#state.kind === "paused";
   }
 
-  /** Opens the directory; the rest follows by itself. */
+  /** Opens the data directory and starts the periodic tick. */
   open(): void {
     const now = this.#read();
     this.engine.open(now.ms, now.wallMs);
     this.#tick();
   }
 
-  /** Nothing of it happens any more. */
+  /** Ends the process and drops all held events. */
   end(): void {
     this.#state = { kind: "ended" };
     this.#held.length = 0;
   }
 
-  /** It ends, with or without the machine's power, before its `effect`th request to disk or network. */
+  /** Schedules a process crash or a power loss before the `effect`th disk or network request from now. */
   arm(effect: number, kind: CrashKind): void {
     assert(effect > 0, "effects are counted from 1");
     this.#armed = { left: effect, kind };
@@ -135,33 +138,33 @@ export class NodeProcess {
     this.#armed = undefined;
   }
 
-  /** Stands still until `resume`. */
+  /** Suspends the process until `resume`. */
   pause(): void {
     if (this.#state.kind === "running") this.#state = { kind: "paused", late: undefined };
   }
 
-  /** Goes on as if no time had passed. */
+  /** Resumes the process, which is unaware of the pause. */
   resume(): void {
     const state = this.#state;
     if (state.kind !== "paused") return;
     this.#state = { kind: "running" };
-    // What came meanwhile is only met after the step that it interrupted.
+    // Finish the interrupted step before delivering the events that arrived during the pause.
     if (state.late !== undefined) this.#run(state.late);
     for (const pass of this.#held.splice(0)) this.#letThrough(pass);
     if (this.#woken) this.#wake();
   }
 
-  /** Reads its clock at its next step and stands still for `lastsMs` before it uses what it read. */
+  /** At its next step, the process reads its clock and then stalls for `durationMs` before it uses the reading. */
   stallBeforeStep(lastsMs: number): void {
     this.#stallMs = lastsMs;
   }
 
-  /** Stands still for `lastsMs` between its next answer and the moment that the client gets it. */
+  /** The process stalls for `durationMs` between producing its next response and delivering it. */
   stallBeforeAnswer(lastsMs: number): void {
     this.#answerStallMs = lastsMs;
   }
 
-  /** What the network calls. */
+  /** The callbacks for the network. */
   get receiver(): Receiver {
     const { engine } = this;
     return {
@@ -176,7 +179,7 @@ export class NodeProcess {
 
   #makeDoor(): EngineDoor {
     const { engine } = this;
-    /** The engine's handles by the clients': a request waits for a process that stands still. */
+    /** Maps client handles to engine handles. They differ because a request to a paused process has to wait. */
     const handles = new Map<number, number>();
     let last = 0;
     return {
@@ -205,13 +208,13 @@ export class NodeProcess {
     };
   }
 
-  /** Something enters or leaves the process: at once, after its pause, or never. */
+  /** Passes an event into or out of the process: immediately, after a pause, or never. */
   #letThrough(pass: () => void): void {
     if (this.#state.kind === "running") pass();
     else if (this.#state.kind === "paused") this.#held.push(pass);
   }
 
-  /** Runs code of the engine: one that throws must not run again, and its process ends. */
+  /** Runs engine code. An exception ends the process, because an engine that threw must not run again. */
   #careful(run: () => void): void {
     try {
       run();
@@ -246,7 +249,7 @@ export class NodeProcess {
     };
   }
 
-  /** Counts an effect; false when the process is gone before it. */
+  /** Counts an effect. Returns false if the process has crashed before it. */
   #passEffect(): boolean {
     if (this.#state.kind === "ended") return false;
     const armed = this.#armed;
@@ -254,7 +257,7 @@ export class NodeProcess {
     armed.left -= 1;
     if (armed.left > 0) return true;
     this.end();
-    // The disk and the network are in the middle of something: they hear of it right after.
+    // The disk or the network is in the middle of a call, so report the crash right after it.
     this.#host.world.schedule(0, () => this.#host.cameToItsEnd(armed.kind));
     return false;
   }

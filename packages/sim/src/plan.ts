@@ -1,6 +1,6 @@
 /**
- * A whole run as plain data: the cluster, its clocks, network and disks, the load, and what goes wrong when.
- * Drawn from a seed alone; a plan that was written down and read again runs the same.
+ * A plan describes a whole run as plain data: the cluster, its clocks, network and disks, the workload and the fault
+ * schedule. It is generated from a seed alone, and a saved plan reproduces the same run.
  */
 import type { Prng } from "@kqueuey/base";
 import type { ClockPlan } from "./clocks.ts";
@@ -15,7 +15,7 @@ import { drawFifoQueues } from "./workload/fifo-plan.ts";
 import { drawWorkload, type WorkloadPlan } from "./workload/plan.ts";
 import { drawRare } from "./workload/rare-plan.ts";
 
-/** How a disk behaves when nothing is wrong with it. */
+/** The latencies of a healthy disk. */
 export interface DiskPlan {
   readonly readLatencyMs: LatencyMs;
   readonly writeLatencyMs: LatencyMs;
@@ -30,41 +30,42 @@ export interface SizePlan {
   readonly cacheBytesMax: number;
 }
 
+/** Everything that determines a run. */
 export interface Plan {
   readonly seed: number;
-  /** 3 to 7. */
+  /** The number of nodes, from 3 to 7. */
   readonly nodes: number;
-  /** Virtual ms of load with faults. */
+  /** The length of the fault phase, in virtual ms. */
   readonly faultyMs: number;
-  /** One for each node. */
+  /** One per node. */
   readonly clocks: readonly ClockPlan[];
-  /** The network when nothing is wrong with it. */
+  /** The behaviour of the network when no fault is active. */
   readonly network: NetworkFaults;
   readonly disk: DiskPlan;
   readonly sizes: SizePlan;
   readonly workload: WorkloadPlan;
-  /** In order of time. */
+  /** In time order. */
   readonly strikes: readonly Strike[];
-  /** Nodes that stay down after the faulty phase until the others have finished everything without them. */
+  /** Nodes that stay down after the fault phase until the others have drained all queues without them. */
   readonly lastingMinority: readonly number[];
-  /** All nodes are always started with the word that they may found a cluster, as by an old flag in a unit file. */
+  /** Whether every start of every node has the bootstrap flag, as if it had been left in a service definition. */
   readonly bootstrap?: boolean;
 }
 
-/** What a caller chooses; everything else is drawn. */
+/** The parameters that the caller chooses. Everything else is drawn from the seed. */
 export interface PlanSize {
   readonly faultyMs: number;
-  /** As seeds were drawn when there were no other queues yet; absent: as they are today. */
+  /** Restricts the queue types, to reproduce seeds recorded before the later types existed. */
   readonly only?: "standard" | "fifo";
-  /** Without failures during others and what befalls all nodes, as seeds were drawn once. */
+  /** Omits compound and cluster-wide faults, to reproduce seeds recorded before they existed. */
   readonly singly?: boolean;
 }
 
 const KIB = 1024;
-/** Two machines' clock rates differ by at most 0.1 %. */
+/** The clock rates of two machines differ by at most 0.1%. */
 const DRIFT_PPM_MAX = 500;
 
-/** The plan of a seed. */
+/** Generates the plan of a seed. */
 export function planOf(seed: number, size: PlanSize): Plan {
   const random = stream(seed, "plan");
   const nodes = random.pick([3, 3, 3, 3, 4, 5, 5, 6, 7]);
@@ -84,14 +85,14 @@ export function planOf(seed: number, size: PlanSize): Plan {
   return size.only === undefined && size.singly !== true ? withSecondFailures(plan) : plan;
 }
 
-/** Failures during other failures, and an old flag. */
+/** Adds compound faults and, in some seeds, a leftover bootstrap flag. */
 function withSecondFailures(plan: Plan): Plan {
   const hasOldFlag = stream(plan.seed, "old flag").chance(1, 4);
   const more = drawMore(plan.seed, plan, plan.strikes);
   return { ...plan, ...more, ...(hasOldFlag ? { bootstrap: true } : {}) };
 }
 
-/** FIFO queues, standard ones with message groups, rare requests: each from a stream of its own. */
+/** Adds FIFO queues, standard queues with message groups and rare requests, each from its own random stream. */
 function withMore(seed: number, workload: WorkloadPlan, only: PlanSize["only"]): WorkloadPlan {
   const queues = [...workload.queues];
   if (only !== "standard")
@@ -102,7 +103,7 @@ function withMore(seed: number, workload: WorkloadPlan, only: PlanSize["only"]):
   return { ...workload, queues, ...(rare === undefined ? {} : { rare }) };
 }
 
-/** Now and then no body stays in memory, so that every receive reads from the disk. */
+/** Disables the body cache in some seeds, so that every receive reads from disk. */
 function withoutCache(seed: number, sizes: SizePlan, only: PlanSize["only"]): SizePlan {
   const isWithout = only === undefined && stream(seed, "no cache").chance(1, 6);
   return isWithout ? { ...sizes, cacheBytesMax: 0 } : sizes;

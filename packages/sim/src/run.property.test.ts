@@ -1,3 +1,4 @@
+/** Runs a few fixed seeds and all recorded regressions through the full simulator. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
@@ -5,12 +6,14 @@ import type { Outcome } from "./campaign/trial.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { type Plan, planOf } from "./plan.ts";
 
-/** Seeds of the gate: fixed, so that a failure is one of the change and not of luck. `npm run sim` draws new ones. */
+/**
+ * The seeds are fixed, so that a failure is caused by a code change and not by chance. `npm run sim` uses fresh seeds.
+ */
 const SEEDS = [11, 12, 13, 14];
 const FAULTY_MS = 4_000;
 const RUN_LIMIT_MS = 110_000;
 
-/** The simulator as one file in a thread: where tests load its modules one by one, it takes three times as long. */
+/** The tests run the bundled simulator in a thread, which is three times faster than loading it module by module. */
 let file: WorkerFile;
 let pool: Pool;
 

@@ -1,6 +1,6 @@
 /**
- * One simulated run of a plan: a cluster under load and strikes, then a healed cluster that must finish
- * everything pending, then the verdicts.
+ * Executes one plan. A run has three phases: the workload runs under faults, the healed cluster must finish all pending
+ * work, and the checkers report their violations.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, Violation } from "./checkers/checker.ts";
@@ -13,27 +13,28 @@ import { Watch } from "./report/watch.ts";
 import { stream } from "./streams.ts";
 import { Workload } from "./workload/workload.ts";
 
+/** The violations, statistics and trace of a run. */
 export interface RunResult {
   readonly plan: Plan;
   readonly violations: readonly Violation[];
-  /** Sends that were acknowledged. */
+  /** The number of acknowledged messages. */
   readonly acknowledged: number;
-  /** Tombstones that were reported effective. */
+  /** The number of successful tombstones. */
   readonly tombstones: number;
-  /** Strikes that were carried out. */
+  /** The number of faults that were injected. */
   readonly faults: number;
   readonly virtualMs: number;
-  /** Events of the simulated world. */
+  /** The number of simulated events. */
   readonly steps: number;
-  /** Equal for equal runs. */
+  /** Identical for identical runs. */
   readonly trace: readonly string[];
 }
 
 const HEAL_LIMIT_MS = 60_000;
 const FIRST_LEADER_LIMIT_MS = 30_000;
-/** A file that nobody wants any more is closed within this time. */
+/** A file that is no longer needed must be closed within this time. */
 const CLOSE_LIMIT_MS = 5_000;
-/** After these nobody need know how long an outage was. */
+/** After these faults, the cluster cannot be expected to know how long an outage lasted. */
 const TIMELESS: ReadonlySet<Strike["kind"]> = new Set([
   "clock-jump",
   "wipe",
@@ -44,12 +45,12 @@ const TIMELESS: ReadonlySet<Strike["kind"]> = new Set([
 ]);
 
 /**
- * Takes the place of the time in which strikes come: a test that leads the cluster into a corner itself, and
- * says what it saw there that no checker can see.
+ * A scripted scenario that replaces the fault phase. It drives the cluster into a specific state and returns the
+ * violations that it observed and that no checker can see.
  */
 export type Direction = (cluster: SimCluster) => readonly Violation[];
 
-/** Runs a plan to its end; equal plans run equally. `older`: nodes that begin with an older program. */
+/** Runs a plan deterministically to its end. `older` lists the nodes that start as an older version. */
 export function execute(
   plan: Plan,
   direction?: Direction,
@@ -108,7 +109,7 @@ class Run {
     };
   }
 
-  /** A majority is well again, then everybody: what is pending must come to an end in bounded time. */
+  /** Heals a majority, then all nodes. Returns whether all pending work finished within the time limit. */
   #heal(): boolean {
     const { world } = this.#cluster;
     const limitMs = HEAL_LIMIT_MS + this.#plan.faultyMs;
@@ -131,7 +132,7 @@ class Run {
     for (const { node, reason } of cluster.deaths) {
       broken("no node stops by itself", `node ${node}: ${reason}`);
     }
-    // No plan gives a majority old disks, and the line tells people to stop everything.
+    // No plan gives a majority stale disks, so this event is a false alarm that tells operators to stop everything.
     const alarm = cluster.trace.find((line) => line.includes(" log.forgotten "));
     if (alarm !== undefined) broken("no leader says that it forgot what was acknowledged", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
@@ -169,7 +170,7 @@ class Run {
     return machine === undefined ? "down" : `${machine.appliedIndex}:${machine.chainHash}`;
   }
 
-  /** Nobody sends any more, every message is tombstoned. */
+  /** Whether all senders have stopped and every message is tombstoned. */
   #isDrained(): boolean {
     const cluster = this.#cluster;
     if (!this.#workload.quiet) return false;
@@ -179,7 +180,7 @@ class Run {
     return this.#workload.isEmpty(replica.machine);
   }
 
-  /** Drained, and every node is a voter again and has applied everything. */
+  /** Whether the queues are drained and every node is a voter that has applied the whole log. */
   #isSettled(): boolean {
     const cluster = this.#cluster;
     const leader = cluster.leader();

@@ -1,10 +1,10 @@
 /**
- * Randomness by name. Each part of a run draws from a stream of its own, so that leaving out one strike
- * or one client disturbs the draws of the others as little as can be.
+ * Named random streams. Each part of a run draws from its own stream, so that removing one fault or client disturbs the
+ * other draws as little as possible. Changing a stream's name changes the run of every seed.
  */
 import { Prng } from "@kqueuey/base";
 
-/** The stream of `name` under `seed`: equal for equal arguments, unrelated for others. */
+/** Returns the generator for `name` under `seed`. Different arguments give independent streams. */
 export function stream(seed: number, name: string): Prng {
   let high = 0x811c9dc5;
   let low = 0x9e3779b9;

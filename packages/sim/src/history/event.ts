@@ -1,41 +1,42 @@
 /**
- * What clients did and saw, as plain data: every call has an invocation and, if one came, an answer. The
- * format serves simulated clients and real ones; what only the simulator can know is optional. A body is
- * sent once, so it names its message wherever it turns up.
+ * The events of a client history, as plain data. Every call has an invocation and, if it finished, a completion. The
+ * format serves both simulated and real clients, so fields that only the simulator can know are optional. Each body is
+ * sent only once and therefore identifies its message.
  */
 
-/** Tells messages of a whole cluster apart; a message keeps it when it becomes a dead letter. */
+/** Identifies a message across the cluster. A message keeps its id when it is dead-lettered. */
 export type MessageId = number | string;
 
-/** Attributes by name, numbers only: what is written is what is read back. */
+/** The numeric attributes of a queue by name. They are read back exactly as written. */
 export type AttributeValues = Readonly<Record<string, number>>;
 
-/** A message to be stored. */
+/** A message to send. */
 export interface NewMessage {
   readonly body: string;
-  /** Absent: the queue's delay. */
+  /** If absent, the queue's default delay applies. */
   readonly delayMs?: number;
-  /** Its message group. */
+  /** The message group. */
   readonly group?: string;
   /**
-   * In a FIFO queue: equal for messages of which only the first is stored. Names the group too where deduplication
-   * ids count within it.
+   * FIFO queues store only the first of several messages with the same value. If the deduplication scope is the message
+   * group, the value includes the group.
    */
   readonly deduplicationId?: string;
 }
 
-/** A receipt that a client shows. */
+/** A receipt that a client presents to settle a lease. */
 export interface ShownReceipt {
-  /** The body that it was handed out with; empty for a receipt that nobody was ever given. */
+  /** The body that was delivered with the receipt, or "" for a forged receipt. */
   readonly body: string;
   readonly token: number;
-  /** Extend: how long the lease lasts from now; release: the delay. */
+  /** For an extension, the new lease duration from now. For a release, the delay. */
   readonly ms?: number;
 }
 
+/** What a client can do with a lease. */
 export type SettleAction = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
-/** What a client asked for. */
+/** A client's request. */
 export type Operation =
   | { readonly kind: "send"; readonly queue: string; readonly messages: readonly NewMessage[] }
   | {
@@ -43,11 +44,11 @@ export type Operation =
       readonly queue: string;
       readonly limit: number;
       readonly waitMs: number;
-      /** Absent: the queue's visibility timeout. */
+      /** If absent, the queue's visibility timeout applies. */
       readonly leaseMs?: number;
-      /** FIFO queues: names the attempt; made again under the same name, it is given the same messages. */
+      /** The FIFO receive attempt id. A retry with the same id returns the same messages. */
       readonly attempt?: string;
-      /** Standard queues: messages in flight at most, these included. */
+      /** For standard queues, the maximum number of in-flight messages, including those of this receive. */
       readonly inFlightMax?: number;
     }
   | {
@@ -60,7 +61,7 @@ export type Operation =
       readonly kind: "create";
       readonly queue: string;
       readonly attributes: AttributeValues;
-      /** Where its dead letters go. */
+      /** The name of the dead-letter queue. */
       readonly deadLetterQueue?: string | undefined;
     }
   | { readonly kind: "set"; readonly queue: string; readonly attributes: AttributeValues }
@@ -68,94 +69,96 @@ export type Operation =
   | {
       readonly kind: "start-move";
       readonly queue: string;
-      /** Absent: back to where each message came from. */
+      /** If absent, each message returns to its source queue. */
       readonly destination?: string;
       readonly perSecond?: number;
     }
   | { readonly kind: "cancel-move"; readonly queue: string }
   | { readonly kind: "list"; readonly prefix: string }
-  /** From here on the client's requests are counted, and recognised however late. */
+  /** Opens a session. The client's later requests are numbered, and are deduplicated however late they are retried. */
   | { readonly kind: "open-session" };
 
-/** A message as a worker got it. */
+/** A message as a consumer received it. */
 export interface GrantedMessage {
   readonly body: string;
   readonly messageId: MessageId;
   readonly token: number;
   readonly receiveCount: number;
-  /** Why the worker before this one failed, if that was told. */
+  /** The error that the previous consumer reported, if any. */
   readonly failure?: string;
-  /** What the answer said was left of the lease, for those who can't see cluster time. */
+  /** The remaining lease time in the response, for clients that cannot observe cluster time. */
   readonly remainingMs?: number;
-  /** Cluster time of the grant and of the lease's end. */
+  /** The cluster times of the grant and of the lease's deadline. */
   readonly grantedAt?: number;
   readonly deadline?: number;
 }
 
-/** What became of one receipt. */
+/** The result for one receipt. */
 export type Settled = "ok" | "gone" | "stale" | "not-in-flight" | "too-long";
 
-/** Of the message groups of a standard queue. */
+/** The fairness counters of a standard queue with message groups. */
 export interface FairnessCounts {
   readonly noisyGroups: number;
-  /** Messages ready that are of no noisy group. */
+  /** The number of ready messages outside noisy groups. */
   readonly availableQuiet: number;
 }
 
+/** The number of messages of a queue in each state. */
 export interface Counters {
   readonly available: number;
   readonly inFlight: number;
   readonly delayed: number;
 }
 
-/** What a client was told. */
+/** The response that a client observed. */
 export type Answer =
   | { readonly kind: "sent"; readonly messageIds: readonly MessageId[] }
   | { readonly kind: "granted"; readonly messages: readonly GrantedMessage[] }
   | { readonly kind: "settled"; readonly results: readonly Settled[] }
   | { readonly kind: "done"; readonly changed: boolean }
-  /** Of a move task. */
+  /** The progress of a move task. */
   | { readonly kind: "task"; readonly moved: number }
   | {
       readonly kind: "described";
       readonly attributes: AttributeValues;
       readonly counters: Counters;
-      /** Absent: they were not told. */
+      /** Absent if the response did not include them. */
       readonly fairness?: FairnessCounts;
     }
   | { readonly kind: "found"; readonly exists: boolean }
   | { readonly kind: "listed"; readonly queues: readonly string[] }
-  /** It was not carried out and never will be. */
+  /** The request was rejected and will never take effect. */
   | { readonly kind: "refused"; readonly reason: string }
-  /** The client gave up: it may have been carried out, or may still be. */
+  /** The outcome is indeterminate: the client stopped waiting, and the request may have taken effect or still may. */
   | { readonly kind: "unknown" };
 
-/** A client begins a call, tried at as many nodes as need be. */
+/** The start of a call. One call covers all retries on all nodes. */
 export interface Invoked {
   readonly kind: "invoked";
   readonly call: number;
   readonly client: number;
-  /** On one clock for all clients, ms. */
+  /** In ms, on a clock that all clients share. */
   readonly atMs: number;
   readonly operation: Operation;
-  /** The call that this one repeats under the same request id. */
+  /** The earlier call that this one repeats with the same request id. */
   readonly repeats?: number;
-  /** The request id that every try of it carries. */
+  /** The request id that every retry of the call carries. */
   readonly requestKey?: string;
 }
 
-/** The call's end; a call without one is still under way. */
+/** The end of a call. A call without this event is still in flight. */
 export interface Answered {
   readonly kind: "answered";
   readonly call: number;
   readonly atMs: number;
   readonly answer: Answer;
-  /** The node that the answer came from. */
+  /** The node that responded. */
   readonly node?: number;
-  /** Cluster time by the clock of whoever led when the answer came. */
+  /** Cluster time by the leader's clock when the response arrived. */
   readonly clusterTimeMs?: number;
-  /** Whether that was the node that the answer came from. */
+  /** Whether the responding node was the leader. */
   readonly isLeaders?: boolean;
 }
 
+/** An invocation or a completion. */
 export type HistoryEvent = Invoked | Answered;

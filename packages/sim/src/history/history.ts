@@ -1,7 +1,7 @@
-/** The events of a run in order of time. Grows only; the checkers read it when the run is over. */
+/** The client history of a run: an append-only list of events in time order, which checkers read at the end. */
 import type { Answer, Answered, HistoryEvent, Invoked, Operation } from "./event.ts";
 
-/** What is known of a call besides what it asks. */
+/** The metadata of an invocation. */
 export interface CallFacts {
   readonly client: number;
   readonly atMs: number;
@@ -9,7 +9,7 @@ export interface CallFacts {
   readonly requestKey?: string;
 }
 
-/** What is known of an answer besides what it says. */
+/** The metadata of a completion. */
 export interface AnswerFacts {
   readonly atMs: number;
   readonly node?: number;
@@ -17,17 +17,18 @@ export interface AnswerFacts {
   readonly isLeaders?: boolean;
 }
 
-/** A call with its answer, if one came. */
+/** A call with its completion, if it has one. */
 export interface Call {
   readonly invoked: Invoked;
   readonly answered: Answered | undefined;
 }
 
+/** Records the invocations and completions of client calls. */
 export class History {
   readonly #events: HistoryEvent[];
   #calls = 0;
 
-  /** `events` are those of a recorded history. */
+  /** Pass `events` to load a recorded history. */
   constructor(events: readonly HistoryEvent[] = []) {
     this.#events = [...events];
     for (const event of events) this.#calls = Math.max(this.#calls, event.call);
@@ -37,19 +38,19 @@ export class History {
     return this.#events;
   }
 
-  /** A call begins; gives its number. */
+  /** Records an invocation and returns the number of the call. */
   invoke(operation: Operation, facts: CallFacts): number {
     this.#calls += 1;
     this.#events.push({ kind: "invoked", call: this.#calls, operation, ...facts });
     return this.#calls;
   }
 
-  /** A call's answer came. */
+  /** Records the completion of a call. */
   answer(call: number, answer: Answer, facts: AnswerFacts): void {
     this.#events.push({ kind: "answered", call, answer, ...facts });
   }
 
-  /** The calls, in order of invocation. */
+  /** Returns the calls in invocation order. */
   calls(): Call[] {
     const answers = new Map<number, Answered>();
     const invocations: Invoked[] = [];

@@ -1,24 +1,24 @@
 /**
- * A history taken apart by message: what was sent, who got it when, what was done with its receipts. Each
- * part is small, so that a checker can walk over it with a small automaton in linear time.
+ * Splits a history by message into its sends, its deliveries and the uses of its receipts. Each part is small, so a
+ * checker can process the whole history in linear time.
  */
 import type { Answer, GrantedMessage, NewMessage, SettleAction, Settled } from "./event.ts";
 import type { Call, History } from "./history.ts";
 
-/** A message in a send. */
+/** One message in a send call. */
 export interface Sending {
   readonly queue: string;
   readonly message: NewMessage;
   readonly call: number;
   readonly invokedAt: number;
-  /** Infinity: no answer came. */
+  /** Infinity if the call never completed. */
   readonly answeredAt: number;
   readonly outcome: "acknowledged" | "refused" | "unknown";
-  /** As its answer says. */
+  /** The id in the response, if the send was acknowledged. */
   readonly messageId: GrantedMessage["messageId"] | undefined;
 }
 
-/** A message in an answer to a receive. */
+/** One message in the response to a receive. */
 export interface Delivery extends GrantedMessage {
   readonly queue: string;
   readonly call: number;
@@ -26,13 +26,13 @@ export interface Delivery extends GrantedMessage {
   readonly invokedAt: number;
   readonly answeredAt: number;
   readonly node: number | undefined;
-  /** Cluster time when the answer came. */
+  /** Cluster time when the response arrived. */
   readonly clusterTimeMs: number | undefined;
-  /** Whether the node that leads gave it. */
+  /** Whether the leader itself responded. */
   readonly isLeaders: boolean;
 }
 
-/** A receipt that was shown. */
+/** One use of a receipt in a settle call. */
 export interface Showing {
   readonly queue: string;
   readonly action: SettleAction;
@@ -40,22 +40,23 @@ export interface Showing {
   readonly ms: number;
   readonly call: number;
   readonly invokedAt: number;
-  /** Infinity: no answer came. */
+  /** Infinity if the call never completed. */
   readonly answeredAt: number;
   readonly result: Settled | "refused" | "unknown";
 }
 
+/** Everything that clients observed about one message. */
 export interface MessageHistory {
   readonly body: string;
   readonly sendings: Sending[];
-  /** In order of their answers. */
+  /** In completion order. */
   readonly deliveries: Delivery[];
   readonly showings: Showing[];
 }
 
 const decomposed = new WeakMap<History, ReadonlyMap<string, MessageHistory>>();
 
-/** By body. Made once for each history: it must be complete. */
+/** Returns the history of each message, keyed by body. The result is cached, so the history must be complete. */
 export function messagesOf(history: History): ReadonlyMap<string, MessageHistory> {
   const known = decomposed.get(history);
   if (known !== undefined) return known;
@@ -131,7 +132,7 @@ function noteReceive(of: Of, { invoked, answered }: Call): void {
   }
 }
 
-/** `begunAt`: when the request was made for the first time; repeated, it is answered as it was then. */
+/** `begunAt` is when the request was first made, because a repeated request returns the original result. */
 function noteSettle(of: Of, { invoked, answered }: Call, begunAt: number): void {
   const { operation } = invoked;
   if (operation.kind !== "settle") return;
@@ -155,7 +156,7 @@ function resultOf(answer: Answer | undefined, place: number): Showing["result"] 
   return answer?.kind === "refused" ? "refused" : "unknown";
 }
 
-/** The deliveries from one queue by token, each token once, as it was first answered. */
+/** Returns the first delivery of each token from one queue, in token order. */
 export function grantsOf(message: MessageHistory, queue: string): Delivery[] {
   const first = new Map<number, Delivery>();
   for (const delivery of message.deliveries) {
@@ -164,7 +165,7 @@ export function grantsOf(message: MessageHistory, queue: string): Delivery[] {
   return [...first.values()].sort((a, b) => a.token - b.token);
 }
 
-/** Whether only one of the two was to be stored, and the other told of it. */
+/** Whether the two sends share a queue and a deduplication id, so that only one may be stored. */
 export function repeats(one: Sending, other: Sending): boolean {
   const { deduplicationId } = one.message;
   if (deduplicationId === undefined || one.queue !== other.queue) return false;
@@ -176,7 +177,7 @@ export function queuesOf(message: MessageHistory): Set<string> {
   return new Set(message.deliveries.map((delivery) => delivery.queue));
 }
 
-/** Whether the holder of a token may have changed when its lease ends. */
+/** Whether the holder of a token may have changed the end of its lease. */
 export function mayHaveEnded(message: MessageHistory, queue: string, token: number): boolean {
   return message.showings.some(
     (shown) =>

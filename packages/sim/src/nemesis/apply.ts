@@ -1,6 +1,6 @@
 /**
- * Carries a plan's strikes out on a cluster, each at its time, within the fault budget, and mends what it
- * broke.
+ * The nemesis injects the faults of a plan into a cluster at their scheduled times, within the fault budget, and heals
+ * them afterwards.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
@@ -36,18 +36,19 @@ import { Patients } from "./patients.ts";
 import { Relapses } from "./relapses.ts";
 import type { Strike } from "./strike.ts";
 
+/** Schedules and dispatches faults, and heals the cluster at the end of the fault phase. */
 export class Nemesis {
-  /** Strikes that were carried out. */
+  /** The number of faults injected so far. */
   struck = 0;
   readonly #ground: Ground;
   readonly #patients: Patients;
   readonly #oldDisks: OldDisks;
   readonly #operator: Operator;
   readonly #relapses: Relapses;
-  /** Nodes whose wall clock was set a moment ago. */
+  /** Nodes whose wall clock was stepped recently. */
   readonly #setClocks = new Set<NodeId>();
 
-  /** `calm`: the network without faults. */
+  /** `baseline` is the behaviour of the network without faults. */
   constructor(cluster: SimCluster, calm: NetworkFaults) {
     this.#ground = new Ground(cluster, calm);
     this.#patients = new Patients(this.#ground);
@@ -57,12 +58,12 @@ export class Nemesis {
     cluster.onDeath = (death) => this.#patients.explain(death);
   }
 
-  /** Promises that were broken under the nemesis's own eyes. */
+  /** The violations that the nemesis itself detected. */
   get violations(): readonly Violation[] {
     return this.#patients.violations;
   }
 
-  /** From now on strikes come, `atMs` after this moment. */
+  /** Schedules each fault `atMs` from now. */
   begin(strikes: readonly Strike[]): void {
     for (const strike of strikes) {
       this.#oldDisks.prepare(strike);
@@ -76,8 +77,8 @@ export class Nemesis {
   }
 
   /**
-   * Mends everything, but for `minority`, which is down from now on until `healAll`, as far as the budget
-   * allows with those that are not taken in again yet.
+   * Heals all faults and then stops the nodes in `minority` until `healAll`. A node is stopped only if the budget
+   * allows it, counting the nodes that still await readmission.
    */
   healMajority(minority: readonly number[]): void {
     const { cluster, budget } = this.#ground;
@@ -96,7 +97,7 @@ export class Nemesis {
     }
   }
 
-  /** Everybody is up again, and no fault is left. */
+  /** Restarts the minority that `healMajority` kept down. */
   healAll(): void {
     for (const [id, release] of this.#down) {
       release();
@@ -105,19 +106,19 @@ export class Nemesis {
     this.#down.clear();
   }
 
-  /** True when no node waits to be taken in again and none is failed otherwise. */
+  /** True when no node awaits readmission or is otherwise faulty. */
   get isCured(): boolean {
     return this.#patients.count === 0 && this.#ground.budget.failed === 0;
   }
 
-  /** Nodes whose disk was hurt and that are not taken in again yet. */
+  /** The number of nodes that lost data and have not been readmitted yet. */
   get patients(): number {
     return this.#patients.count;
   }
 
   readonly #down = new Map<NodeId, () => void>();
 
-  /** False when the strike may not be now, or has no victim. */
+  /** Injects a fault. Returns false if the budget forbids it or it has no victim. */
   #apply(strike: Strike): boolean {
     const ground = this.#ground;
     switch (strike.kind) {
@@ -185,8 +186,8 @@ export class Nemesis {
   }
 
   /**
-   * Through an outage cluster time goes by the wall clocks of a majority. One that was set is a failure, then, until
-   * its node has written down anew how far it is from cluster time.
+   * During an outage, cluster time follows the wall clocks of a majority. A stepped clock therefore counts as a fault
+   * until its node has persisted its new offset from cluster time.
    */
   #jumpClock(strike: Extract<Strike, { kind: "clock-jump" }>): boolean {
     const ground = this.#ground;
@@ -205,5 +206,5 @@ export class Nemesis {
   }
 }
 
-/** Seconds in which a node writes down its clocks, with one to spare. */
+/** The number of seconds within which a node persists its clock offset, plus one as a margin. */
 const ANCHOR_LOOKS = 2;

@@ -1,36 +1,37 @@
 /**
- * The promises' own limit: at most a minority of the voters is failed at a time. A failure is a hold on
- * its node; the node counts as failed until every hold on it was released.
+ * The fault budget enforces the assumption behind the guarantees: at most a minority of voters is faulty at a time.
+ * Each fault places a hold on its node, and the node counts as faulty until all its holds are released.
  */
 import { assert, type NodeId } from "@kqueuey/base";
 
-/** Who decides; while a membership is joint, each half is one. */
+/** A set of voters that must keep a quorum. A joint membership has two. */
 export interface Electorate {
   readonly voters: readonly NodeId[];
-  /** Who becomes a voter at any moment, by itself, each in its own time. */
+  /** Members that may become voters at any moment, independently of each other. */
   readonly joining: readonly NodeId[];
 }
 
+/** Tracks the faulty nodes and decides whether more may fail. */
 export class Budget {
   readonly #electorates: () => readonly Electorate[];
   readonly #holds = new Map<NodeId, number>();
 
-  /** `electorates`: who decides now, by everybody's opinion: all of them have to be able to. */
+  /** `voterSets` returns the voter sets that any node currently believes in. Each of them must keep a quorum. */
   constructor(electorates: () => readonly Electorate[]) {
     this.#electorates = electorates;
   }
 
-  /** Whether these nodes may fail too. */
+  /** Whether these nodes may fail in addition to those that are already faulty. */
   allows(more: readonly NodeId[]): boolean {
     return this.#electorates().every((electorate) => this.#leavesMajority(electorate, more));
   }
 
-  /** Whether a membership could decide now. */
+  /** Whether a membership with these voters would have a quorum now. */
   wouldHold(voters: readonly NodeId[], joining: readonly NodeId[] = []): boolean {
     return this.#leavesMajority({ voters, joining }, []);
   }
 
-  /** The node is failed until the returned function is called, and all others of the node. */
+  /** Marks the node as faulty until the returned function is called and its other holds are released. */
   hold(id: NodeId): () => void {
     this.#holds.set(id, (this.#holds.get(id) ?? 0) + 1);
     let held = true;
@@ -53,7 +54,7 @@ export class Budget {
 
   #leavesMajority({ voters, joining }: Electorate, more: readonly NodeId[]): boolean {
     const isFailed = (id: NodeId): boolean => this.#holds.has(id) || more.includes(id);
-    // At worst those of the joining vote next who cannot.
+    // In the worst case, exactly the faulty joining members become voters next.
     const all = [...voters, ...joining.filter(isFailed)];
     return all.filter(isFailed).length <= Math.floor((all.length - 1) / 2);
   }

@@ -1,6 +1,6 @@
 /**
- * Where a file decays. Of the log only what is not among its last two write groups: what was written last
- * before a crash cannot be told from a torn write, and the promises say so.
+ * Chooses where to corrupt a disk. The last two write groups of the WAL are spared, because corruption of the final
+ * write before a crash is indistinguishable from a torn write, and the guarantees exclude it.
  */
 import { Prng } from "@kqueuey/base";
 import { decodeHeader, groupBytes, HEADER_BYTES } from "@kqueuey/storage";
@@ -8,7 +8,7 @@ import { crc32 } from "../digests.ts";
 import type { SimulatedDisk } from "../disk.ts";
 import type { Damage, FileKind } from "./strike.ts";
 
-/** A range of a file that holds something. */
+/** A file range that holds data. */
 interface Target {
   readonly path: string;
   readonly position: number;
@@ -17,7 +17,7 @@ interface Target {
 
 const BLOCK_BYTES = 4096;
 
-/** Damages the disk as the strike says; what was done in words, or undefined when there is nothing to hit. */
+/** Corrupts the disk as the fault specifies. Returns a description, or undefined if there is no matching data. */
 export function damageDisk(disk: SimulatedDisk, strike: Damage): string | undefined {
   const random = new Prng(strike.salt);
   const targets = targetsOf(disk, strike.file);
@@ -71,7 +71,7 @@ function kindOf(path: string): Exclude<FileKind, "any" | "wal" | "snapshot"> | u
   return undefined;
 }
 
-/** The write groups of the log but for the last two, in order. */
+/** Returns the write groups of the WAL in order, except the last two. */
 function logTargets(disk: SimulatedDisk): Target[] {
   const groups: Target[] = [];
   for (const { path, bytes } of disk.files()) {

@@ -1,4 +1,7 @@
-/** Disks that fail, fill, slow down, decay or are emptied. */
+/**
+ * Injects faults into one node's disk: errors, exhausted space, latency, corruption and wipes. Each injector returns
+ * false if the fault was skipped.
+ */
 import { ByteReader, ByteWriter, type NodeId } from "@kqueuey/base";
 import { crc32 } from "../digests.ts";
 import type { Chance } from "../disk-faults.ts";
@@ -18,9 +21,10 @@ import type {
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 const EVERYTHING = Number.MAX_SAFE_INTEGER;
-/** After this long a write that went astray is no longer the last one before a crash, ms. */
+/** After this many ms, a misdirected write is no longer the last write before a crash. */
 const STRAY_MS = 250;
 
+/** Cuts a node's power and erases its disk or one directory. */
 export function wipe(ground: Ground, patients: Patients, strike: Wipe): boolean {
   const id = ground.victim(strike);
   if (id === undefined || !patients.examine(id)) return false;
@@ -31,6 +35,7 @@ export function wipe(ground: Ground, patients: Patients, strike: Wipe): boolean 
   return true;
 }
 
+/** Corrupts a file of a running or stopped node. */
 export function damage(ground: Ground, patients: Patients, strike: Damage): boolean {
   const id = ground.victim(strike);
   if (id === undefined || !patients.examine(id)) return false;
@@ -43,6 +48,7 @@ export function damage(ground: Ground, patients: Patients, strike: Damage): bool
   return true;
 }
 
+/** Misdirects the node's next write. */
 export function strayWrite(ground: Ground, patients: Patients, strike: StrayWrite): boolean {
   const id = ground.victim(strike);
   if (id === undefined || !patients.examine(id)) return false;
@@ -50,13 +56,14 @@ export function strayWrite(ground: Ground, patients: Patients, strike: StrayWrit
   ground.cluster.disk(id).faults.strayWrite = true;
   const lurksMs = STRAY_MS + strike.lastsMs;
   patients.admit(id, { lurksMs, certain: false, fragile: true }, 0);
-  // One that is still to come when the time is nearly over does not come any more.
+  // Cancel the fault if no write has triggered it shortly before the restart.
   ground.mendLater(strike.lastsMs, () => {
     ground.cluster.disk(id).faults.strayWrite = false;
   });
   return true;
 }
 
+/** Makes a fraction of reads, writes or fsyncs fail. */
 export function diskErrors(ground: Ground, strike: DiskErrors): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -84,6 +91,7 @@ export function diskErrors(ground: Ground, strike: DiskErrors): boolean {
   return true;
 }
 
+/** Makes a fraction of fsyncs slow. */
 export function slowDisk(ground: Ground, strike: SlowDisk): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -97,6 +105,7 @@ export function slowDisk(ground: Ground, strike: SlowDisk): boolean {
   return true;
 }
 
+/** Makes all reads slow. This does not count against the fault budget. */
 export function slowReads(ground: Ground, strike: SlowReads): boolean {
   const id = ground.resolve(strike.victim, strike.atMs);
   if (id === undefined) return false;
@@ -111,13 +120,14 @@ export function slowReads(ground: Ground, strike: SlowReads): boolean {
   return true;
 }
 
-/** Where a directory's identity counts its starts, and how much each of them adds on average. */
+/** The location of the boot counter in the directory's identity file, and its average increment per start. */
 const META_PATH = "node.meta";
 const BOOT_AT = 24;
 const BOOT_STEP = 2 ** 31;
-/** Half of what the number can hold. */
+/** Half of the counter's range. */
 const BOOT_MAX = 2 ** 52;
 
+/** Advances the node's boot counter as if it had restarted many times. */
 export function manyStarts(ground: Ground, strike: ManyStarts): boolean {
   const id = ground.victim(strike);
   const disk = id === undefined ? undefined : ground.cluster.disk(id);
@@ -137,6 +147,7 @@ export function manyStarts(ground: Ground, strike: ManyStarts): boolean {
   return true;
 }
 
+/** Limits the disk's free space for a while. */
 export function fullDisk(ground: Ground, strike: FullDisk): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -148,6 +159,7 @@ export function fullDisk(ground: Ground, strike: FullDisk): boolean {
   return true;
 }
 
+/** Sets the disk's capacity so that `freeBytes` remain. */
 export function fill(ground: Ground, id: NodeId, freeBytes: number): void {
   const disk = ground.cluster.disk(id);
   let used = 0;

@@ -1,20 +1,20 @@
 /**
- * Second failures and what befalls all nodes, drawn apart from the other strikes, which they leave as they are: a
- * crash during the start that follows an injury, an outage with time passing, disks replaced one after another.
+ * Generates compound and cluster-wide faults: crashes during the restart after a disk fault, long outages, and rolling
+ * disk replacement. They use separate random streams, so they do not change the basic faults of a seed.
  */
 import type { Prng } from "@kqueuey/base";
 import { stream } from "../streams.ts";
 import type { Arena } from "./draw.ts";
 import type { Strike } from "./strike.ts";
 
-/** A start has seldom more requests than the largest; the first ones matter most. */
+/** A startup rarely makes more requests than the largest bound, and its first requests matter most. */
 const EFFECTS_MAX = [12, 40, 120, 300];
 const CRASHES_MAX = 4;
-/** How long after an injury the starts that it brings about may be cut short, ms. */
+/** For how long after a disk fault the resulting restarts may be crashed, in ms. */
 const AFTERMATH_MS = 1_500;
 const OUTAGES_MS = [300, 3_000, 20_000, 90_000];
 
-/** What leaves a node with a disk that is not what it was, or with one that it has to read back. */
+/** The faults after which a node restarts on an altered disk, or has to recover from its disk. */
 const INJURIES: ReadonlySet<Strike["kind"]> = new Set([
   "damage",
   "wipe",
@@ -23,7 +23,7 @@ const INJURIES: ReadonlySet<Strike["kind"]> = new Set([
   "power-cut",
 ]);
 
-/** Where a class of them is drawn: each from a stream of its own, so that a new one leaves the others as they are. */
+/** The inputs of a generator. Each class has its own stream, so adding a class does not affect the others. */
 interface Draw {
   readonly random: Prng;
   readonly faultyMs: number;
@@ -31,7 +31,7 @@ interface Draw {
 
 interface MoreFaults {
   readonly name: string;
-  /** Happens in one seed of this many. */
+  /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
   readonly draw: (draw: Draw) => Strike;
 }
@@ -44,7 +44,7 @@ const CLASSES: readonly MoreFaults[] = [
   { name: "many starts", oneIn: 12, draw: drawManyStarts },
 ];
 
-/** The strikes with others among them, in order of time. An outage takes time of its own: what follows comes later. */
+/** Merges the additional faults into `faults` in time order. An outage shifts all later faults by its duration. */
 export function drawMore(
   seed: number,
   { faultyMs }: Arena,
@@ -66,7 +66,7 @@ function drawMoment({ random, faultyMs }: Draw): number {
   return random.between(200, Math.max(200, faultyMs - 500));
 }
 
-/** In some seeds every other injury is followed by crashes while the node starts. */
+/** In half of the seeds, half of the disk faults are followed by crashes during startup. */
 function drawRelapses(random: Prng, strikes: readonly Strike[]): Strike[] {
   if (random.chance(1, 2)) return [];
   return strikes

@@ -1,23 +1,24 @@
 /**
- * The swarm: each seed switches each class of faults on or off and picks its rate, so that every mixture
- * comes up, the pure ones too. What is drawn is a plan; whether a strike may happen is seen when it comes.
+ * Generates the faults of a plan by swarm testing: each seed enables a random subset of fault classes and picks a rate,
+ * so that every mix occurs, including single classes. Whether a fault is allowed is decided at injection time.
  */
 import type { Prng } from "@kqueuey/base";
 import type { DamageKind, FileKind, MembershipStep, Strike, Victim } from "./strike.ts";
 
+/** The size of the run for which faults are generated. */
 export interface Arena {
   readonly nodes: number;
   readonly faultyMs: number;
 }
 
-/** What a class draws from. */
+/** The inputs of a fault generator. */
 interface Draw extends Arena {
   readonly random: Prng;
   readonly atMs: number;
 }
 
 interface FaultClass {
-  /** On in one seed of this many. */
+  /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
   readonly draw: (draw: Draw) => Strike;
 }
@@ -49,11 +50,11 @@ const CLASSES: readonly FaultClass[] = [
   { oneIn: 3, draw: drawMembership },
 ];
 
-/** Longest time between two strikes, ms; one of them for a seed. */
+/** The maximum gap between two faults, in ms. Each seed picks one value. */
 const GAPS_MS = [200, 500, 1_200, 3_000];
 const STRIKES_MAX = 400;
 
-/** Strikes for the whole faulty phase, in order of time. */
+/** Generates the faults of the whole fault phase, in time order. */
 export function drawStrikes(random: Prng, arena: Arena): Strike[] {
   const on = CLASSES.filter((each) => random.chance(1, each.oneIn));
   const gapMs = random.pick(GAPS_MS);
@@ -71,7 +72,7 @@ function drawVictim({ random, nodes }: Draw): Victim {
   return random.pick<Victim>(["leader", "follower", random.between(1, nodes)]);
 }
 
-/** Mostly short, sometimes long. */
+/** Draws a duration that is usually short and occasionally long. */
 function drawSpan(random: Prng): number {
   return random.between(10, random.pick([200, 1_500, 4_000]));
 }
@@ -80,7 +81,7 @@ function drawSalt(random: Prng): number {
   return random.nextU32();
 }
 
-/** Two different nodes. */
+/** Draws two distinct nodes. */
 function drawEnds({ random, nodes }: Draw): { readonly from: number; readonly to: number } {
   const from = random.between(1, nodes);
   const to = 1 + ((from - 1 + random.between(1, nodes - 1)) % nodes);

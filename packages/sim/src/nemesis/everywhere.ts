@@ -1,4 +1,6 @@
-/** What befalls all nodes at once. None of them forgets anything by it, so no majority needs to be left. */
+/**
+ * Injects faults that affect all nodes at once. They destroy no durable data, so they are exempt from the fault budget.
+ */
 import type { Chance } from "../disk-faults.ts";
 import { fill } from "./disks.ts";
 import type { Ground } from "./ground.ts";
@@ -7,9 +9,10 @@ import type { FullDisks, Outage, SlowDisks } from "./strike.ts";
 const NEVER: Chance = { of: 0, outOf: 1 };
 const ALWAYS: Chance = { of: 1, outOf: 1 };
 const EVERYTHING = Number.MAX_SAFE_INTEGER;
-/** Longest time between two nodes that come back. */
+/** The maximum spread between the nodes' restarts after an outage, in ms. */
 const APART_MS = 400;
 
+/** Cuts the power of all nodes for the duration of the fault. */
 export function outage(ground: Ground, strike: Outage): boolean {
   if (ground.isDark) return false;
   const { cluster } = ground;
@@ -22,7 +25,7 @@ export function outage(ground: Ground, strike: Outage): boolean {
     cluster.ids.forEach((id, ordinal) => {
       const turn = (ordinal * 3 + strike.atMs) % cluster.ids.length;
       ground.later((turn * (strike.atMs % APART_MS)) / cluster.ids.length, () => {
-        // Who is failed is started by whoever looks after him.
+        // A node that has another fault is restarted when that fault heals.
         if (!ground.budget.isFailed(id)) ground.restart(id);
       });
     });
@@ -30,6 +33,7 @@ export function outage(ground: Ground, strike: Outage): boolean {
   return true;
 }
 
+/** Limits the free space of all disks. */
 export function fullDisks(ground: Ground, strike: FullDisks): boolean {
   const { ids } = ground.cluster;
   if (ids.some((id) => ground.cluster.disk(id).faults.capacityBytes < EVERYTHING)) return false;
@@ -41,6 +45,7 @@ export function fullDisks(ground: Ground, strike: FullDisks): boolean {
   return true;
 }
 
+/** Slows every fsync on all disks. */
 export function slowDisks(ground: Ground, strike: SlowDisks): boolean {
   const disks = ground.cluster.ids.map((id) => ground.cluster.disk(id));
   if (disks.some(({ faults }) => faults.slowSync.of > 0)) return false;

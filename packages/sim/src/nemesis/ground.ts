@@ -1,6 +1,6 @@
 /**
- * Where the nemesis stands: the cluster, the fault budget, and what is still to be mended. Whatever a strike
- * broke is put here with the time at which it mends itself; healing mends all of it at once.
+ * The state that all fault injectors share: the cluster, the fault budget and the pending undo actions. Each fault
+ * registers how and when it heals, and the end of the fault phase heals everything at once.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
@@ -9,18 +9,19 @@ import type { NetworkFaults } from "../network.ts";
 import { Budget, type Electorate } from "./budget.ts";
 import type { Victim } from "./strike.ts";
 
+/** Gives fault injectors access to the cluster, victim selection and healing. */
 export class Ground {
   readonly cluster: SimCluster;
   readonly budget: Budget;
-  /** The network when nothing is wrong with it. */
+  /** The behaviour of the network when no fault is active. */
   readonly calmNetwork: NetworkFaults;
-  /** True once all is healed: no strike begins any more. */
+  /** True once the fault phase has ended. No new fault is injected after that. */
   isOver = false;
-  /** There is no power: nothing can be started. */
+  /** True during a power outage, when no node can be started. */
   isDark = false;
-  /** Told of each process that begins. */
+  /** Called for each process that `restart` starts. */
   onStart: ((id: NodeId) => void) | undefined;
-  /** Undone when its time comes or when all is healed, once. */
+  /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
   readonly #mends = new Set<() => void>();
 
   constructor(cluster: SimCluster, calmNetwork: NetworkFaults) {
@@ -33,12 +34,12 @@ export class Ground {
     this.cluster.log(id, what);
   }
 
-  /** Does something later, come what may. */
+  /** Schedules a task that runs even if the fault phase has ended. */
   later(delayMs: number, task: () => void): void {
     this.cluster.world.schedule(delayMs, task);
   }
 
-  /** Mends something after `lastsMs`, or when all is healed. */
+  /** Runs `undo` after `durationMs`, or at the end of the fault phase if that is sooner. */
   mendLater(lastsMs: number, mend: () => void): void {
     const once = (): void => {
       if (this.#mends.delete(once)) mend();
@@ -47,7 +48,7 @@ export class Ground {
     this.cluster.world.schedule(lastsMs, once);
   }
 
-  /** The node is failed for `lastsMs`, and mended then. */
+  /** Counts the node as faulty for `durationMs`, then runs `undo`. */
   fail(id: NodeId, lastsMs: number, mend: () => void): void {
     const release = this.budget.hold(id);
     this.mendLater(lastsMs, () => {
@@ -56,13 +57,13 @@ export class Ground {
     });
   }
 
-  /** Mends everything that mends itself sooner or later. */
+  /** Ends the fault phase and runs all pending undo actions. */
   mendAll(): void {
     this.isOver = true;
     for (const mend of [...this.#mends]) mend();
   }
 
-  /** The node that a strike means; `salt` chooses among the followers. */
+  /** Resolves a victim to a node. `salt` selects among the followers. */
   resolve(victim: Victim, salt: number): NodeId | undefined {
     const { ids } = this.cluster;
     if (typeof victim === "number") return ids.find((id) => id === victim);
@@ -72,7 +73,7 @@ export class Ground {
     return followers[salt % followers.length];
   }
 
-  /** A node that is up, well, and may fail now. */
+  /** Returns the fault's victim if it is running, healthy and allowed to fail now. */
   victim(strike: { readonly victim: Victim; readonly atMs: number }): NodeId | undefined {
     const id = this.resolve(strike.victim, strike.atMs);
     if (id === undefined || !this.cluster.isUp(id)) return undefined;
@@ -85,14 +86,14 @@ export class Ground {
     this.onStart?.(id);
   }
 
-  /** What the node answers to who asks whether it may be counted on, such as a rolling update. */
+  /** Whether the node passes its readiness check, as a rolling upgrade would see it. */
   isReady(id: NodeId): boolean {
     if (this.cluster.isPaused(id)) return false;
     const process = this.cluster.process(id);
     return process !== undefined && process.engine.unreadyReason() === undefined;
   }
 
-  /** The status of the node that leads, as it sees it; not of one that has yet to learn that it leads no more. */
+  /** Returns the leader's Raft status, or undefined if there is no leader or some node has a higher term. */
   leaderStatus(): RaftStatus | undefined {
     const { cluster } = this;
     const leader = cluster.leader();
@@ -103,8 +104,8 @@ export class Ground {
   }
 
   /**
-   * Whether the leader counts the node, or has no use for it. The node's own word is not enough, since one
-   * that forgot everything has also forgotten who is a member.
+   * Whether the leader counts the node as a caught-up member, or the node is not a member at all. The node's own status
+   * is not sufficient, because a wiped node has also lost the membership.
    */
   isTakenIn(id: NodeId): boolean {
     const own = this.cluster.replica(id)?.raft.status();
@@ -119,7 +120,7 @@ export class Ground {
   }
 }
 
-/** The voters of every membership that some node acts under, or will when it is up again. */
+/** Returns the voter sets of every membership that some node uses or will use after a restart. */
 function electoratesByAnyOpinion(cluster: SimCluster): readonly Electorate[] {
   const all: Electorate[] = [];
   for (const id of cluster.ids) {

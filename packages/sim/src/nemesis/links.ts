@@ -1,4 +1,7 @@
-/** Ways between nodes that are cut, slow, or come and go. Cut ways are silent; connections that break are told. */
+/**
+ * Injects network faults: partitions, flapping and slow links, and packet loss. A cut link drops frames silently,
+ * whereas a broken connection notifies both ends. Each injector returns false if the fault was skipped.
+ */
 import { type NodeId, Prng } from "@kqueuey/base";
 import type { Ground } from "./ground.ts";
 import type {
@@ -12,6 +15,7 @@ import type {
   Weather,
 } from "./strike.ts";
 
+/** Cuts a node's incoming links, outgoing links or both. */
 export function isolate(ground: Ground, strike: Isolate): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -30,6 +34,7 @@ export function isolate(ground: Ground, strike: Isolate): boolean {
   return true;
 }
 
+/** Partitions the cluster into two sides. */
 export function split(ground: Ground, strike: Split): boolean {
   const { ids } = ground.cluster;
   const order = new Prng(strike.salt).shuffle(ids);
@@ -49,7 +54,7 @@ export function split(ground: Ground, strike: Split): boolean {
   return true;
 }
 
-/** Everybody but the bridge is on one of two sides: both can decide with it, and neither alone. */
+/** Partitions all nodes but one into two sides. Each side can form a quorum only together with that bridge node. */
 export function bridge(ground: Ground, strike: Bridge): boolean {
   const { ids } = ground.cluster;
   const middle = ground.resolve(strike.victim, strike.atMs);
@@ -66,6 +71,7 @@ export function bridge(ground: Ground, strike: Bridge): boolean {
   return true;
 }
 
+/** Cuts one link in one or both directions. */
 export function cutLink(ground: Ground, strike: CutLink): boolean {
   const ends = endsOf(ground, strike);
   if (ends === undefined) return false;
@@ -81,7 +87,7 @@ export function cutLink(ground: Ground, strike: CutLink): boolean {
   return true;
 }
 
-/** Cut and mended in turn. */
+/** Alternately cuts and restores a link. */
 export function flap(ground: Ground, strike: Flap): boolean {
   const ends = endsOf(ground, strike);
   if (ends === undefined) return false;
@@ -101,6 +107,7 @@ export function flap(ground: Ground, strike: Flap): boolean {
   return true;
 }
 
+/** Adds delay to one direction of a link. */
 export function slowLink(ground: Ground, strike: SlowLink): boolean {
   const ends = endsOf(ground, strike);
   if (ends === undefined) return false;
@@ -111,6 +118,7 @@ export function slowLink(ground: Ground, strike: SlowLink): boolean {
   return true;
 }
 
+/** Degrades the whole network with delay, loss, duplication and reordering. */
 export function weather(ground: Ground, strike: Weather): boolean {
   const { network } = ground.cluster;
   const { delayMsMax, lossPer10k, duplicatePer10k, reorder } = strike;
@@ -124,6 +132,7 @@ export function weather(ground: Ground, strike: Weather): boolean {
   return true;
 }
 
+/** Resets all connections of a node. */
 export function breakConnections(ground: Ground, strike: BreakConnections): boolean {
   const id = ground.resolve(strike.victim, strike.atMs);
   if (id === undefined || !ground.cluster.isUp(id)) return false;

@@ -1,12 +1,13 @@
-/** Leadership and membership changed by an operator, while whatever else goes on. */
+/** Simulates an operator who transfers leadership and changes the membership while other faults are active. */
 import type { NodeId } from "@kqueuey/base";
 import type { MemberChange, Membership, Raft } from "@kqueuey/raft";
 import type { Ground } from "./ground.ts";
 import type { MembershipStrike, Transfer } from "./strike.ts";
 
-/** How often the operator looks whether everybody votes again, ms. */
+/** How often the operator checks whether all nodes are voters again, in ms. */
 const LOOK_EVERY_MS = 150;
 
+/** Requests a leadership transfer. */
 export function transfer(ground: Ground, strike: Transfer): boolean {
   const to = ground.resolve(strike.to, strike.atMs);
   const raft = leadingRaft(ground);
@@ -16,17 +17,18 @@ export function transfer(ground: Ground, strike: Transfer): boolean {
   return result.ok;
 }
 
+/** Demotes and removes voters, and later restores them. */
 export class Operator {
   readonly #ground: Ground;
   #restoring = false;
-  /** Strikes in force: their members stay out. */
+  /** The number of active faults that keep each node demoted or removed. */
   readonly #out = new Map<NodeId, number>();
 
   constructor(ground: Ground) {
     this.#ground = ground;
   }
 
-  /** Takes votes away, if those that are left can decide; gives them back later. */
+  /** Demotes or removes voters if the rest keep a quorum, and restores them when the fault heals. */
   change(strike: MembershipStrike): boolean {
     const raft = leadingRaft(this.#ground);
     if (raft === undefined) return false;
@@ -49,7 +51,7 @@ export class Operator {
     return true;
   }
 
-  /** From now on everybody who is not kept out is made a voter again, whatever it takes. */
+  /** Keeps retrying until every node that no fault excludes is a voter again. */
   restore(): void {
     if (this.#restoring) return;
     this.#restoring = true;
@@ -76,7 +78,7 @@ export class Operator {
         }
       }
     }
-    // Who is joining votes as soon as it has caught up.
+    // A joining member becomes a voter as soon as it has caught up.
     const gone = new Set(change.filter(isLoss).map((step) => step.id));
     const joining = membership.members
       .filter(({ id, role }) => role === "joining" && !gone.has(id))
@@ -94,7 +96,7 @@ export class Operator {
     this.#ground.later(LOOK_EVERY_MS, () => this.#look(round + 1));
   }
 
-  /** All at once if that is possible, one after another otherwise. */
+  /** Restores all missing voters in one change if possible, otherwise one at a time. */
   #readmit(missing: readonly MemberChange[], round: number): void {
     const raft = leadingRaft(this.#ground);
     if (raft === undefined) return;
@@ -111,8 +113,8 @@ export class Operator {
   }
 
   /**
-   * Nobody makes a voter of a node that is down: with it, those that are up may be no majority. What is promoted
-   * votes at once, what is added only when it has caught up.
+   * Whether the change keeps a quorum: making a stopped node a voter can leave the running nodes in a minority. A
+   * promoted node votes immediately, and an added node only after it has caught up.
    */
   #mayGain({ members }: Membership, change: readonly MemberChange[]): boolean {
     const voters = members.filter((each) => each.role === "voter").map((each) => each.id);
@@ -122,7 +124,7 @@ export class Operator {
     return this.#ground.budget.wouldHold([...voters, ...promoted], [...joining, ...added]);
   }
 
-  /** What would make everybody a voter who is to be one; undefined while nobody can say. */
+  /** Returns the changes that would restore all expected voters, or undefined while the membership is unsettled. */
   #missing(): MemberChange[] | undefined {
     const status = this.#ground.leaderStatus();
     if (status === undefined || !status.membershipCommitted) return undefined;

@@ -1,4 +1,4 @@
-/** Disks that are replaced: by what they were yesterday, or by empty ones; one node, or one after another. */
+/** Replaces disks with older images of themselves or with empty disks, on one node or on each node in sequence. */
 import { type NodeId, nodeId } from "@kqueuey/base";
 import type { Membership } from "@kqueuey/raft";
 import type { DiskImage } from "../disk.ts";
@@ -6,15 +6,16 @@ import type { Ground } from "./ground.ts";
 import type { Patients } from "./patients.ts";
 import type { DisksInTurn, OldDisk, Strike } from "./strike.ts";
 
-/** How long a node is down while its disk is changed, ms. */
+/** How long a node is down while its disk is replaced, in ms. */
 const DOWN_MS = 50;
-/** How often is looked whether the next node's turn has come, ms. */
+/** How often a rolling replacement checks whether it can proceed to the next node, in ms. */
 const LOOK_EVERY_MS = 20;
 
+/** Takes disk images and later restores them. */
 export class OldDisks {
   readonly #ground: Ground;
   readonly #patients: Patients;
-  /** What strikes will put back, by node. */
+  /** The images that each fault will restore, by node. */
   readonly #images = new Map<Strike, Map<NodeId, Image>>();
 
   constructor(ground: Ground, patients: Patients) {
@@ -22,7 +23,7 @@ export class OldDisks {
     this.#patients = patients;
   }
 
-  /** Takes the copies that a strike needs when their time has come; `strike.atMs` from now they are put back. */
+  /** Schedules the images that a fault needs to be taken `agoMs` before the fault. */
   prepare(strike: Strike): void {
     if (strike.kind !== "old-disk" && strike.kind !== "disks-in-turn") return;
     const ids = strike.kind === "old-disk" ? [nodeId(strike.node)] : this.#ground.cluster.ids;
@@ -51,7 +52,9 @@ export class OldDisks {
     return this.#replace(strike, id, strike.lastsMs);
   }
 
-  /** The next node's turn comes when the one before says that it is ready: it knows best whether it counts. */
+  /**
+   * Replaces each disk as soon as all nodes report ready, which tests that readiness implies being counted as a voter.
+   */
   inTurn(strike: DisksInTurn): boolean {
     const { cluster, budget } = this.#ground;
     if (budget.failed > 0 || this.#patients.count > 0) return false;
@@ -72,7 +75,7 @@ export class OldDisks {
 
   #replace(strike: OldDisk | DisksInTurn, id: NodeId, downMs: number): boolean {
     const { cluster, budget } = this.#ground;
-    // Who decides may have changed since the strike began: of two voters, none may be hurt.
+    // The voters may have changed since the fault began. With only two voters, neither may fail.
     if (!budget.allows([id])) return false;
     const isEmpty = strike.kind === "disks-in-turn" && strike.disk === "empty";
     const old = this.#images.get(strike)?.get(id);
@@ -91,9 +94,9 @@ export class OldDisks {
   }
 
   /**
-   * Whether the copy is known for an old one: by a majority without the node, so that in every majority with it
-   * there is somebody who knows; and so in every majority of those who voted when it was made, whom the copy will ask.
-   * Before that nobody can tell it from the present one.
+   * Whether the cluster can detect the image as stale. A majority that excludes the node must know of newer data, so
+   * that every quorum contains such a witness. The same must hold for the voters in the image, which the restored node
+   * will contact. Until then, the image is indistinguishable from the current disk.
    */
   #isMissed(id: NodeId, old: Image): boolean {
     const leader = this.#ground.leaderStatus();
@@ -104,12 +107,12 @@ export class OldDisks {
     });
   }
 
-  /** Whether the node has applied a record of more than the copy can have. */
+  /** Whether `node` has applied a record showing that `id` acknowledged more than the image contains. */
   #knows(node: NodeId, id: NodeId, old: Image): boolean {
     const records = this.#ground.cluster.replica(node)?.raft.recordedMatches() ?? [];
     const record = records.find((each) => each.node === id);
     if (record === undefined) return false;
-    // What it acknowledged under an earlier admission says nothing of this one.
+    // Acknowledgements from an earlier incarnation say nothing about this one.
     if (record.incarnation !== old.incarnation) return record.incarnation > old.incarnation;
     return record.match > old.lastIndex;
   }
@@ -119,11 +122,11 @@ interface Image {
   readonly image: DiskImage;
   readonly lastIndex: number;
   readonly incarnation: number;
-  /** Who voted when it was made. */
+  /** The voters at the time of the image. */
   readonly voters: readonly NodeId[];
 }
 
-/** Nobody while the membership changes: then there are two majorities. */
+/** Returns no voters during joint consensus, when there are two majorities. */
 function votersOf(membership: Membership): readonly NodeId[] {
   if (membership.outgoing.length > 0) return [];
   return membership.members.filter(({ role }) => role === "voter").map(({ id }) => id);

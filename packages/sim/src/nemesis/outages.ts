@@ -1,14 +1,18 @@
-/** Processes that end, stand still or come back, whose disks keep what they promised. */
+/**
+ * Injects process faults: crashes, pauses, stalls and restarts. Durable data stays intact. Each injector returns false
+ * if the fault was skipped.
+ */
 import type { NodeId } from "@kqueuey/base";
 import type { CrashKind } from "../disk.ts";
 import type { Ground } from "./ground.ts";
 import type { Crash, Pause, PowerCut, RollingRestart, Stall } from "./strike.ts";
 
-/** How long a node that is asked to stop may take, ms. */
+/** The time that a node gets for a graceful shutdown, in ms. */
 const GRACE_MS = 300;
-/** How long the next node of a rolling restart waits for the one before, ms. */
+/** The wait between two nodes of a rolling restart, in ms. */
 const TURN_MS = 300;
 
+/** Crashes a node immediately or before one of its next I/O requests, and restarts it later. */
 export function crash(ground: Ground, strike: Crash): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -27,6 +31,7 @@ export function crash(ground: Ground, strike: Crash): boolean {
   return true;
 }
 
+/** Suspends a node's process for the duration of the fault. */
 export function pause(ground: Ground, strike: Pause): boolean {
   const id = ground.victim(strike);
   if (id === undefined) return false;
@@ -35,6 +40,7 @@ export function pause(ground: Ground, strike: Pause): boolean {
   return true;
 }
 
+/** Suspends a process right after it reads its clock or produces a response. */
 export function stall(ground: Ground, strike: Stall): boolean {
   const id = ground.victim(strike);
   const process = id === undefined ? undefined : ground.cluster.process(id);
@@ -42,18 +48,19 @@ export function stall(ground: Ground, strike: Stall): boolean {
   ground.log(id, `stalls for ${strike.lastsMs} ms before ${strike.before}`);
   if (strike.before === "answer") process.stallBeforeAnswer(strike.lastsMs);
   else process.stallBeforeStep(strike.lastsMs);
-  // An answer may be long in coming; a node that stalls unexpectedly later is no worse than a slow one.
+  // The next response may come after the hold ends. A node that stalls that late is no worse than a slow node.
   ground.fail(id, strike.lastsMs, () => undefined);
   return true;
 }
 
+/** Briefly cuts the power of all nodes. It is skipped if any node is already faulty. */
 export function powerCut(ground: Ground, strike: PowerCut): boolean {
   if (ground.budget.failed > 0) return false;
   const { cluster } = ground;
   ground.log(undefined, "power cut");
   cluster.ids.forEach((id, ordinal) => {
     cluster.crash(id, "power");
-    // Each comes back at its own time; the order differs from cut to cut.
+    // Stagger the restarts, in an order that differs between power cuts.
     const turn = ((ordinal * 3 + strike.atMs) % cluster.ids.length) + 1;
     const lastsMs = Math.ceil((strike.lastsMs * turn) / cluster.ids.length);
     ground.fail(id, lastsMs, () => ground.restart(id));
@@ -61,7 +68,7 @@ export function powerCut(ground: Ground, strike: PowerCut): boolean {
   return true;
 }
 
-/** Every node in turn; one that is failed, or may not fail at its turn, is left out. */
+/** Restarts each node in sequence, skipping nodes that are faulty or may not fail at that time. */
 export function rollingRestart(ground: Ground, strike: RollingRestart): boolean {
   if (ground.budget.failed > 0) return false;
   const turn = (at: number): void => {
@@ -76,7 +83,7 @@ export function rollingRestart(ground: Ground, strike: RollingRestart): boolean 
     else ground.cluster.crash(id, "process");
     const process = strike.grace ? ground.cluster.process(id) : undefined;
     ground.fail(id, downMs, () => {
-      // With grace it may still be up: it is gone now, as when a supervisor loses its patience.
+      // Kill a process that has not finished its graceful shutdown, as a supervisor would.
       if (process !== undefined && ground.cluster.process(id) === process) {
         ground.cluster.crash(id, "process");
       }
@@ -90,7 +97,7 @@ export function rollingRestart(ground: Ground, strike: RollingRestart): boolean 
   return true;
 }
 
-/** Asks the process to stop: it hands over what it leads, writes what it took, and is gone. */
+/** Shuts the process down gracefully: it transfers leadership, flushes accepted writes and exits. */
 function stop(ground: Ground, id: NodeId): void {
   const process = ground.cluster.process(id);
   ground.log(id, "asked to stop");

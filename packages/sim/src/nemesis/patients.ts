@@ -1,20 +1,20 @@
 /**
- * Nodes whose disk is not what it was. Each counts as failed until the others have taken it in again. One
- * that a restart did not make suspicious gets the operator's cure: its directory is emptied. So does a
- * directory that the node refuses to open.
+ * Tracks nodes whose disk has lost or corrupted data. Each counts as faulty until the cluster has readmitted it. If a
+ * restart does not detect the corruption, or the node rejects its data directory, the simulated operator wipes the
+ * disk.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import type { Violation } from "../checkers/checker.ts";
 import type { Death } from "../cluster.ts";
 import type { Ground } from "./ground.ts";
 
-/** What is known about an injury. */
+/** Describes a loss of data on a node's disk. */
 export interface Injury {
-  /** How long the node may go on before it is restarted to look for the damage; 0: it is down now. */
+  /** How long the node keeps running before it is restarted to detect the corruption. 0 means that it is down now. */
   readonly lurksMs: number;
-  /** The node is sure to be recognised within bounded time, or a promise is broken. */
+  /** Whether the loss must be detected within a bounded time. If it is not, that is a violation. */
   readonly certain: boolean;
-  /** Nothing on the disk may be used any more if the process ends before `lurksMs` is over. */
+  /** Whether the disk must be wiped if the process exits before `latentMs` has elapsed. */
   readonly fragile: boolean;
 }
 
@@ -24,24 +24,25 @@ interface Patient {
   readonly id: NodeId;
   readonly injury: Injury;
   readonly release: () => void;
-  /** The admission under which it was hurt. */
+  /** The node's incarnation when it lost data. */
   readonly incarnation: number;
   stage: Stage;
   sinceMs: number;
-  /** The directory was refused: only emptying it helps. */
+  /** The node rejected its data directory, so only a wipe helps. */
   refused: boolean;
-  /** A start found the damage: the node asked to be admitted again. */
+  /** A restart detected the corruption and the node entered probation. */
   suspected: boolean;
 }
 
 const LOOK_EVERY_MS = 50;
-/** A process that ended by itself is started again after this, ms. */
+/** A process that exited by itself is restarted after this many ms. */
 const RESTART_MS = 200;
-/** How long after a restart damage must have been found, if it ever is. */
+/** If a restart detects the corruption at all, it does so within this many ms. */
 const CHECK_MS = 1_500;
-/** How long a node that forgot may go unrecognised while there is a leader. */
+/** How long a node with lost state may remain undetected while there is a leader. */
 const RECOGNISED_WITHIN_MS = 20_000;
 
+/** Supervises nodes from a loss of data until their readmission. */
 export class Patients {
   readonly violations: Violation[] = [];
   readonly #ground: Ground;
@@ -55,7 +56,7 @@ export class Patients {
     return this.#patients.size;
   }
 
-  /** The node was hurt now. While it lurks it is up; otherwise it is down and started after `downMs`. */
+  /** Starts tracking a node. It keeps running if the loss is latent; otherwise it is restarted after `downMs`. */
   admit(id: NodeId, injury: Injury, downMs: number): void {
     const { cluster, budget } = this.#ground;
     const patient: Patient = {
@@ -79,8 +80,8 @@ export class Patients {
   }
 
   /**
-   * To be called before a node is hurt: remembers under which admission it speaks. False while it starts and
-   * nobody can say: it may not be hurt then, since it would pass for admitted anew as soon as it speaks.
+   * Records the node's incarnation and must be called before the fault. Returns false while the node is starting: its
+   * incarnation is then unknown, so it would appear readmitted as soon as it came up, and the fault must be skipped.
    */
   examine(id: NodeId): boolean {
     const status = this.#ground.cluster.replica(id)?.raft.status();
@@ -89,13 +90,13 @@ export class Patients {
     return true;
   }
 
-  /** A node that is being emptied. */
+  /** Starts tracking a node whose disk was wiped. */
   admitWiped(id: NodeId, downMs: number): void {
     this.admit(id, { lurksMs: 0, certain: true, fragile: false }, downMs);
     must(this.#patients.get(id), "the patient").stage = "wiped";
   }
 
-  /** A node stopped by itself: whether something that was done to its disk explains it. Starts it again. */
+  /** Returns whether an injected disk fault explains the node's exit, and if so arranges its restart. */
   explain(death: Death): boolean {
     const aboutDisk = death.reason.startsWith("storage: ") || death.reason.startsWith("refused: ");
     if (!aboutDisk) return false;
@@ -119,7 +120,7 @@ export class Patients {
     });
   }
 
-  /** True when the patient is well. */
+  /** Advances the recovery. Returns true once the node is readmitted. */
   #look(patient: Patient): boolean {
     const { cluster } = this.#ground;
     const { id, injury } = patient;
@@ -152,7 +153,7 @@ export class Patients {
     this.#restart(patient);
   }
 
-  /** It is up and believes that all is well. */
+  /** Handles a node that is running and has not detected its loss. */
   #treatUnsuspected(patient: Patient, forMs: number): void {
     const { id, injury } = patient;
     if (!injury.certain) {
@@ -190,12 +191,12 @@ export class Patients {
     this.#ground.restart(patient.id);
   }
 
-  /** Taken in under another admission than the one under which it was hurt. */
+  /** Whether the node was readmitted with a different incarnation than the one that lost data. */
   #isWell(patient: Patient): boolean {
     const status = this.#ground.cluster.replica(patient.id)?.raft.status();
     if (status === undefined || patient.stage === "lurking") return false;
     if (!this.#ground.isTakenIn(patient.id)) return false;
-    // Who left the cluster and joined it meanwhile has another admission, and the damage still.
+    // A node that was removed and added in the meantime has a new incarnation but still has the corruption.
     if (!this.#isRecognised(patient)) return false;
     return status.incarnation !== patient.incarnation || !this.#isMember(patient.id);
   }
@@ -206,8 +207,8 @@ export class Patients {
   }
 
   /**
-   * It waits to be admitted or was admitted anew, though not by all yet; or it is not that far yet. A copy of an older
-   * state is recognised by its admission; of damage the node itself must have told.
+   * Whether the node is still starting, is in probation, or has been readmitted by at least some nodes. A new
+   * incarnation proves detection of a stale disk, but corruption must have been reported by the node itself.
    */
   #isRecognised({ id, incarnation, injury, stage, suspected }: Patient): boolean {
     const status = this.#ground.cluster.replica(id)?.raft.status();

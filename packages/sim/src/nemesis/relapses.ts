@@ -1,17 +1,18 @@
 /**
- * Processes that end while they start, so that the next one meets what a start leaves half done. A process that ends
- * forgets nothing that was on its disk, so no majority needs to be left.
+ * Crashes processes during startup, so that the next process finds a half-finished recovery. These crashes destroy no
+ * durable data, so they are exempt from the fault budget.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Ground } from "./ground.ts";
 import type { Relapse } from "./strike.ts";
 
-/** How often is looked whether a process came to its end, and how long the node is down then, ms. */
+/** How often to check whether the process has crashed, which also bounds its downtime, in ms. */
 const LOOK_EVERY_MS = 40;
 
+/** Schedules a crash in each process that starts while the fault is active. */
 export class Relapses {
   readonly #ground: Ground;
-  /** Strikes in force, each with what is left of its effects. */
+  /** The active faults, each with its remaining crash points. */
   readonly #inForce = new Map<Relapse, number[]>();
 
   constructor(ground: Ground) {
@@ -36,7 +37,7 @@ export class Relapses {
     }
   }
 
-  /** Starts the node again, or takes the end back that did not come in time. */
+  /** Restarts the node after the crash, or cancels the crash if it has not happened when the fault ends. */
   #lookAfter(strike: Relapse, id: NodeId): void {
     const { cluster } = this.#ground;
     const process = cluster.process(id);

@@ -1,18 +1,18 @@
 /**
- * One thing that goes wrong, as plain data: when, what, to whom, for how long. A strike says nothing of
- * whether it may happen: one that would go beyond the fault budget at its time is skipped, so that any
- * subset of a plan's strikes is a plan too, and a failure can be shrunk by leaving strikes out.
+ * The faults of a plan, as plain data: the kind, time, victim and duration of each. A fault that would exceed the fault
+ * budget at its time is skipped. Any subset of a plan's faults is therefore a valid plan, which is what shrinking
+ * needs.
  */
 
-/** A node by number (1 … the plan's nodes), or by its role at the time of the strike. */
+/** A node, identified by its number (from 1) or by its role at the time of the fault. */
 export type Victim = "leader" | "follower" | number;
 
-/** What of a data directory is damaged; `any` is any file. */
+/** The kind of file in a data directory to corrupt. */
 export type FileKind = "wal" | "bodies" | "pages" | "manifest" | "snapshot" | "identity" | "any";
 
 /**
- * `flip`: one bit is turned over. `cut`: the file ends earlier. `misdirect`: a block of another place
- * stands where it does not belong, as if a write had gone astray. `zero`: a block holds zeroes.
+ * `flip` flips one bit. `cut` truncates the file. `misdirect` overwrites a block with data from elsewhere, like a
+ * misdirected write. `zero` fills a block with zeroes.
  */
 export type DamageKind = "flip" | "cut" | "misdirect" | "zero";
 
@@ -22,18 +22,19 @@ export interface MembershipStep {
   readonly victim: Victim;
 }
 
-/** The process is gone before its `effect`th request to disk or network from then on; 0: at once. */
+/** The process crashes before its `effect`th disk or network request from now, or immediately if `effect` is 0. */
 export interface Crash {
   readonly kind: "crash";
   readonly atMs: number;
   readonly victim: Victim;
-  /** With the power, what the disk had not synced is lost too. */
+  /** Whether the node also loses power, and with it unsynced data. */
   readonly power: boolean;
   readonly effect: number;
-  /** The node is started again after this. */
+  /** The node is restarted after this time. */
   readonly lastsMs: number;
 }
 
+/** The process is suspended for `durationMs`. */
 export interface Pause {
   readonly kind: "pause";
   readonly atMs: number;
@@ -42,8 +43,8 @@ export interface Pause {
 }
 
 /**
- * The process stands still at a delicate moment: between reading its clock and using what it read, or between
- * an answer and the client that gets it.
+ * The process is suspended at a critical point: between reading its clock and using the reading, or between producing a
+ * response and delivering it.
  */
 export interface Stall {
   readonly kind: "stall";
@@ -53,14 +54,14 @@ export interface Stall {
   readonly lastsMs: number;
 }
 
-/** All nodes lose power at once and come back within `lastsMs`, each at its own time. */
+/** All nodes lose power at once and restart at different times within `durationMs`. */
 export interface PowerCut {
   readonly kind: "power-cut";
   readonly atMs: number;
   readonly lastsMs: number;
 }
 
-/** One node after another is stopped and started, each down for `lastsMs`; with `grace` each is asked first. */
+/** Each node in sequence is stopped for `durationMs`. With `grace`, it is first asked to shut down gracefully. */
 export interface RollingRestart {
   readonly kind: "rolling-restart";
   readonly atMs: number;
@@ -68,7 +69,7 @@ export interface RollingRestart {
   readonly lastsMs: number;
 }
 
-/** The node's disk, or one folder of it, is emptied; it starts again after `lastsMs`. */
+/** The node's disk, or one directory on it, is erased. The node restarts after `durationMs`. */
 export interface Wipe {
   readonly kind: "wipe";
   readonly atMs: number;
@@ -77,7 +78,7 @@ export interface Wipe {
   readonly lastsMs: number;
 }
 
-/** The node's disk is replaced by its own copy of `agoMs` earlier; it starts again after `lastsMs`. */
+/** The node's disk is rolled back to its state `agoMs` earlier. The node restarts after `durationMs`. */
 export interface OldDisk {
   readonly kind: "old-disk";
   readonly atMs: number;
@@ -86,7 +87,7 @@ export interface OldDisk {
   readonly lastsMs: number;
 }
 
-/** A file decays. With `running` the process only meets it when it reads; otherwise the node is down for `lastsMs`. */
+/** A file is corrupted. With `running`, the process notices only on a read; otherwise it is down for `durationMs`. */
 export interface Damage {
   readonly kind: "damage";
   readonly atMs: number;
@@ -94,12 +95,12 @@ export interface Damage {
   readonly file: FileKind;
   readonly how: DamageKind;
   readonly running: boolean;
-  /** Says which file and where. */
+  /** The seed that selects the file and the position. */
   readonly salt: number;
   readonly lastsMs: number;
 }
 
-/** One write lands in another place of the disk than it was meant for. After `lastsMs` the node is restarted. */
+/** One write is misdirected to another location on the disk. The node is restarted after `durationMs`. */
 export interface StrayWrite {
   readonly kind: "stray-write";
   readonly atMs: number;
@@ -107,7 +108,7 @@ export interface StrayWrite {
   readonly lastsMs: number;
 }
 
-/** Requests of one kind fail, `per10k` out of 10,000. */
+/** Out of 10,000 disk requests of one kind, `per10k` fail. */
 export interface DiskErrors {
   readonly kind: "disk-errors";
   readonly atMs: number;
@@ -117,7 +118,7 @@ export interface DiskErrors {
   readonly lastsMs: number;
 }
 
-/** Syncs take `slowMs` longer, `per10k` out of 10,000. */
+/** Out of 10,000 fsyncs, `per10k` take `slowMs` longer. */
 export interface SlowDisk {
   readonly kind: "slow-disk";
   readonly atMs: number;
@@ -127,7 +128,7 @@ export interface SlowDisk {
   readonly lastsMs: number;
 }
 
-/** The disk takes `freeBytes` more and is full then. */
+/** The disk has only `freeBytes` of free space. */
 export interface FullDisk {
   readonly kind: "full-disk";
   readonly atMs: number;
@@ -136,7 +137,7 @@ export interface FullDisk {
   readonly lastsMs: number;
 }
 
-/** A node hears nobody (`in`), is heard by nobody (`out`), or both. */
+/** A node loses its incoming links (`in`), its outgoing links (`out`) or both. */
 export interface Isolate {
   readonly kind: "isolate";
   readonly atMs: number;
@@ -146,8 +147,8 @@ export interface Isolate {
 }
 
 /**
- * The nodes fall into two sides that do not hear each other; `salt` says who is where. A `minority` leaves a
- * side that decides, `shards` may leave none.
+ * The network is partitioned into two sides, chosen by `salt`. A `minority` partition leaves one side with a quorum,
+ * whereas `shards` may leave none.
  */
 export interface Split {
   readonly kind: "split";
@@ -157,7 +158,7 @@ export interface Split {
   readonly lastsMs: number;
 }
 
-/** Two halves that hear of each other only through one node, which both of them reach. */
+/** The network is partitioned into two halves, except for one node that can reach both. */
 export interface Bridge {
   readonly kind: "bridge";
   readonly atMs: number;
@@ -166,7 +167,7 @@ export interface Bridge {
   readonly lastsMs: number;
 }
 
-/** A single way between two nodes is cut. */
+/** The link between two nodes is cut in one or both directions. */
 export interface CutLink {
   readonly kind: "cut-link";
   readonly atMs: number;
@@ -176,7 +177,7 @@ export interface CutLink {
   readonly lastsMs: number;
 }
 
-/** A link that comes and goes, for `everyMs` each. */
+/** A link alternates between down and up, for `everyMs` each. */
 export interface Flap {
   readonly kind: "flap";
   readonly atMs: number;
@@ -186,7 +187,7 @@ export interface Flap {
   readonly lastsMs: number;
 }
 
-/** Frames of one way take `delayMs` longer. */
+/** Frames in one direction of a link take `delayMs` longer. */
 export interface SlowLink {
   readonly kind: "slow-link";
   readonly atMs: number;
@@ -196,7 +197,7 @@ export interface SlowLink {
   readonly lastsMs: number;
 }
 
-/** The whole network is bad for a while. */
+/** The whole network delays, loses, duplicates and reorders frames. */
 export interface Weather {
   readonly kind: "weather";
   readonly atMs: number;
@@ -207,7 +208,7 @@ export interface Weather {
   readonly lastsMs: number;
 }
 
-/** Connections of a node break and are made again: frames under way are lost, both ends are told. */
+/** A node's connections are reset and re-established. In-flight frames are lost and both ends are notified. */
 export interface BreakConnections {
   readonly kind: "break-connections";
   readonly atMs: number;
@@ -222,26 +223,26 @@ export interface ClockJump {
   readonly byMs: number;
 }
 
-/** Whoever leads is asked to hand over. */
+/** The leader is asked to transfer leadership. */
 export interface Transfer {
   readonly kind: "transfer";
   readonly atMs: number;
   readonly to: Victim;
 }
 
-/** Members lose their vote or are removed, together; after `lastsMs` they are made voters again. */
+/** Members are demoted or removed in one change, and become voters again after `durationMs`. */
 export interface MembershipStrike {
   readonly kind: "membership";
   readonly atMs: number;
   readonly steps: readonly MembershipStep[];
-  /** Learners become voters in the same change. */
+  /** Whether the same change promotes all learners to voters. */
   readonly promoting: boolean;
   readonly lastsMs: number;
 }
 
 /**
- * Second failures. For `lastsMs` the next processes that begin, wherever that is, end while they start: each before one
- * of `effects`, in turn, counted from its first request to disk or network. What a start does is done twice, then.
+ * For `durationMs`, the next processes to start on any node crash during startup, so that recovery runs repeatedly.
+ * Each crashes before the next item of `effects`, counted from its first disk or network request.
  */
 export interface Relapse {
   readonly kind: "relapse";
@@ -251,7 +252,7 @@ export interface Relapse {
   readonly lastsMs: number;
 }
 
-/** No node has power for `lastsMs`, whatever else it suffers; each comes back in its own time after that. */
+/** All nodes are without power for `durationMs`, regardless of other faults, and then restart at different times. */
 export interface Outage {
   readonly kind: "outage";
   readonly atMs: number;
@@ -259,19 +260,19 @@ export interface Outage {
 }
 
 /**
- * As a rolling update would: one node after another gets another disk, the next as soon as the one before says that it
- * is ready. The disk is the node's own copy of `agoMs` before the strike, or an empty one.
+ * Each node in sequence gets another disk as soon as the previous node reports ready, as in a rolling upgrade. The new
+ * disk is either empty or the node's own image from `agoMs` before the fault.
  */
 export interface DisksInTurn {
   readonly kind: "disks-in-turn";
   readonly atMs: number;
   readonly disk: "old" | "empty";
   readonly agoMs: number;
-  /** For how long the next node may be replaced. */
+  /** The period during which further nodes may be replaced. */
   readonly lastsMs: number;
 }
 
-/** The disks of all nodes take `freeBytes` more each, and are full then. */
+/** The disk of every node has only `freeBytes` of free space. */
 export interface FullDisks {
   readonly kind: "full-disks";
   readonly atMs: number;
@@ -279,7 +280,7 @@ export interface FullDisks {
   readonly lastsMs: number;
 }
 
-/** On all nodes every sync takes `slowMs` longer. */
+/** Every fsync on every node takes `slowMs` longer. */
 export interface SlowDisks {
   readonly kind: "slow-disks";
   readonly atMs: number;
@@ -287,7 +288,7 @@ export interface SlowDisks {
   readonly lastsMs: number;
 }
 
-/** Reads take `slowMs` each: a node that starts needs long to read back what it has. */
+/** Each read takes `slowMs`, so a restarting node needs a long time to recover. */
 export interface SlowReads {
   readonly kind: "slow-reads";
   readonly atMs: number;
@@ -296,7 +297,7 @@ export interface SlowReads {
   readonly lastsMs: number;
 }
 
-/** The node was started `starts` times more than anybody saw, as by a supervisor in a loop. It is down for `lastsMs`. */
+/** The node's boot counter advances by `starts` restarts, as after a crash loop. The node is down for `durationMs`. */
 export interface ManyStarts {
   readonly kind: "many-starts";
   readonly atMs: number;
@@ -305,6 +306,7 @@ export interface ManyStarts {
   readonly lastsMs: number;
 }
 
+/** Any fault that a plan can contain. */
 export type Strike =
   | Crash
   | Pause

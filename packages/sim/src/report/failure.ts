@@ -1,12 +1,13 @@
-/** What is said of a plan that broke a promise. */
+/** Formats the report of a failed run. */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
 import { describeStrike } from "./timeline.ts";
 
+/** A plan whose run had violations. */
 export interface Failure {
-  /** Such as "seed 42". */
+  /** For example "seed 42". */
   readonly name: string;
-  /** The one line with which it is seen again. */
+  /** The command that replays the failure. */
   readonly replay: string;
   readonly plan: Plan;
   readonly violations: readonly Violation[];
@@ -15,6 +16,7 @@ export interface Failure {
 const VIOLATIONS_SHOWN = 5;
 const WHAT_MAX = 600;
 
+/** Returns the lines that report the violations and the replay command. */
 export function describeFailure(failure: Failure, commit: string): string[] {
   const { name, replay, violations } = failure;
   const lines = [`FAILED ${name}, commit ${commit}`];
@@ -27,7 +29,7 @@ export function describeFailure(failure: Failure, commit: string): string[] {
   return lines;
 }
 
-/** What shrinking made of a plan, and what is left of it. */
+/** Returns the lines that compare a plan with its shrunk form and list the remaining faults. */
 export function describeShrunk(before: Plan, after: Plan): string[] {
   const lines = [`  shrunk from ${describeSize(before)}`, `           to ${describeSize(after)}`];
   for (const strike of after.strikes) lines.push(`    ${describeStrike(strike)}`);

@@ -1,19 +1,21 @@
-/** How far a campaign has come, in numbers and in one line. */
+/** The statistics of a campaign, and their formatting as a progress line and a final summary. */
 
+/** The running totals of a campaign. */
 export interface Tally {
   /** Plans that were run. */
   readonly plans: number;
-  /** Simulated runs, more than plans when each runs twice. */
+  /** The number of runs, which exceeds `plans` when each plan runs twice. */
   readonly runs: number;
   readonly failures: number;
   readonly acknowledged: number;
   readonly tombstones: number;
   readonly faults: number;
   readonly virtualMs: number;
-  /** Events of simulated worlds, first runs only. */
+  /** The number of simulated events, counting only the first run of each plan. */
   readonly steps: number;
 }
 
+/** The totals before the first run. */
 export const NO_TALLY: Tally = {
   plans: 0,
   runs: 0,
@@ -27,7 +29,7 @@ export const NO_TALLY: Tally = {
 
 const HOUR_MS = 3_600_000;
 
-/** `leftMs`: what is thought to be left; undefined when nobody knows. */
+/** Formats the progress line. `leftMs` is the estimated remaining time, if known. */
 export function describeProgress(
   tally: Tally,
   elapsedMs: number,
@@ -44,7 +46,7 @@ export function describeProgress(
   return parts.join(", ");
 }
 
-/** The sum at the end. Processor time says what a run costs, whatever else the machine does. */
+/** Formats the final summary. CPU time measures the cost of a run regardless of other load on the machine. */
 export function describeTally(tally: Tally, elapsedMs: number, processorMs: number): string[] {
   const virtualHours = tally.virtualMs / HOUR_MS;
   const steps = (tally.steps * tally.runs) / Math.max(1, tally.plans);
@@ -58,7 +60,7 @@ export function describeTally(tally: Tally, elapsedMs: number, processorMs: numb
   ];
 }
 
-/** Whole numbers with commas. */
+/** Formats an integer with thousands separators. */
 function count(value: number): string {
   return Math.round(value).toLocaleString("en-US");
 }

@@ -1,15 +1,15 @@
 /**
- * A trace as a short story: what was done to the cluster and what became of it, up to the first broken promise. What
- * several nodes did in the same way at about the same time is told once, and what was skipped not at all.
+ * Summarises a trace: the faults and their effects, up to the first violation. Identical events on several nodes at
+ * about the same time are merged into one line, and skipped faults are omitted.
  */
 import { BROKEN, STRIKE } from "./timeline.ts";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
-/** Nodes that do the same within this are told of together, ms. */
+/** Identical events within this many ms are merged. */
 const TOGETHER_MS = 60;
 const WIDTH_MAX = 160;
 
-/** Lines that tell a reader nothing that others don't. */
+/** Trace lines that add nothing to the other lines. */
 const NOISE: readonly RegExp[] = [
   new RegExp(`^${STRIKE}`),
   /^skipped /,
@@ -24,7 +24,7 @@ interface Scene {
   readonly what: string;
 }
 
-/** At most `linesMax` lines, the last ones. */
+/** Returns the last `linesMax` lines of the summary. */
 export function tellStory(trace: readonly string[], linesMax: number): string[] {
   const scenes: Scene[] = [];
   for (const line of trace) {
@@ -49,13 +49,13 @@ function add(scenes: Scene[], scene: Scene): void {
       known.nodes.push(node);
       return;
     }
-    // Nobody's story is told out of order.
+    // Never reorder the events of one node.
     if (known.nodes.includes(node)) break;
   }
   scenes.push(scene);
 }
 
-/** What the nodes log about themselves, as one would say it. */
+/** Rewrites role changes and log events in a more readable form. */
 function inWords(text: string): string {
   const [, role, term, leader] = /^(\S+) of term (\d+), leader (\d+)$/.exec(text) ?? [];
   if (role === "leader") return `leads term ${term}`;

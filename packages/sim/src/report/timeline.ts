@@ -1,18 +1,18 @@
 /**
- * A trace for people: virtual time in seconds, the node, what happened. Strikes, what became of them, and
- * broken promises have a mark at the edge.
+ * Formats a trace for reading, with the virtual time in seconds, the node and the event. Faults and violations are
+ * marked in the margin.
  */
 import type { Strike } from "../nemesis/strike.ts";
 
-/** How a checker's finding is written into a trace, and found again. */
+/** The prefix of a violation in a trace. */
 export const BROKEN: string = "broken: ";
-/** How the nemesis writes into a trace that it strikes. */
+/** The prefix of a fault in a trace. */
 export const STRIKE: string = "strike ";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 const WIDTH_MAX = 200;
 
-/** One line for each of the trace's. */
+/** Formats each line of the trace. */
 export function renderTimeline(trace: readonly string[]): string[] {
   return trace.map(renderLine);
 }
@@ -35,7 +35,7 @@ function shortened(text: string): string {
   return text.length <= WIDTH_MAX ? text : `${text.slice(0, WIDTH_MAX)} …`;
 }
 
-/** A strike in one line: when, what, and its parameters by name. */
+/** Describes a fault in one line: its time, kind and parameters. */
 export function describeStrike(strike: Strike): string {
   const { kind, atMs, ...parameters } = strike;
   const words = Object.entries(parameters).map(([key, value]) => `${key} ${JSON.stringify(value)}`);

@@ -1,13 +1,14 @@
-/** Writes into the trace when a checker finds a promise broken, so that a reader sees what came right before. */
+/** Writes each violation into the trace when it is detected, so that a reader sees the events that preceded it. */
 import type { Checker, NodeView, Violation } from "../checkers/checker.ts";
 import { BROKEN } from "./timeline.ts";
 
+/** An observer that polls the other checkers after each step. */
 export class Watch implements Checker {
   readonly name: string = "watch";
   readonly promise: string = "a finding is seen at its time";
   readonly violations: readonly Violation[] = [];
   readonly #checkers: readonly Checker[];
-  /** Each checker's findings: one list that grows, so that a look at every step costs little. */
+  /** Each checker's append-only list of violations, cached to make the poll at every step cheap. */
   readonly #lists: readonly (readonly Violation[])[];
   readonly #tell: (node: NodeView["id"], what: string) => void;
   #seen = 0;

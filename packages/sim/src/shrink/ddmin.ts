@@ -1,12 +1,12 @@
 /**
- * Delta debugging: the fewest of a list's items with which a failure still comes (A. Zeller and
- * R. Hildebrandt, "Simplifying and isolating failure-inducing input", 2002, figure 5).
+ * Delta debugging: finds a minimal subset of a list that still causes a failure (A. Zeller and R. Hildebrandt,
+ * "Simplifying and isolating failure-inducing input", 2002, figure 5).
  */
 
-/** Which of the candidates is the first that still fails; undefined: none, or there is no time left to say. */
+/** Returns the index of the first candidate that still fails, or undefined if none does or the time is up. */
 export type FirstFailing<T> = (candidates: readonly T[]) => Promise<number | undefined>;
 
-/** `items` fails; what comes back fails too, and without any one more of its items it does not. */
+/** Given a failing list, returns a sublist that still fails and from which no single item can be removed. */
 export async function minimise<T>(
   items: readonly T[],
   firstFailing: FirstFailing<readonly T[]>,
@@ -33,7 +33,7 @@ export async function minimise<T>(
   return best;
 }
 
-/** `parts` pieces of nearly equal length, in order, none of them empty. */
+/** Splits the list into `parts` non-empty chunks of nearly equal length, in order. */
 function split<T>(items: readonly T[], parts: number): (readonly T[])[] {
   return Array.from({ length: parts }, (_, i) =>
     items.slice(

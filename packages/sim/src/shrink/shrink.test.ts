@@ -1,10 +1,11 @@
+/** Tests delta debugging and plan shrinking with predicates in place of simulated runs. */
 import { describe, expect, test } from "vitest";
 import type { Violation } from "../checkers/checker.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { minimise } from "./ddmin.ts";
 import { failsLike, shrink } from "./shrink.ts";
 
-/** Tells which candidate is the first with which `fails` holds, and counts how many were tried. */
+/** Builds a `firstFailing` function from the predicate `fails`. */
 function judge<T>(fails: (candidate: T) => boolean): {
   firstFailing(candidates: readonly T[]): Promise<number | undefined>;
 } {
@@ -92,7 +93,7 @@ test("a failure is the same when the same checker finds the same promise broken"
   ).toBe(true);
 });
 
-/** Five nodes or more, all kinds of mischief, many strikes. */
+/** Returns a plan with seven nodes, misbehaving clients and several faults. */
 function busyPlan(): Plan {
   const drawn = planOf(1, { faultyMs: 8_000 });
   const clock = { driftPpm: 100, originMs: 5, wallOffsetMs: 0 };

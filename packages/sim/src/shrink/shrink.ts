@@ -1,20 +1,20 @@
 /**
- * Makes a plan that fails as simple as can be while it fails in the same way: fewer strikes, then fewer
- * nodes, less time, fewer clients, calmer surroundings, until nothing more can go or the time is over.
+ * Shrinks a failing plan while it keeps failing in the same way. It removes faults first, then reduces the duration,
+ * nodes, clients and environment, until nothing more can be removed or the time is up.
  */
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
 import { type FirstFailing, minimise } from "./ddmin.ts";
 import { SIMPLIFICATIONS, type Simplification } from "./simpler.ts";
 
-/** Whether a run failed as another did: the same checker found the same promise broken. */
+/** Whether `violations` includes one of the same checker and property as `failure`. */
 export function failsLike(failure: Violation, violations: readonly Violation[]): boolean {
   return violations.some(
     ({ checker, promise }) => checker === failure.checker && promise === failure.promise,
   );
 }
 
-/** `plan` fails; so does what comes back. `firstFailing` says undefined when there is no time left. */
+/** Returns a simpler plan that still fails. `firstFailing` returns undefined when the time is up. */
 export async function shrink(plan: Plan, firstFailing: FirstFailing<Plan>): Promise<Plan> {
   let best = plan;
   for (;;) {

@@ -1,16 +1,14 @@
-/**
- * Ways to make a plan simpler other than by leaving out strikes. Each way names plans that are simpler than
- * the given one, the boldest first; none when there is nothing left to make simpler.
- */
+/** The ways to simplify a plan other than removing faults. */
 import { TRUE_CLOCK } from "../clocks.ts";
 import type { Strike, Victim } from "../nemesis/strike.ts";
 import { CALM_NETWORK } from "../network.ts";
 import type { Plan } from "../plan.ts";
 import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workload/plan.ts";
 
+/** Returns simpler variants of a plan, the most aggressive first, or none if there are none left. */
 export type Simplification = (plan: Plan) => readonly Plan[];
 
-/** In the order in which they are tried: what makes every later run cheaper comes first. */
+/** The simplifications in the order in which they are tried. Those that make later runs cheaper come first. */
 export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
   fewerNodes,
@@ -46,7 +44,7 @@ const NO_RATES: WorkloadRates = {
   ownLease: 0,
 };
 
-/** Strikes past the end of the faulty phase would never come. */
+/** Shortens the fault phase and drops the faults that fall after its end. */
 function shorterTimes(plan: Plan): Plan[] {
   return smaller(plan.faultyMs, FAULTY_MS_MIN).map((faultyMs) => ({
     ...plan,
@@ -66,7 +64,7 @@ function fewerNodes(plan: Plan): Plan[] {
   }));
 }
 
-/** The strike with other victims in the place of nodes beyond `nodes`. */
+/** Redirects the fault's victims to nodes numbered at most `nodes`. */
 function within(strike: Strike, nodes: number): Strike {
   const fold = (node: number): number => ((node - 1) % nodes) + 1;
   const foldVictim = (victim: Victim): Victim =>
@@ -80,12 +78,12 @@ function within(strike: Strike, nodes: number): Strike {
   return { ...strike, steps };
 }
 
-/** A link has two ends. */
+/** A link fault needs two distinct nodes. */
 function isPossible(strike: Strike): boolean {
   return !("from" in strike) || strike.from !== strike.to;
 }
 
-/** A dead-letter queue stays as long as a queue that needs it. */
+/** Drops queues from the end or the start of the list, with any dead-letter policies that refer to them. */
 function fewerQueues(plan: Plan): Plan[] {
   const { queues } = plan.workload;
   const counts = Array.from({ length: queues.length - 1 }, (_, i) => i + 1);
@@ -99,7 +97,7 @@ function fewerQueues(plan: Plan): Plan[] {
   return [...shorter, ...counts.map((count) => withoutFirst(plan, count))];
 }
 
-/** A queue whose dead-letter queue goes keeps its messages. */
+/** Drops the first `count` queues. A queue that loses its dead-letter queue keeps its messages. */
 function withoutFirst(plan: Plan, count: number): Plan {
   const queues = plan.workload.queues.slice(count).map((queue) => {
     const deadLetterQueue = queue.deadLetterQueue - count;
@@ -109,7 +107,7 @@ function withoutFirst(plan: Plan, count: number): Plan {
   return changed(plan, { queues });
 }
 
-/** FIFO queues of one group, without repetitions. */
+/** Reduces FIFO queues to one group, no duplicates or no receive attempts. */
 function plainerFifo(plan: Plan): Plan[] {
   const each = (change: Partial<FifoPlan>): Partial<WorkloadPlan> => ({
     queues: plan.workload.queues.map((queue) =>
@@ -119,7 +117,7 @@ function plainerFifo(plan: Plan): Plan[] {
   return changes(plan, [each({ groups: 1 }), each({ repeatedIds: 0 }), each({ attempts: 0 })]);
 }
 
-/** Queues with one message group, none of which is louder, without settings of their own. */
+/** Reduces fair queues to one group, no loud group, no ungrouped messages or default settings. */
 function plainerFair(plan: Plan): Plan[] {
   const each = (change: (fair: FairPlan) => FairPlan): Partial<WorkloadPlan> => ({
     queues: plan.workload.queues.map((queue) =>
@@ -193,7 +191,7 @@ function calmSurroundings(plan: Plan): Plan[] {
   return parts.map((part) => ({ ...plan, ...part })).filter((other) => !isEqual(other, plan));
 }
 
-/** Every strike half as long, then each alone. */
+/** Halves the duration of all faults, then of each one individually. */
 function shorterStrikes(plan: Plan): Plan[] {
   const { strikes } = plan;
   const all = { ...plan, strikes: strikes.map(halved) };
@@ -213,18 +211,18 @@ function changed(plan: Plan, change: Partial<WorkloadPlan>): Plan {
   return { ...plan, workload: { ...plan.workload, ...change } };
 }
 
-/** The plan with each of the changes that changes it. */
+/** Returns one plan for each change that actually modifies the workload. */
 function changes(plan: Plan, list: readonly Partial<WorkloadPlan>[]): Plan[] {
   return list.map((change) => changed(plan, change)).filter((other) => !isEqual(other, plan));
 }
 
-/** A few numbers from `least` up to below `value`. */
+/** Returns a few values from `least` up to, but excluding, `value`. */
 function smaller(value: number, least: number): number[] {
   const steps = [0, 0.5, 0.75, 0.9].map((part) => Math.floor(least + part * (value - least)));
   return [...new Set(steps)].filter((step) => step < value && step >= least);
 }
 
-/** Plans are plain data. */
+/** Plans are plain data, so their JSON can be compared. */
 function isEqual(a: Plan, b: Plan): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }

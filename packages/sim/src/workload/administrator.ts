@@ -1,4 +1,4 @@
-/** A client that changes attributes, purges, and makes and deletes queues that live for a short time. */
+/** A simulated client that changes attributes, purges queues, and creates and deletes temporary queues. */
 import type { QueueAttributeChanges, QueueId } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
 import { GROUP } from "../cluster.ts";
@@ -16,14 +16,15 @@ import { drawFifo } from "./fifo-plan.ts";
 import { type Client, labelOf, type Stage } from "./stage.ts";
 
 const PASSING_QUEUES_MAX = 3;
-/** Values of the attribute that nothing depends on: each is written once, so a read tells which write it saw. */
+/** Marker values for an attribute that has no effect here. Each is written once, so a read identifies its write. */
 const MARK_FROM = 1_000;
 const MARKS_OF_A_CLIENT = 10_000;
 const TIMEOUTS_MS = [100, 300, 1_000, 5_000];
 const PURGE_INTERVALS_MS = [100, 1_000, 5_000];
-/** Of a FIFO queue, where a change moves the ends of the delays that are under way. */
+/** Delays for a FIFO queue, where a change also applies to messages that are already delayed. */
 const DELAYS_MS = [0, 30, 300, 1_500];
 
+/** Performs random administrative calls until the workload stops sending. */
 export class Administrator {
   readonly #stage: Stage;
   readonly #client: Client;
@@ -60,7 +61,7 @@ export class Administrator {
     }
   }
 
-  /** Becomes the queue's owner, if that still is who it is thought to be; sometimes it is thought to have none. */
+  /** Sets the queue's "owner" attribute by compare-and-set. Sometimes it deliberately expects no owner. */
   #takeOver(queue: KnownQueue, done: () => void): void {
     const { owners } = this.#stage;
     this.#marks += 1;
@@ -119,7 +120,7 @@ export class Administrator {
     });
   }
 
-  /** A new one, or one that a queue had that is gone for certain. */
+  /** Returns a new name, or the name of a queue that has certainly been deleted. */
   #takeName(): CataloguedName {
     const { freed } = this.#stage;
     const mayTake = this.#makesOtherKinds && freed.length > 0 && this.#client.random.chance(2, 3);
@@ -129,7 +130,7 @@ export class Administrator {
     return { name: `passing-${this.#client.number}-${this.#made}`, lives: 1 };
   }
 
-  /** A standard queue without message groups, mostly. */
+  /** Draws the queue type, which is usually a standard queue without message groups. */
   #drawKind(): Pick<KnownQueue, "fifo" | "fair"> {
     const { random } = this.#client;
     const { rare } = this.#stage.plan;

@@ -1,4 +1,4 @@
-/** What an engine replied, as a client's history keeps it. */
+/** Converts the engine's replies into the responses that the client history records. */
 import { decodeUtf8 } from "@kqueuey/base";
 import type { GrantedOutcome, Outcome, QueueView } from "@kqueuey/queue";
 import { decodeBodyRecord } from "@kqueuey/queue";
@@ -12,21 +12,21 @@ import type {
   Settled,
 } from "../history/event.ts";
 
-/** What a body is padded with. */
+/** The character with which bodies are padded. */
 export const PADDING = ".";
-/** The body of a record that is not as its sender wrote it. */
+/** The placeholder body of a record that is corrupt. */
 export const DAMAGED_BODY = "(damaged)";
 
 const SETTLED_NAMES: readonly Settled[] = ["ok", "gone", "stale", "not-in-flight", "too-long"];
-/** Larger than any sequence of a simulated queue. */
+/** Greater than any sequence number of a simulated queue. */
 const SEQUENCES_MAX = 2 ** 32;
 
-/** A message's id: the queue that took it in first, and its sequence there. */
+/** Builds a message id from the message's original queue and its sequence number there. */
 export function messageIdOf(queue: number, sequence: number): MessageId {
   return queue * SEQUENCES_MAX + sequence;
 }
 
-/** `triedBefore`: another try may have been carried out, which makes some refusals say nothing for certain. */
+/** Converts a reply. If `triedBefore`, an earlier attempt may have succeeded, so a failure is indeterminate. */
 export function answerOf(reply: EngineReply, triedBefore: boolean): Answer {
   switch (reply.kind) {
     case "outcome":
@@ -65,7 +65,7 @@ function answerOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): Answer {
     case "done":
       return { kind: "done", changed: outcome.changed };
     case "refused":
-      // What became of the request's first execution can't be told any more.
+      // The outcome of the request's first execution can no longer be determined.
       if (outcome.reason === "session-expired") return { kind: "unknown" };
       return { kind: "refused", reason: outcome.reason };
     case "reserved":
@@ -95,14 +95,14 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
       token: grant.tokens[i] ?? 0,
       receiveCount: grant.receiveCounts[i] ?? 0,
       ...(grant.failures === undefined ? {} : { failure: grant.failures[i] ?? "" }),
-      // A retry is told of its grant later than it was made.
+      // A replayed response carries the time of the retry, not of the grant.
       ...(grant.replayed ? {} : { grantedAt: grant.nowMs }),
       deadline: grant.deadlines[i] ?? 0,
     };
   });
 }
 
-/** The text of a whole body record, without its padding. */
+/** Returns the text of an intact body record, without its padding. */
 export function bodyOf(bytes: Uint8Array | undefined): string {
   const record = bytes === undefined ? undefined : decodeBodyRecord(bytes, crc32);
   const text = record === undefined ? undefined : decodeUtf8(record.body);
@@ -121,7 +121,7 @@ function describedAnswer(view: QueueView): Answer {
   };
 }
 
-/** The numbers among a queue's attributes. */
+/** Returns the numeric attributes of a queue. */
 export function attributeValues(attributes: QueueView["attributes"]): AttributeValues {
   const { visibilityTimeoutMs, delayMs, retentionMs, maximumMessageBytes, receiveWaitMs } =
     attributes;

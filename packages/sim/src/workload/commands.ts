@@ -1,4 +1,4 @@
-/** Requests of simulated clients: what a client means, as an operation for the history and as bytes for the engine. */
+/** Builds the requests of simulated clients, each as an operation for the history and as an encoded engine request. */
 import { ByteWriter, encodeUtf8, wallTime } from "@kqueuey/base";
 import type { BodyRecord, QueueAttributeChanges, QueueAttributes, QueueId } from "@kqueuey/queue";
 import {
@@ -35,13 +35,13 @@ import type { Ask } from "./edge.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import type { NamedRequestId } from "./request-ids.ts";
 
-/** Bytes of bodies that a receive asks for: more than any batch has. */
+/** The byte limit of a receive, which is larger than any batch. */
 const RECEIVE_BYTES_MAX = 4_000_000;
 
-/** A name in the catalogue, which one queue after another may have. */
+/** A name in the catalogue. Several queues may have it in succession. */
 export interface CataloguedName {
   readonly name: string;
-  /** How many queues have had it. */
+  /** The number of queues that have had the name. */
   readonly lives: number;
 }
 
@@ -49,15 +49,15 @@ export interface CataloguedName {
 export interface KnownQueue {
   readonly name: string;
   readonly id: QueueId;
-  /** Of a queue that comes and goes: its clients may call it otherwise. */
+  /** The catalogue name of a temporary queue, which may differ from the label in `name`. */
   readonly catalogued?: CataloguedName;
-  /** Of a FIFO queue. */
+  /** Set for a FIFO queue. */
   readonly fifo?: FifoPlan;
-  /** Of a standard queue with message groups. */
+  /** Set for a standard queue with message groups. */
   readonly fair?: FairPlan;
 }
 
-/** A receipt that a worker holds, or held. */
+/** A receipt that a worker holds or once held. */
 export interface HeldReceipt {
   readonly queue: KnownQueue;
   readonly body: string;
@@ -65,16 +65,17 @@ export interface HeldReceipt {
   readonly token: number;
 }
 
+/** A receipt with the arguments of the call that settles it. */
 export interface ShownLease extends HeldReceipt {
-  /** Extend, release, and a failure after which another try may do. */
+  /** The duration of an extension, or the delay of a release or a retryable failure. */
   readonly ms?: number;
-  /** Of a failure. */
+  /** The error text of a failure. */
   readonly failure?: string;
-  /** Extend: also a lease that is over. All leases of a call say the same. */
+  /** Whether an extension also applies to an expired lease. All leases of a call have the same value. */
   readonly revives?: boolean;
 }
 
-/** What to ask, without who asks. */
+/** A call without the client that makes it. */
 export type Request = Omit<Ask, "client">;
 
 function commandOf(encode: (writer: ByteWriter) => void): EngineRequest {
@@ -83,6 +84,7 @@ function commandOf(encode: (writer: ByteWriter) => void): EngineRequest {
   return { kind: "command", command: writer.take() };
 }
 
+/** Builds a send to a standard queue. */
 export function sendRequest(
   queue: KnownQueue,
   messages: readonly (NewMessage & { readonly bytes: number })[],
@@ -122,10 +124,11 @@ export interface GroupedMessage {
   readonly body: string;
   readonly bytes: number;
   readonly group: string;
-  /** As the sender gives it, whatever it counts within. */
+  /** The id as the sender provides it, without its scope. */
   readonly deduplicationId: string;
 }
 
+/** Builds a send to a FIFO queue. */
 export function sendFifoRequest(
   queue: KnownQueue,
   messages: readonly GroupedMessage[],
@@ -151,22 +154,23 @@ export function sendFifoRequest(
   return { operation, request, requestKey: id.key };
 }
 
-/** 16 bytes that stand for a name. */
+/** Hashes a name into a 16-byte key. */
 function keyOf(name: string): Uint8Array {
   return digest16(encodeUtf8(name));
 }
 
-/** What a receive asks for. */
+/** The parameters of a receive. */
 export interface ReceiveOptions {
   readonly limit: number;
   readonly waitMs: number;
   readonly leaseMs?: number;
-  /** FIFO queues. */
+  /** The receive attempt id (FIFO queues only). */
   readonly attempt?: string;
-  /** Standard queues: messages in flight at most, these included. */
+  /** For standard queues, the maximum number of in-flight messages, including those of this receive. */
   readonly inFlightMax?: number;
 }
 
+/** Builds a receive. */
 export function receiveRequest(
   queue: KnownQueue,
   options: ReceiveOptions,
@@ -189,7 +193,7 @@ export function receiveRequest(
   };
 }
 
-/** `leases` are all of the one queue. Of a failure without a time: no other try will do. */
+/** Builds a call that settles leases of one queue. A failure without `ms` dead-letters the message. */
 export function settleRequest(
   action: SettleAction,
   queue: KnownQueue,
@@ -239,6 +243,7 @@ export function settleRequest(
   return { operation, request, requestKey: id.key };
 }
 
+/** Builds an update of queue attributes. */
 export function setRequest(
   queue: KnownQueue,
   changes: QueueAttributeChanges,
@@ -256,7 +261,7 @@ export function setRequest(
   };
 }
 
-/** Refused unless the queue's text `name` still is what it is to be changed from. */
+/** Builds a compare-and-set of a string attribute, which is rejected unless the current value is `from`. */
 export function replaceTextRequest(
   queue: KnownQueue,
   change: { readonly name: string; readonly from: string | undefined; readonly to: string },
@@ -277,7 +282,7 @@ export function replaceTextRequest(
   };
 }
 
-/** `intervalMs`: refused when a purge that named one, too, is not as long ago. */
+/** Builds a purge. It is rejected if another purge with an interval happened within `intervalMs`. */
 export function purgeRequest(
   queue: KnownQueue,
   id: NamedRequestId,
@@ -291,6 +296,7 @@ export function purgeRequest(
   };
 }
 
+/** Builds the start of a move task. */
 export function startMoveRequest(
   queue: KnownQueue,
   options: {
@@ -316,6 +322,7 @@ export function startMoveRequest(
   };
 }
 
+/** Builds the cancellation of a move task. */
 export function cancelMoveRequest(
   queue: KnownQueue,
   taskId: Uint8Array,
@@ -330,6 +337,7 @@ export function cancelMoveRequest(
   };
 }
 
+/** Builds a read of a queue's attributes and counters. */
 export function describeRequest(queue: KnownQueue): Request {
   return {
     operation: { kind: "describe", queue: queue.name },
@@ -337,10 +345,12 @@ export function describeRequest(queue: KnownQueue): Request {
   };
 }
 
+/** Builds a lookup of a queue by name. */
 export function findRequest(name: string): Request {
   return { operation: { kind: "find", queue: name }, request: { kind: "find", name } };
 }
 
+/** Builds a listing of queue names. */
 export function listRequest(prefix: string): Request {
   return {
     operation: { kind: "list", prefix },
@@ -348,7 +358,7 @@ export function listRequest(prefix: string): Request {
   };
 }
 
-/** A session, in which a client counts its requests. */
+/** Builds the opening of a session, in which the client numbers its requests. */
 export function sessionRequest(id: NamedRequestId): Request {
   return {
     operation: { kind: "open-session" },
@@ -357,18 +367,18 @@ export function sessionRequest(id: NamedRequestId): Request {
   };
 }
 
-/** What a queue is created with. */
+/** The parameters of a new queue. */
 export interface NewQueue {
-  /** In the catalogue. */
+  /** The name in the catalogue. */
   readonly name: string;
-  /** What its clients call it; absent: the same. */
+  /** The name under which the history records the queue. The default is `name`. */
   readonly label?: string;
   readonly attributes: QueueAttributes;
-  /** The name of the queue that its dead letters go to. */
+  /** The name of its dead-letter queue. */
   readonly deadLetterQueue?: string | undefined;
 }
 
-/** The steps of creating a queue, each of which may be made again: take the name, make the queue, open the name. */
+/** Builds the first of three idempotent steps that create a queue: reserving its name. */
 export function reserveStep(queue: NewQueue, id: NamedRequestId): Request {
   const about = { ...queue, extra: new Map(), tags: new Map() };
   return {
@@ -380,6 +390,7 @@ export function reserveStep(queue: NewQueue, id: NamedRequestId): Request {
   };
 }
 
+/** Builds the second step: creating the queue. */
 export function createStep(
   queue: NewQueue & { readonly id: QueueId; readonly placement: number },
   id: NamedRequestId,
@@ -395,6 +406,7 @@ export function createStep(
   };
 }
 
+/** Builds the third step: activating the name. */
 export function confirmStep(
   queue: NewQueue & { readonly id: QueueId },
   id: NamedRequestId,
@@ -408,7 +420,7 @@ export function confirmStep(
   };
 }
 
-/** The steps of deleting a queue, in order. */
+/** Builds the steps that delete a queue, in order. */
 export function deleteSteps(queue: KnownQueue, ids: () => NamedRequestId): Request[] {
   return [encodeMarkDeleting, encodeDeleteQueue, encodeForgetQueue].map((encode) => {
     const id = ids();

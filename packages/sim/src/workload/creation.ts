@@ -1,10 +1,10 @@
-/** Creating a queue, as the edge of a real node does it: three steps, each of which may be made again. */
+/** Creates a queue in three idempotent steps, as the broker of a real node does. */
 import type { QueueAttributes, QueueId } from "@kqueuey/queue";
 import { confirmStep, createStep, type NewQueue, reserveStep } from "./commands.ts";
 import type { QueuePlan } from "./plan.ts";
 import type { Client, Stage } from "./stage.ts";
 
-/** Undefined: the client can't say whether the queue is there; somebody else will finish or not. */
+/** Calls `done` with the queue's id, or with undefined if it is unknown whether the queue was created. */
 export function createQueue(
   stage: Stage,
   client: Client,
@@ -29,7 +29,7 @@ export function createQueue(
   });
 }
 
-/** What a queue of the kind is made with. */
+/** Returns the attributes that determine a queue's type. */
 export function kindOf({
   fifo,
   fair,

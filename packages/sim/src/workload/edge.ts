@@ -1,6 +1,7 @@
 /**
- * The edge of a simulated client: carries a call from node to node under one request id until it is answered,
- * hands grants on only while they are fresh, gives back what nobody takes, and writes everything into the history.
+ * The transport of simulated clients. It retries a call on random nodes with one request id until it gets a response,
+ * passes on only grants that are still fresh, undoes grants that no client takes, and records every call in the
+ * history.
  */
 import { ByteWriter, type NodeId, type Prng } from "@kqueuey/base";
 import type { GrantedOutcome } from "@kqueuey/queue";
@@ -12,22 +13,23 @@ import type { Answer, Operation } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 import { answerOf } from "./answer.ts";
 
+/** A call that a client wants to make. */
 export interface Ask {
   readonly client: number;
   readonly operation: Operation;
   readonly request: EngineRequest;
   readonly requestKey?: string;
-  /** The call that this one repeats. */
+  /** The earlier call that this one repeats. */
   readonly repeats?: number;
-  /** The client goes away after so long; absent: it stays. */
+  /** If set, the client disconnects after this many ms. */
   readonly hangUpAfterMs?: number;
 }
 
-/** What a client is told at the end of a call. */
+/** The result that a client receives at the end of a call. */
 export interface Told {
   readonly call: number;
   readonly answer: Answer;
-  /** Whole, for what the history does not keep. */
+  /** The engine's full reply, including what the history omits. */
   readonly reply: EngineReply | undefined;
 }
 
@@ -39,21 +41,22 @@ interface Conversation {
   readonly done: Done;
   attempts: number;
   over: boolean;
-  /** Takes back the try that is under way. */
+  /** Cancels the attempt in flight. */
   withdraw: () => void;
 }
 
-/** How long a client waits for an answer beyond a receive's own wait before it asks another node, ms. */
+/** How long a client waits for a response, beyond a receive's long-poll time, before it retries, in ms. */
 const PATIENCE_MS = { from: 300, to: 3_000 };
 const PAUSE_MS = { from: 5, to: 50 };
 const ATTEMPTS_MAX = 60;
 const NOBODY_UP_MS = 100;
 
+/** Executes client calls against the cluster. */
 export class Edge {
   readonly #cluster: SimCluster;
   readonly #history: History;
   readonly #random: Prng;
-  /** Calls under way. */
+  /** The number of calls in flight. */
   busy = 0;
 
   constructor(cluster: SimCluster, history: History, random: Prng) {
@@ -62,7 +65,7 @@ export class Edge {
     this.#random = random;
   }
 
-  /** Makes a call; `done` is called once, unless the client hangs up before. Gives the call's number. */
+  /** Makes a call and returns its number. `done` is called once, with an unknown outcome if the client disconnects. */
   ask(ask: Ask, done: Done): number {
     const { world } = this.#cluster;
     const call = this.#history.invoke(ask.operation, {
@@ -125,7 +128,7 @@ export class Edge {
     });
   }
 
-  /** The client went away, or to another node, while this one stood still: nobody takes what it has. */
+  /** Undoes a grant that arrives after the client has disconnected or retried elsewhere, for example after a pause. */
   #comesTooLate(node: NodeId, reply: EngineReply): void {
     if (reply.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
     this.#giveBack(node, reply.grant);
@@ -137,7 +140,7 @@ export class Edge {
       return;
     }
     if (reply.kind === "granted" && !this.#isFresh(node, reply.grant)) {
-      // What a retry was answered with may be in the hands of an earlier try's client.
+      // A replayed grant may already be held by the client of an earlier attempt, so it must not be undone.
       if (!reply.grant.replayed) this.#giveBack(node, reply.grant);
       this.#end(conversation, {
         answer: { kind: "granted", messages: [] },
@@ -146,7 +149,7 @@ export class Edge {
       });
       return;
     }
-    // An earlier try may have been carried out although this one was refused before it reached the log.
+    // An earlier attempt may have taken effect even though this one was rejected before it reached the log.
     const answer = answerOf(reply, conversation.attempts > 1);
     this.#end(conversation, { answer, reply, node });
   }
@@ -177,7 +180,7 @@ export class Edge {
     conversation.done({ call: conversation.call, answer: end.answer, reply: end.reply });
   }
 
-  /** By the clock of whoever leads in the highest term. */
+  /** Returns cluster time by the clock of the leader with the highest term. */
   #clusterTime(): number | undefined {
     const leader = this.#cluster.leader();
     if (leader === undefined) return undefined;

@@ -1,8 +1,11 @@
-/** Standard queues with message groups, drawn apart from the rest of the load, which they leave as it is. */
+/**
+ * Generates standard queues with message groups. They use their own random stream and leave the rest of the workload
+ * unchanged.
+ */
 import type { Prng } from "@kqueuey/base";
 import { type FairnessPlan, type FairPlan, plainQueue, type QueuePlan } from "./plan.ts";
 
-/** The queues with message groups of a seed, to be put behind the plan's `before` other queues. */
+/** Draws the queues with message groups, which are appended after the plan's first `before` queues. */
 export function drawFairQueues(random: Prng, before: number): QueuePlan[] {
   if (random.chance(1, 2)) return [];
   const timeoutMs = random.pick([200, 1_000, 5_000]);
@@ -20,6 +23,7 @@ export function drawFairQueues(random: Prng, before: number): QueuePlan[] {
   return queues;
 }
 
+/** Draws the distribution of messages over groups for one queue. */
 export function drawFair(random: Prng): FairPlan {
   const fair = {
     groups: random.pick([1, 3, 8, 20]),
@@ -29,7 +33,7 @@ export function drawFair(random: Prng): FairPlan {
   return random.chance(1, 4) ? fair : { ...fair, fairness: drawFairness(random) };
 }
 
-/** Small numbers, so that groups are noisy with what a short run has in flight. */
+/** Draws small thresholds, so that groups become noisy with the few in-flight messages of a short run. */
 export function drawFairness(random: Prng): FairnessPlan {
   return {
     inFlightMin: random.pick([1, 2, 2, 5, 12, 30]),

@@ -1,8 +1,8 @@
-/** FIFO queues of a run as plain data, drawn apart from the rest of the load, which they leave as it is. */
+/** Generates FIFO queues. They use their own random stream and leave the rest of the workload unchanged. */
 import type { Prng } from "@kqueuey/base";
 import { type FifoPlan, plainQueue, type QueuePlan } from "./plan.ts";
 
-/** The FIFO queues of a seed, to be put behind the plan's `before` other queues. */
+/** Draws the FIFO queues, which are appended after the plan's first `before` queues. */
 export function drawFifoQueues(random: Prng, before: number): QueuePlan[] {
   if (random.chance(1, 2)) return [];
   const timeoutMs = random.pick([200, 1_000, 5_000]);
@@ -21,6 +21,7 @@ export function drawFifoQueues(random: Prng, before: number): QueuePlan[] {
   return queues;
 }
 
+/** Draws the settings and the usage of one FIFO queue. */
 export function drawFifo(random: Prng): FifoPlan {
   return {
     deduplicationScope: random.pick(["queue", "messageGroup"] as const),

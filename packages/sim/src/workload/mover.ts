@@ -1,12 +1,16 @@
-/** A client that starts move tasks and cancels some: dead letters back, or the messages of any queue to any other. */
+/**
+ * A simulated client that starts and cancels move tasks, which redrive dead letters or move messages between any
+ * queues.
+ */
 import { TASK_ID_BYTES } from "@kqueuey/queue";
 import type { KnownQueue } from "./commands.ts";
 import { cancelMoveRequest, startMoveRequest } from "./commands.ts";
 import type { Client, Stage } from "./stage.ts";
 
-/** 0: none is asked for. */
+/** Rates in messages per second. 0 means that no rate is specified. */
 const RATES = [0, 2, 20, 200, 500];
 
+/** Starts and cancels random move tasks until the workload stops sending. */
 export class Mover {
   readonly #stage: Stage;
   readonly #client: Client;
@@ -41,7 +45,7 @@ export class Mover {
     stage.ask(this.#client, startMoveRequest(queue, options, ids.next()), () => done());
   }
 
-  /** Mostly a queue of dead letters, if there is one. */
+  /** Usually picks a dead-letter queue, if there is one. */
   #pickSource(): KnownQueue {
     const { random } = this.#client;
     const { plan, queues, passing } = this.#stage;

@@ -1,115 +1,118 @@
-/** The load of a run as plain data: which queues there are, who uses them, how often each thing is done. */
+/** The workload of a run as plain data: its queues, its clients and the frequency of each client behaviour. */
 import type { Prng } from "@kqueuey/base";
 import type { QueueAttributes } from "@kqueuey/queue";
 
-/** What a queue of the plan has when it is a FIFO queue. Chances are out of 10,000. */
+/** The usage of a FIFO queue. Probabilities are out of 10,000. */
 export interface FifoPlan {
   readonly deduplicationScope: "queue" | "messageGroup";
-  /** Message groups that its messages are spread over. */
+  /** The number of message groups. */
   readonly groups: number;
-  /** A message is sent under a deduplication id that was used before. */
+  /** The probability that a message reuses a deduplication id. */
   readonly repeatedIds: number;
-  /** A receive names an attempt, and is made again under the same name. */
+  /** The probability that a receive carries an attempt id and may be retried with it. */
   readonly attempts: number;
 }
 
+/** The fairness thresholds of a queue. */
 export type FairnessPlan = NonNullable<QueueAttributes["fairness"]>;
 
-/** What a queue of the plan has when it is a standard queue with message groups. Chances are out of 10,000. */
+/** The usage of a standard queue with message groups. Probabilities are out of 10,000. */
 export interface FairPlan {
-  /** Message groups that its messages are spread over, besides the loud one. */
+  /** The number of message groups besides the loud one. */
   readonly groups: number;
-  /** Half of the time: a batch is of the loud group. */
+  /** The probability that a batch belongs to the loud group, during the half of the time when that group is active. */
   readonly loud: number;
-  /** A message has no group. */
+  /** The probability that a message has no group. */
   readonly ungrouped: number;
-  /** Absent: the queue is told nothing. */
+  /** If absent, the queue uses the default thresholds. */
   readonly fairness?: FairnessPlan;
 }
 
+/** The settings of one queue of the workload. */
 export interface QueuePlan {
   readonly name: string;
   readonly visibilityTimeoutMs: number;
   readonly delayMs: number;
   readonly retentionMs: number;
-  /** Receives after which a message goes to the queue `deadLetterQueue`; 0: never. */
+  /** The receive count at which a message is dead-lettered. 0 disables dead-lettering. */
   readonly maximumReceives: number;
-  /** Place in the plan's list of queues; of no meaning without `maximumReceives`. */
+  /** An index into the plan's queues. It is ignored if `maximumReceives` is 0. */
   readonly deadLetterQueue: number;
-  /** Absent: a standard queue. */
+  /** Absent for a standard queue. */
   readonly fifo?: FifoPlan;
-  /** Absent: its messages have no groups, unless it is a FIFO queue. */
+  /** Set for a standard queue whose messages have groups. */
   readonly fair?: FairPlan;
 }
 
-/** What few clients ask for. Chances are out of 10,000. */
+/** The frequency of rarely used features. Probabilities are out of 10,000. */
 export interface RarePlan {
-  /** A receive says how many messages of a standard queue may be in flight. */
+  /** The probability that a receive from a standard queue limits the in-flight messages to `inFlightMax`. */
   readonly bounded: number;
   readonly inFlightMax: number;
-  /** A worker whose lease is over has it begin anew, if nobody was given the message since. */
+  /** The probability that a worker lets its lease expire and then tries to revive it. */
   readonly revive: number;
-  /** A queue that comes and goes is a FIFO queue, or has message groups. */
+  /** The probability that a temporary queue is a FIFO queue or has message groups. */
   readonly otherKinds: number;
-  /** A purge says how long ago the last one must be, or a change what must still be there for it. */
+  /** The probability that a purge has a minimum interval, or that an update has a precondition. */
   readonly conditions: number;
 }
 
-/** Chances out of 10,000, each of the thing that its owner does next. */
+/** The probability of each client behaviour at each opportunity, out of 10,000. */
 export interface WorkloadRates {
-  /** A message gets a delay of its own. */
+  /** A message has its own delay. */
   readonly delayed: number;
-  /** A worker gives a batch back, some of the messages with a delay. */
+  /** A worker releases, fails or returns a batch, in some cases with a delay. */
   readonly release: number;
-  /** A worker extends its leases before it is done. */
+  /** A worker extends its leases before it finishes. */
   readonly extend: number;
-  /** A worker takes longer than its lease and shows the receipts then. */
+  /** A worker finishes after its leases have expired and presents the receipts anyway. */
   readonly late: number;
-  /** A worker forgets a batch: only the deadline brings it back. */
+  /** A worker abandons a batch, which is redelivered only after its deadline. */
   readonly abandon: number;
-  /** A client hangs up before the answer; with a receive, what it is granted goes back. */
+  /** A client disconnects before the response. The grants of such a receive are undone. */
   readonly hangUp: number;
-  /** An answered request is made once more under its request id. */
+  /** A request is sent again later with the same request id. */
   readonly repeat: number;
-  /** Receipts that nobody was given, or that are long used up, are shown. */
+  /** A worker presents a forged or long-stale receipt. */
   readonly forged: number;
-  /** A worker asks for a lease of its own length. */
+  /** A receive specifies its own lease duration. */
   readonly ownLease: number;
 }
 
+/** The queues and clients of a run. */
 export interface WorkloadPlan {
   readonly queues: readonly QueuePlan[];
   readonly senders: number;
   readonly workers: number;
-  /** Clients that read counters, attributes and names. */
+  /** The number of clients that read counters, attributes and names. */
   readonly readers: number;
-  /** Clients that set attributes, purge, create and delete short-lived queues. */
+  /** The number of clients that set attributes, purge queues, and create and delete temporary queues. */
   readonly administrators: number;
-  /** Longest pause of a sender between two batches, ms. */
+  /** The maximum pause of a sender between two batches, in ms. */
   readonly pauseMs: number;
-  /** Longest pause of readers and administrators, ms. */
+  /** The maximum pause of readers, administrators and movers, in ms. */
   readonly otherPauseMs: number;
-  /** Messages of one send. */
+  /** The maximum number of messages per send. */
   readonly sendMax: number;
-  /** Messages of one receive. */
+  /** The maximum number of messages per receive. */
   readonly receiveMax: number;
   readonly bodyBytesMax: number;
-  /** Longest wait for a first message, ms. */
+  /** The maximum long-poll time, in ms. */
   readonly waitMsMax: number;
-  /** Out of 10,000 acts of an administrator, those that purge a queue. */
+  /** The probability, out of 10,000, that an administrator's action is a purge. */
   readonly purge: number;
-  /** Out of 10,000 clients, those that count their requests in a session. */
+  /** The probability, out of 10,000, that a client uses a session. */
   readonly sessions: number;
   readonly rates: WorkloadRates;
-  /** Clients that start and cancel move tasks. */
+  /** The number of clients that start and cancel move tasks. */
   readonly movers: number;
-  /** Absent: nobody does. */
+  /** If absent, no client uses the rare features. */
   readonly rare?: RarePlan;
 }
 
 const DAY_MS = 86_400_000;
 
-/** One queue with the defaults of Amazon SQS but its timeout, four clients, no mischief. */
+/** Returns a simple workload: one queue with the given visibility timeout, three senders and three workers. */
 export function plainWorkload(visibilityTimeoutMs: number): WorkloadPlan {
   return {
     queues: [plainQueue("orders", visibilityTimeoutMs)],
@@ -140,7 +143,7 @@ export function plainWorkload(visibilityTimeoutMs: number): WorkloadPlan {
   };
 }
 
-/** The load of a seed: each kind of mischief is on or off, so that pure mixtures come up too. */
+/** Draws the workload of a seed. Each client behaviour is switched on or off independently (swarm testing). */
 export function drawWorkload(random: Prng): WorkloadPlan {
   const rate = (oneIn: number, most: number): number =>
     random.chance(1, oneIn) ? random.between(1, most) : 0;
@@ -193,7 +196,7 @@ function drawQueues(random: Prng): QueuePlan[] {
   return queues;
 }
 
-/** A standard queue with the defaults of Amazon SQS but its timeout. */
+/** Returns a standard queue with the Amazon SQS defaults, except for its visibility timeout. */
 export function plainQueue(name: string, visibilityTimeoutMs: number): QueuePlan {
   return {
     name,

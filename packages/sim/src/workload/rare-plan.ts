@@ -1,8 +1,8 @@
-/** What few clients ask for, drawn apart from the rest of the load, which it leaves as it is. */
+/** Generates the use of rare features. It has its own random stream and leaves the rest of the workload unchanged. */
 import type { Prng } from "@kqueuey/base";
 import type { RarePlan } from "./plan.ts";
 
-/** Undefined: nobody asks for any of it in this seed. */
+/** Returns undefined if the seed uses no rare features. */
 export function drawRare(random: Prng): RarePlan | undefined {
   if (random.chance(1, 2)) return undefined;
   const rate = (most: number): number => (random.chance(2, 3) ? random.between(1, most) : 0);

@@ -1,7 +1,8 @@
-/** A client that looks: counters and attributes of queues, and names. */
+/** A simulated client that reads queue counters, attributes and names. */
 import { describeRequest, findRequest, listRequest } from "./commands.ts";
 import type { Client, Stage } from "./stage.ts";
 
+/** Performs random reads until the workload stops sending. */
 export class Reader {
   readonly #stage: Stage;
   readonly #client: Client;

@@ -1,23 +1,24 @@
-/** Request ids of simulated clients: different for every request, and told again from their bytes. */
+/** Generates unique request ids for simulated clients, with string keys that can be recomputed from the encoded id. */
 import { toHex } from "@kqueuey/base";
 import type { RequestId, SessionId } from "@kqueuey/queue";
 
-/** A request id and the name under which histories and auditors know it. */
+/** A request id and the key by which the history and the auditor refer to it. */
 export interface NamedRequestId {
   readonly id: RequestId;
   readonly key: string;
 }
 
-/** The name of a request id of 16 bytes. */
+/** Returns the key of a 16-byte request id. */
 export function requestKeyOf(hash: Uint8Array): string {
   return toHex(hash);
 }
 
-/** The name of a request that is counted in a session. */
+/** Returns the key of a request in a session. */
 export function countedKeyOf(session: number, count: number): string {
   return `${session}/${count}`;
 }
 
+/** Generates the request ids of one client. */
 export class RequestIds {
   readonly #seed: number;
   #session: SessionId | undefined;
@@ -27,7 +28,7 @@ export class RequestIds {
     this.#seed = seed >>> 0;
   }
 
-  /** From now on requests are counted in the session. */
+  /** Numbers all further requests within the session. */
   countIn(session: SessionId): void {
     this.#session = session;
     this.#made = 0;
@@ -42,7 +43,7 @@ export class RequestIds {
     }
     const hash = new Uint8Array(16);
     const view = new DataView(hash.buffer);
-    // The first word spreads evenly, as a real hash's does: tables go by it.
+    // The first word is evenly distributed, like that of a real hash, because hash tables index by it.
     view.setUint32(0, Math.imul(this.#made, 0x9e3779b1) >>> 0, true);
     view.setUint32(4, this.#seed, true);
     view.setUint32(8, this.#made, true);

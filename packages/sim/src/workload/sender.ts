@@ -1,4 +1,4 @@
-/** A client that sends batches, and never the same body twice. */
+/** A simulated client that sends batches of messages, each with a unique body. */
 import type { NewMessage } from "../history/event.ts";
 import {
   type GroupedMessage,
@@ -11,18 +11,19 @@ import type { FairPlan, FifoPlan } from "./plan.ts";
 import type { Client, Stage } from "./stage.ts";
 
 const SMALLEST_BODY_BYTES = 16;
-/** Deduplication ids of a queue that may be used again. */
+/** The number of deduplication ids per queue that are kept for reuse. */
 const USED_IDS_MAX = 64;
-/** A loud group is loud for so long, then quiet for as long. */
+/** The loud group alternates between active and inactive periods of this length. */
 const LOUD_MS = 1_500;
 const DELAYS_MS = [0, 1, 50, 300, 1_000, 2_500];
 
+/** Sends random batches until the workload stops sending. */
 export class Sender {
   readonly #stage: Stage;
   readonly #client: Client;
   #sent = 0;
   acknowledged = 0;
-  /** Messages refused because the disk was full. */
+  /** The number of messages rejected because the disk was full. */
   refused = 0;
 
   constructor(stage: Stage, client: Client) {
@@ -44,7 +45,7 @@ export class Sender {
     });
   }
 
-  /** Any queue but those that only take dead letters; now and then one that is about to go. */
+  /** Picks any queue except a dead-letter queue, and occasionally a temporary queue. */
   #pickQueue(): KnownQueue {
     const { random } = this.#client;
     const { passing, queues, plan } = this.#stage;
@@ -85,7 +86,7 @@ export class Sender {
     return nowMs % (2 * LOUD_MS) < LOUD_MS && this.#client.random.chance(loud, 10_000);
   }
 
-  /** For a standard queue, in one of its message groups or in none. */
+  /** Creates a message for a fair queue, with or without a message group. */
   #makeForTenant(fair: FairPlan, isLoud: boolean): NewMessage & { readonly bytes: number } {
     const { random } = this.#client;
     const message = this.#makeMessage();
@@ -101,7 +102,7 @@ export class Sender {
     return { body, bytes: this.#client.random.between(SMALLEST_BODY_BYTES, bodyBytesMax) };
   }
 
-  /** Under an id of its own, or under one that was used before, in the same group or in another. */
+  /** Creates a FIFO message with a new deduplication id, or with a reused one in the same or another group. */
   #makeGrouped(queue: KnownQueue, fifo: FifoPlan): GroupedMessage {
     const { random } = this.#client;
     const message = this.#makeBody();
@@ -112,7 +113,7 @@ export class Sender {
       return { ...message, ...before, ...(random.chance(1, 3) ? { group } : {}) };
     }
     const id = { group, deduplicationId: `d-${message.body}` };
-    // Some stay for long, so that they are used again long after.
+    // Replace ids only occasionally, so that some are reused much later.
     if (used.length < USED_IDS_MAX) used.push(id);
     else if (random.chance(1, 4)) used[random.between(0, USED_IDS_MAX - 1)] = id;
     return { ...message, ...id };

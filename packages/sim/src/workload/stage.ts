@@ -1,4 +1,4 @@
-/** What the clients of one run have in common: the plan, the way to the cluster, the queues, and who is at work. */
+/** The state that the clients of a run share: the plan, the driver, the known queues and the phase of the run. */
 import type { Prng } from "@kqueuey/base";
 import type { SimCluster } from "../cluster.ts";
 import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
@@ -6,12 +6,12 @@ import type { Edge, Told } from "./edge.ts";
 import type { WorkloadPlan } from "./plan.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** What clients call the so-manieth queue that has a name: they tell it from those before it. */
+/** Returns a label that distinguishes a queue from earlier queues with the same name. */
 export function labelOf({ name, lives }: CataloguedName): string {
   return lives === 1 ? name : `${name}#${lives}`;
 }
 
-/** Old receipts kept for misuse. */
+/** The number of old receipts that are kept for misuse. */
 const USED_RECEIPTS_MAX = 64;
 
 /** A deduplication id and the group of the message that was first sent under it. */
@@ -20,25 +20,26 @@ export interface UsedId {
   readonly deduplicationId: string;
 }
 
+/** The shared state and call helpers of all simulated clients. */
 export class Stage {
   readonly cluster: SimCluster;
   readonly plan: WorkloadPlan;
   readonly edge: Edge;
-  /** The plan's queues, in its order, once they are created. */
+  /** The plan's queues in plan order, once they are created. */
   readonly queues: KnownQueue[] = [];
-  /** Queues that come and go. */
+  /** The temporary queues that currently exist. */
   readonly passing: KnownQueue[] = [];
-  /** Names of queues that went, for others to take. */
+  /** The names of deleted queues, available for reuse. */
   readonly freed: CataloguedName[] = [];
-  /** What each queue's owner is, as far as those know who change it. */
+  /** The "owner" attribute of each queue, as last written successfully. */
   readonly owners: Map<string, string> = new Map();
-  /** Receipts that were shown already, or left behind. */
+  /** Receipts that were already settled or abandoned. */
   readonly used: HeldReceipt[] = [];
-  /** Senders, readers, administrators and movers go on while this holds; workers until the end. */
+  /** Senders, readers, administrators and movers run while this is true. Workers run until the end. */
   isSending = false;
-  /** Nobody does mischief: before everything began, and when it is to come to its end. */
+  /** True before the workload starts and while it drains. Clients do not misbehave then. */
   isCalm = true;
-  /** Senders, administrators and movers in the middle of something. */
+  /** The number of senders, administrators and movers with an action in progress. */
   busy = 0;
   readonly #random: Prng;
   readonly #deduplicationIds = new Map<string, UsedId[]>();
@@ -59,7 +60,7 @@ export class Stage {
     this.cluster.world.schedule(delayMs, task);
   }
 
-  /** Has `client` act again and again, with pauses, for as long as clients send; `act` says when it is done. */
+  /** Repeats `act` with random pauses until sending stops. `act` calls `done` when it has finished. */
   keepActing(client: Client, act: (done: () => void) => void): void {
     if (!this.isSending) return;
     this.busy += 1;
@@ -70,7 +71,7 @@ export class Stage {
     });
   }
 
-  /** Makes a call as `client`; now and then hangs up on it, or makes it again later. */
+  /** Makes a call as `client`. Occasionally it disconnects early or repeats the call later. */
   ask(client: Client, request: Request, done: (told: Told) => void): void {
     const { rates } = this.plan;
     const { random } = client;
@@ -82,7 +83,7 @@ export class Stage {
       ...(hangsUp ? { hangUpAfterMs: random.between(0, 60) } : {}),
     };
     const call = this.edge.ask(ask, done);
-    // A receive that was answered is not made again: whoever cancels the second gives back what the first has.
+    // Receives are not repeated, because cancelling the repeat would undo the grants that the first call holds.
     const repeats = wild && request.requestKey !== undefined && request.request.kind === "command";
     if (!repeats || !random.chance(rates.repeat, 10_000)) return;
     const delayMs = random.pick([1, 30, 400, 3_000]);
@@ -92,7 +93,7 @@ export class Stage {
     });
   }
 
-  /** Deduplication ids that were sent to a FIFO queue, to be used again; whoever sends adds to them. */
+  /** Returns the deduplication ids sent to a FIFO queue. Senders add to the list and reuse its ids. */
   deduplicationIdsOf(queue: KnownQueue): UsedId[] {
     let used = this.#deduplicationIds.get(queue.name);
     if (used === undefined) {
@@ -102,7 +103,7 @@ export class Stage {
     return used;
   }
 
-  /** A receipt that is of no use to its holder any more; others may try it. */
+  /** Keeps spent receipts so that workers can present them again as stale receipts. */
   discard(receipts: readonly HeldReceipt[]): void {
     for (const receipt of receipts) {
       if (this.used.length < USED_RECEIPTS_MAX) this.used.push(receipt);
@@ -111,7 +112,7 @@ export class Stage {
   }
 }
 
-/** A client: its number in the history, its request ids and its own randomness. */
+/** A client's number in the history, its request ids and its random generator. */
 export interface Client {
   readonly number: number;
   readonly ids: RequestIds;

@@ -1,6 +1,6 @@
 /**
- * A client that receives, works, and sends tombstones; now and then it is slow, gives messages back, extends
- * its leases, forgets what it has, or shows receipts that it must not show.
+ * A simulated consumer that receives, processes and tombstones messages. Occasionally it is late, releases messages,
+ * extends its leases, abandons a batch, or presents invalid receipts.
  */
 import { must } from "@kqueuey/base";
 import type { Answer, SettleAction } from "../history/event.ts";
@@ -12,19 +12,20 @@ import type { Client, Stage } from "./stage.ts";
 const DRAIN_LIMIT = 100;
 const DRAIN_WAIT_MS = 500;
 const WORK_MS_MAX = 30;
-/** 0 grants a token and leaves the message visible; as an extension it releases. */
+/** A lease of 0 ms grants a token and leaves the message visible. An extension by 0 ms releases it. */
 const LEASES_MS = [0, 1, 40, 300, 1_500, 4_000];
 const FAILURES: readonly string[] = ["", "a time-out", "no such order", "ü".repeat(128)];
 const RELEASE_DELAYS_MS = [0, 0, 20, 500, 2_000];
 const FORGED_BODY = "";
-/** An attempt is made so often at most, after one of these pauses. */
+/** The maximum number of calls with one attempt id, and the possible pauses between them. */
 const TRIES_MAX = 3;
 const TRY_AGAIN_MS = [0, 10, 100, 900];
 
+/** Receives and settles messages until the run ends. */
 export class Worker {
   readonly #stage: Stage;
   readonly #client: Client;
-  /** Tombstones reported effective. */
+  /** The number of successful tombstones. */
   tombstones = 0;
   #attempts = 0;
 
@@ -49,7 +50,7 @@ export class Worker {
     return `a${this.#client.number}-${this.#attempts}`;
   }
 
-  /** `tries`: how often the attempt may be made, this time included; what the last one gave is worked on. */
+  /** `tries` is the number of calls left for this attempt id. Only the last call's messages are processed. */
   #receive(queue: KnownQueue, options: ReceiveOptions, tries: number): void {
     const stage = this.#stage;
     const { random } = this.#client;
@@ -102,7 +103,7 @@ export class Worker {
       stage.discard(receipts);
       stage.later(workMs, () => this.#misbehave());
     } else if (happens(rates.release)) {
-      // What nobody began to work on counts as never received.
+      // Messages whose processing never began are returned as undelivered, which restores their receive count.
       const isBegun = random.chance(1, 2);
       const leases = isBegun
         ? receipts.map((each) => ({ ...each, ms: random.pick(RELEASE_DELAYS_MS) }))
@@ -127,7 +128,7 @@ export class Worker {
     }
   }
 
-  /** Says why, and that the messages may come back, or that no other try will do. */
+  /** Reports a processing error for each message, with a retry delay or as a permanent failure. */
   #fail(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
     const stage = this.#stage;
     const { random } = this.#client;
@@ -139,7 +140,7 @@ export class Worker {
     stage.later(workMs, () => this.#settle("fail", queue, leases));
   }
 
-  /** Comes late, extends what is over, and is done soon after. */
+  /** Waits until the leases have expired, tries to revive them, and then tombstones the messages. */
   #revive(queue: KnownQueue, receipts: readonly HeldReceipt[], workMs: number): void {
     const stage = this.#stage;
     const { random, ids } = this.#client;
@@ -167,7 +168,7 @@ export class Worker {
     });
   }
 
-  /** Shows receipts that are used up, or that nobody ever had; then goes on. */
+  /** Occasionally presents a stale or forged receipt, then continues with the next receive. */
   #misbehave(): void {
     const stage = this.#stage;
     const { random } = this.#client;
@@ -199,7 +200,7 @@ export class Worker {
       queue: near?.queue ?? random.pick(queues),
       body: FORGED_BODY,
       sequence: near?.sequence ?? random.between(1, 1_000),
-      // No queue of a run makes that many grants.
+      // No queue makes this many grants in one run.
       token: 1_000_000_000 + random.between(1, 1_000),
     };
   }
