@@ -6,13 +6,13 @@ import { SimCluster } from "./cluster.ts";
 import { plainWorkload } from "./workload/plan.ts";
 import { Workload } from "./workload/workload.ts";
 
-interface Scene {
+interface Fixture {
   readonly cluster: SimCluster;
   readonly workload: Workload;
 }
 
 /** Starts three nodes and runs a workload on them for two virtual seconds. */
-function underLoad(seed: number, visibilityTimeoutMs = 1_000): Scene {
+function underLoad(seed: number, visibilityTimeoutMs = 1_000): Fixture {
   const cluster = new SimCluster({ seed, nodes: 3 });
   cluster.startAll();
   cluster.awaitLeader(30_000);
@@ -32,7 +32,7 @@ function followerOf(cluster: SimCluster): NodeId {
 }
 
 /** Drains all queues, then checks the history and compares the replicas. */
-function settle({ cluster, workload }: Scene): void {
+function settle({ cluster, workload }: Fixture): void {
   workload.stopSending();
   workload.drain();
   const drained = (): boolean => {
@@ -51,10 +51,10 @@ function settle({ cluster, workload }: Scene): void {
     expect(cluster.replica(id)?.machine.checkInvariants()).toBeUndefined();
 }
 
-describe("a whole cluster under virtual time", () => {
-  test("goes on when its leader is killed, within about an election timeout", () => {
-    const scene = underLoad(11);
-    const { cluster, workload } = scene;
+describe("SimCluster under load", () => {
+  test("the cluster acknowledges sends again within about an election timeout after the leader is killed", () => {
+    const fixture = underLoad(11);
+    const { cluster, workload } = fixture;
     const old = must(cluster.leader(), "a leader");
     cluster.crash(old, "process");
     const before = workload.acknowledged;
@@ -62,85 +62,85 @@ describe("a whole cluster under virtual time", () => {
     expect(cluster.world.runUntil(() => workload.acknowledged > before, 10_000)).toBe(true);
     expect(cluster.world.nowMs - killedAt).toBeLessThan(2_500);
     cluster.start(old);
-    settle(scene);
+    settle(fixture);
   });
 
-  test("keeps everything acknowledged when all nodes lose power at once", () => {
-    const scene = underLoad(12);
-    for (const id of scene.cluster.ids) scene.cluster.crash(id, "power");
-    scene.cluster.startAll();
-    settle(scene);
+  test("no acknowledged message is lost when all nodes lose power at once", () => {
+    const fixture = underLoad(12);
+    for (const id of fixture.cluster.ids) fixture.cluster.crash(id, "power");
+    fixture.cluster.startAll();
+    settle(fixture);
   });
 
-  test("takes a node whose disk was wiped in again, under a new incarnation", () => {
-    const scene = underLoad(13);
-    const { cluster } = scene;
+  test("a node whose disk was wiped is readmitted with a new incarnation", () => {
+    const fixture = underLoad(13);
+    const { cluster } = fixture;
     const lost = followerOf(cluster);
     cluster.crash(lost, "power");
     cluster.wipe(lost);
     cluster.start(lost);
-    const back = (): boolean => {
+    const isReadmitted = (): boolean => {
       const status = cluster.replica(lost)?.raft.status();
       const member = status?.membership.members.find((each) => each.id === lost);
       return status?.probation === false && member?.role === "voter" && member.incarnation > 1;
     };
-    expect(cluster.world.runUntil(back, 60_000)).toBe(true);
-    settle(scene);
+    expect(cluster.world.runUntil(isReadmitted, 60_000)).toBe(true);
+    settle(fixture);
   });
 
-  test("recognises yesterday's copy of a disk and does not count it until it is taken in again", () => {
-    const scene = underLoad(14);
-    const { cluster } = scene;
+  test("a node restarted on an old copy of its disk is detected and readmitted with a new incarnation", () => {
+    const fixture = underLoad(14);
+    const { cluster } = fixture;
     const old = followerOf(cluster);
     const image = cluster.image(old);
     cluster.world.runFor(5_000);
     cluster.crash(old, "power");
     cluster.disk(old).restore(image);
     cluster.start(old);
-    const back = (): boolean => {
+    const isReadmitted = (): boolean => {
       const status = cluster.replica(old)?.raft.status();
       const member = status?.membership.members.find((each) => each.id === old);
       return status?.probation === false && (member?.incarnation ?? 0) > 1;
     };
-    expect(cluster.world.runUntil(back, 60_000)).toBe(true);
-    settle(scene);
+    expect(cluster.world.runUntil(isReadmitted, 60_000)).toBe(true);
+    settle(fixture);
   });
 
-  test("a node whose checkpoint is damaged ends once, then waits to be taken in again", () => {
-    const scene = underLoad(19);
-    const { cluster } = scene;
-    const hurt = followerOf(cluster);
+  test("a node with a corrupt checkpoint exits once and is then readmitted", () => {
+    const fixture = underLoad(19);
+    const { cluster } = fixture;
+    const victim = followerOf(cluster);
     const pages = (): readonly string[] => {
       const paths = cluster
-        .disk(hurt)
+        .disk(victim)
         .files()
         .map(({ path }) => path);
       return paths.filter((path) => path.includes("/pages-"));
     };
     expect(cluster.world.runUntil(() => pages().length > 0, 120_000)).toBe(true);
-    cluster.crash(hurt, "process");
+    cluster.crash(victim, "process");
     // Corrupt the first record of every page file. At least one holds data that no later checkpoint rewrote.
-    for (const path of pages()) cluster.disk(hurt).overwrite(path, 16, new Uint8Array(64));
-    let ends = 0;
+    for (const path of pages()) cluster.disk(victim).overwrite(path, 16, new Uint8Array(64));
+    let exits = 0;
     cluster.onDeath = ({ node }) => {
-      ends += 1;
+      exits += 1;
       cluster.world.schedule(100, () => cluster.start(node));
-      return node === hurt;
+      return node === victim;
     };
-    cluster.start(hurt);
-    const back = (): boolean => {
-      const status = cluster.replica(hurt)?.raft.status();
-      const member = status?.membership.members.find((each) => each.id === hurt);
+    cluster.start(victim);
+    const isReadmitted = (): boolean => {
+      const status = cluster.replica(victim)?.raft.status();
+      const member = status?.membership.members.find((each) => each.id === victim);
       return status?.probation === false && member?.role === "voter" && member.incarnation > 1;
     };
-    expect(cluster.world.runUntil(back, 60_000)).toBe(true);
-    expect(ends).toBe(1);
-    settle(scene);
+    expect(cluster.world.runUntil(isReadmitted, 60_000)).toBe(true);
+    expect(exits).toBe(1);
+    settle(fixture);
   });
 
-  test("brings a follower that is far behind up with a snapshot", () => {
-    const scene = underLoad(15);
-    const { cluster } = scene;
+  test("a follower that is far behind catches up from a snapshot", () => {
+    const fixture = underLoad(15);
+    const { cluster } = fixture;
     const slow = followerOf(cluster);
     cluster.crash(slow, "process");
     const first = (): number =>
@@ -149,12 +149,12 @@ describe("a whole cluster under virtual time", () => {
       .appliedIndex;
     expect(cluster.world.runUntil(() => first() > goneAt + 50, 300_000)).toBe(true);
     cluster.start(slow);
-    settle(scene);
+    settle(fixture);
   });
 
-  test("with full disks refuses sends, goes on with tombstones, and recovers when there is room", () => {
-    const scene = underLoad(17);
-    const { cluster, workload } = scene;
+  test("with full disks sends are rejected and tombstones succeed, and sends resume when space is freed", () => {
+    const fixture = underLoad(17);
+    const { cluster, workload } = fixture;
     for (const id of cluster.ids) {
       const used = cluster
         .disk(id)
@@ -170,10 +170,10 @@ describe("a whole cluster under virtual time", () => {
     }
     const acknowledged = workload.acknowledged;
     expect(cluster.world.runUntil(() => workload.acknowledged > acknowledged, 60_000)).toBe(true);
-    settle(scene);
+    settle(fixture);
   });
 
-  test("a lease outlives the leader that granted it, and ends no later than it should", () => {
+  test("a lease survives a failover and still expires on time", () => {
     const { cluster, workload } = underLoad(16, 20_000);
     const isLeased = (): boolean => {
       const leader = cluster.leader();

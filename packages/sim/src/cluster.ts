@@ -149,7 +149,7 @@ export class SimCluster {
   /** Starts the node's process on the current contents of its disk. */
   start(id: NodeId): void {
     const node = this.#node(id);
-    assert(node.process === undefined, "the node is up already");
+    assert(node.process === undefined, "the node is already running");
     this.log(id, "start");
     const { disk, clocks } = node;
     const process: NodeProcess = new NodeProcess({
@@ -160,7 +160,7 @@ export class SimCluster {
       random: this.random.fork(),
       config: this.#configOf(id),
       events: this.#eventsOf(node),
-      stepped: () => this.#tellStepped(node),
+      stepped: () => this.#notifyStepped(node),
       cameToItsEnd: (kind) => {
         if (node.process === process) this.crash(id, kind);
       },
@@ -279,7 +279,7 @@ export class SimCluster {
       const id = this.leader();
       return id !== undefined && this.replica(id)?.machine.secret !== undefined;
     };
-    assert(this.world.runUntil(ready, limitMs), "no leader in time");
+    assert(this.world.runUntil(ready, limitMs), "no leader was elected within the time limit");
     return must(this.leader(), "a leader");
   }
 
@@ -340,7 +340,7 @@ export class SimCluster {
     };
   }
 
-  #tellStepped(node: SimNode): void {
+  #notifyStepped(node: SimNode): void {
     if (this.#steppers.length === 0) return;
     const view = viewOf(node);
     if (view === undefined) return;

@@ -244,7 +244,7 @@ export class SimulatedFile {
       this.#current.set(keep - 1, cut);
     }
     this.#durable = new Map(this.#current);
-    assert(this.#dirty.size === 0, "a crashed file has nothing dirty");
+    assert(this.#dirty.size === 0, "a file must have no dirty pages after a crash");
   }
 }
 

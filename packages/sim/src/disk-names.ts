@@ -51,7 +51,7 @@ export class SimulatedNames {
 
   /** Links `node` at `path`. The parent directory must exist. */
   link(path: string, node: SimulatedNode): void {
-    this.#change([{ ...this.#place(path), node }]);
+    this.#change([{ ...this.#locate(path), node }]);
   }
 
   /** Removes the entry, after recursively removing everything below it. */
@@ -60,14 +60,14 @@ export class SimulatedNames {
     if (node?.kind === "directory") {
       for (const name of [...node.current.keys()]) this.unlink(`${path}/${name}`);
     }
-    this.#change([{ ...this.#place(path), node: undefined }]);
+    this.#change([{ ...this.#locate(path), node: undefined }]);
   }
 
   rename(from: string, to: string): void {
     const node = this.find(from);
-    assert(node !== undefined, "rename of nothing");
-    const removed = { ...this.#place(from), node: undefined };
-    this.#change([removed, { ...this.#place(to), node }]);
+    assert(node !== undefined, "the source of a rename must exist");
+    const removed = { ...this.#locate(from), node: undefined };
+    this.#change([removed, { ...this.#locate(to), node }]);
   }
 
   /** Makes the directory's entries durable, along with earlier changes in directories that share a rename with it. */
@@ -94,7 +94,7 @@ export class SimulatedNames {
       else for (const change of changes) stopped.add(change.folder);
     }
     this.#pending = [];
-    fallBack(this.root, random);
+    revertToDurable(this.root, random);
   }
 
   /** Yields every path with its node in sorted order, each directory before its contents. */
@@ -120,10 +120,10 @@ export class SimulatedNames {
     this.#pending = [];
   }
 
-  #place(path: string): { folder: SimulatedFolder; name: string } {
+  #locate(path: string): { folder: SimulatedFolder; name: string } {
     const slash = path.lastIndexOf("/");
     const folder = this.folder(slash < 0 ? "" : path.slice(0, slash));
-    assert(folder !== undefined, "a name needs a folder");
+    assert(folder !== undefined, "the parent directory must exist");
     return { folder, name: path.slice(slash + 1) };
   }
 
@@ -143,14 +143,14 @@ function applyDurably(changes: readonly NameChange[]): void {
   }
 }
 
-function fallBack(folder: SimulatedFolder, random: Prng): void {
+function revertToDurable(folder: SimulatedFolder, random: Prng): void {
   folder.current.clear();
   for (const name of [...folder.durable.keys()].sort()) {
     const node = folder.durable.get(name);
     if (node === undefined) continue;
     folder.current.set(name, node);
     if (node.kind === "file") node.losePower(random);
-    else fallBack(node, random);
+    else revertToDurable(node, random);
   }
 }
 

@@ -25,13 +25,13 @@ export interface SimulatedDiskPorts {
 /** Lets the process intercept disk requests and completions, to simulate crashes and pauses. */
 export interface ProcessGate {
   /** Called before each request. Returns false if the process has crashed, in which case the request is dropped. */
-  mayAsk(): boolean;
+  mayRequest(): boolean;
   /** Delivers a completion to the process: immediately, after a pause, or never. */
-  answer(tell: () => void): void;
+  deliver(completion: () => void): void;
 }
 
 /** A counter shared between the disk and its processes. */
-export interface Tally {
+export interface Counter {
   count: number;
 }
 
@@ -48,11 +48,11 @@ interface Request {
 }
 
 /** The latency, possible failure and effect of a request. */
-interface Plan<T> {
+interface RequestSpec<T> {
   readonly latencyMs: number;
   readonly error?: { readonly chance: Chance; readonly failed?: () => void };
   readonly tear?: () => void;
-  readonly carryOut: () => DiskResult<T>;
+  readonly perform: () => DiskResult<T>;
 }
 
 /** Implements `Disk` for the lifetime of one process. */
@@ -60,7 +60,7 @@ export class DiskProcess implements Disk {
   readonly #ports: SimulatedDiskPorts;
   readonly #names: SimulatedNames;
   readonly #faults: DiskFaults;
-  readonly #injected: Tally;
+  readonly #injected: Counter;
   readonly #gate: ProcessGate;
   readonly #open = new Map<FileHandle, OpenFile>();
   readonly #requests = new Set<Request>();
@@ -72,7 +72,7 @@ export class DiskProcess implements Disk {
     parts: {
       readonly names: SimulatedNames;
       readonly faults: DiskFaults;
-      readonly injected: Tally;
+      readonly injected: Counter;
       readonly gate: ProcessGate;
     },
   ) {
@@ -111,7 +111,7 @@ export class DiskProcess implements Disk {
     assertDiskPath(path, "file");
     this.#request(done, {
       latencyMs: this.#readLatency(),
-      carryOut: () => {
+      perform: () => {
         if (options.mode === "create") {
           if (this.#names.find(path) !== undefined) return failure("exists", path);
           if (this.#names.folder(parentOf(path)) === undefined) return failure("not-found", path);
@@ -128,20 +128,20 @@ export class DiskProcess implements Disk {
   }
 
   close(handle: FileHandle, done: DiskDone<undefined>): void {
-    this.#need(handle);
+    this.#openFile(handle);
     this.#open.delete(handle);
-    this.#request(done, { latencyMs: 0, carryOut: () => DONE });
+    this.#request(done, { latencyMs: 0, perform: () => DONE });
   }
 
   allocate(handle: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
-    const { file } = this.#needWritable(handle);
+    const { file } = this.#writableFile(handle);
     const { from, to } = range;
-    assert(from <= to && from <= file.bytes, "an allocation leaves no hole");
+    assert(from <= to && from <= file.bytes, "an allocation must not leave a hole");
     this.#request(done, {
       latencyMs: this.#syncLatency() + this.#writeLatency(),
       error: { chance: this.#faults.syncError, failed: () => file.zero(from, to) },
       tear: () => file.zero(from, this.#ports.random.between(from, to)),
-      carryOut: () => {
+      perform: () => {
         if (!this.#fits(to - file.bytes)) return failure("no-space", "allocate");
         file.zero(from, to);
         if (!this.#faults.ignoreSync) file.makeDurable(file.dirtyPages());
@@ -156,8 +156,8 @@ export class DiskProcess implements Disk {
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void {
-    const { file, options } = this.#needWritable(handle);
-    assert(position >= 0, "a write needs a position");
+    const { file, options } = this.#writableFile(handle);
+    assert(position >= 0, "the position of a write must not be negative");
     const bytes = joined(chunks);
     const dsync = options.dsync === true;
     this.#request(done, {
@@ -167,12 +167,12 @@ export class DiskProcess implements Disk {
         failed: () => file.writePart(position, bytes, this.#ports.random),
       },
       tear: () => file.writePart(position, bytes, this.#ports.random),
-      carryOut: () => {
+      perform: () => {
         assert(isJoined(chunks, bytes), "bytes changed while they were being written");
         if (!this.#fits(position + bytes.length - file.bytes)) return failure("no-space", "write");
         if (this.#faults.strayWrite) {
           this.#faults.strayWrite = false;
-          this.#writeAstray(file, position, bytes);
+          this.#misdirectWrite(file, position, bytes);
           return DONE;
         }
         file.write(position, bytes);
@@ -185,12 +185,12 @@ export class DiskProcess implements Disk {
   }
 
   sync(handle: FileHandle, done: DiskDone<undefined>): void {
-    const { file } = this.#need(handle);
+    const { file } = this.#openFile(handle);
     const synced = file.dirtyPages();
     this.#request(done, {
       latencyMs: this.#syncLatency(),
       error: { chance: this.#faults.syncError, failed: () => file.abandon(synced) },
-      carryOut: () => {
+      perform: () => {
         if (!this.#faults.ignoreSync) file.makeDurable(synced);
         return DONE;
       },
@@ -198,30 +198,30 @@ export class DiskProcess implements Disk {
   }
 
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
-    const { file } = this.#need(handle);
-    assert(position >= 0 && length >= 0, "a read needs a position and a length");
+    const { file } = this.#openFile(handle);
+    assert(position >= 0 && length >= 0, "the position and length of a read must not be negative");
     this.#request(done, {
       latencyMs: this.#readLatency(),
       error: { chance: this.#faults.readError },
-      carryOut: () => ({ ok: true, value: file.read(position, length) }),
+      perform: () => ({ ok: true, value: file.read(position, length) }),
     });
   }
 
   size(handle: FileHandle, done: DiskDone<number>): void {
-    const { file } = this.#need(handle);
+    const { file } = this.#openFile(handle);
     this.#request(done, {
       latencyMs: 0,
-      carryOut: () => ({ ok: true, value: file.bytes }),
+      perform: () => ({ ok: true, value: file.bytes }),
     });
   }
 
   truncate(handle: FileHandle, bytes: number, done: DiskDone<undefined>): void {
-    const { file } = this.#needWritable(handle);
-    assert(bytes >= 0, "a file has no negative length");
+    const { file } = this.#writableFile(handle);
+    assert(bytes >= 0, "the length of a file must not be negative");
     this.#request(done, {
       latencyMs: this.#writeLatency(),
       tear: () => file.truncate(bytes),
-      carryOut: () => {
+      perform: () => {
         file.truncate(bytes);
         return DONE;
       },
@@ -233,7 +233,7 @@ export class DiskProcess implements Disk {
     assertDiskPath(to, "file");
     this.#request(done, {
       latencyMs: this.#writeLatency(),
-      carryOut: () => {
+      perform: () => {
         const node = this.#names.find(from);
         if (node === undefined) return failure("not-found", from);
         if (this.#names.folder(parentOf(to)) === undefined) return failure("not-found", to);
@@ -249,7 +249,7 @@ export class DiskProcess implements Disk {
     assertDiskPath(path, "file");
     this.#request(done, {
       latencyMs: this.#writeLatency(),
-      carryOut: () => {
+      perform: () => {
         if (this.#names.find(path) !== undefined) this.#names.unlink(path);
         return DONE;
       },
@@ -260,7 +260,7 @@ export class DiskProcess implements Disk {
     assertDiskPath(path, "directory");
     this.#request(done, {
       latencyMs: this.#writeLatency(),
-      carryOut: () => this.#makeFolders(path),
+      perform: () => this.#makeFolders(path),
     });
   }
 
@@ -268,7 +268,7 @@ export class DiskProcess implements Disk {
     assertDiskPath(path, "directory");
     this.#request(done, {
       latencyMs: this.#readLatency(),
-      carryOut: () => {
+      perform: () => {
         const entries: DirectoryEntry[] = [];
         for (const [name, node] of this.#names.folder(path)?.current ?? []) {
           const bytes = node.kind === "file" ? node.bytes : 0;
@@ -282,7 +282,7 @@ export class DiskProcess implements Disk {
   freeBytes(done: DiskDone<number>): void {
     this.#request(done, {
       latencyMs: 0,
-      carryOut: () => ({
+      perform: () => ({
         ok: true,
         value: Math.max(0, this.#faults.capacityBytes - this.#usedBytes()),
       }),
@@ -294,7 +294,7 @@ export class DiskProcess implements Disk {
     this.#request(done, {
       latencyMs: this.#syncLatency(),
       error: { chance: this.#faults.syncError },
-      carryOut: () => {
+      perform: () => {
         const folder = this.#names.folder(path);
         if (folder === undefined) return failure("not-found", path);
         if (!this.#faults.ignoreSync) this.#names.sync(folder);
@@ -303,32 +303,32 @@ export class DiskProcess implements Disk {
     });
   }
 
-  #request<T>(done: DiskDone<T>, plan: Plan<T>): void {
-    if (this.#dead || !this.#gate.mayAsk()) return;
-    const request: Request = { tear: plan.tear };
+  #request<T>(done: DiskDone<T>, spec: RequestSpec<T>): void {
+    if (this.#dead || !this.#gate.mayRequest()) return;
+    const request: Request = { tear: spec.tear };
     this.#requests.add(request);
-    this.#ports.schedule(plan.latencyMs, () => {
+    this.#ports.schedule(spec.latencyMs, () => {
       if (!this.#requests.delete(request)) return;
-      if (plan.error !== undefined && this.#draw(plan.error.chance)) {
-        plan.error.failed?.();
+      if (spec.error !== undefined && this.#draw(spec.error.chance)) {
+        spec.error.failed?.();
         this.#injected.count += 1;
-        this.#gate.answer(() => done(failure("io", "simulated failure")));
+        this.#gate.deliver(() => done(failure("io", "simulated failure")));
         return;
       }
-      const result = plan.carryOut();
-      this.#gate.answer(() => done(result));
+      const result = spec.perform();
+      this.#gate.deliver(() => done(result));
     });
   }
 
   /** Writes to a wrong offset or a wrong file. The intended file still grows as if the write had succeeded. */
-  #writeAstray(meant: SimulatedFile, position: number, bytes: Uint8Array): void {
+  #misdirectWrite(intended: SimulatedFile, position: number, bytes: Uint8Array): void {
     const { random } = this.#ports;
     this.#injected.count += 1;
-    meant.extend(position + bytes.length);
+    intended.extend(position + bytes.length);
     const files = [...this.#names.walk()].flatMap(([, node]) => (node.kind === "file" ? node : []));
-    const file = random.chance(1, 2) ? meant : random.pick(files);
+    const file = random.chance(1, 2) ? intended : random.pick(files);
     const block = random.between(0, Math.floor(file.bytes / BLOCK_BYTES)) * BLOCK_BYTES;
-    if (file !== meant || block !== position) file.overwrite(block, bytes);
+    if (file !== intended || block !== position) file.overwrite(block, bytes);
   }
 
   #makeFolders(path: string): DiskResult<undefined> {
@@ -342,14 +342,14 @@ export class DiskProcess implements Disk {
     return DONE;
   }
 
-  #need(handle: FileHandle): OpenFile {
+  #openFile(handle: FileHandle): OpenFile {
     const open = this.#open.get(handle);
     assert(open !== undefined || this.#dead, "the file is not open");
     return open ?? { path: "", file: new SimulatedFile(), options: { mode: "write" } };
   }
 
-  #needWritable(handle: FileHandle): OpenFile {
-    const open = this.#need(handle);
+  #writableFile(handle: FileHandle): OpenFile {
+    const open = this.#openFile(handle);
     assert(open.options.mode !== "read", "the file is open for reading only");
     return open;
   }

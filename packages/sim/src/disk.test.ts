@@ -14,17 +14,17 @@ function makeDisk(seed = 1, faults: Partial<DiskFaults> = {}) {
 }
 
 /** Issues a request and advances virtual time until it completes. */
-function answered<T>(world: World, request: (done: DiskDone<T>) => void): DiskResult<T> {
-  let answer: DiskResult<T> | undefined;
+function resultOf<T>(world: World, request: (done: DiskDone<T>) => void): DiskResult<T> {
+  let completion: DiskResult<T> | undefined;
   request((result) => {
-    answer = result;
+    completion = result;
   });
-  world.runUntil(() => answer !== undefined, 1_000_000);
-  return must(answer, "an answer");
+  world.runUntil(() => completion !== undefined, 1_000_000);
+  return must(completion, "a completion");
 }
 
 function value<T>(world: World, request: (done: DiskDone<T>) => void): T {
-  const result = answered(world, request);
+  const result = resultOf(world, request);
   if (!result.ok) throw new Error(result.error.message);
   return result.value;
 }
@@ -39,7 +39,7 @@ function durableFile(world: World, disk: Disk, bytes: number, dsync = false): Fi
 
 const ONES = new Uint8Array(20_000).fill(1);
 
-describe("the simulated disk keeps the Disk contract", () => {
+describe("SimulatedDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
       const { world, medium } = makeDisk();
@@ -53,8 +53,8 @@ describe("the simulated disk keeps the Disk contract", () => {
   }
 });
 
-describe("a loss of power", () => {
-  test("keeps what a sync or a dsync write reported, for every seed", () => {
+describe("SimulatedDisk power loss", () => {
+  test("data that an fsync or a dsync write confirmed survives a power loss, for every seed", () => {
     for (let seed = 0; seed < 50; seed++) {
       for (const dsync of [false, true]) {
         const { world, medium } = makeDisk(seed);
@@ -68,7 +68,7 @@ describe("a loss of power", () => {
     }
   });
 
-  test("loses, keeps or tears what was not synced", () => {
+  test("a power loss loses, keeps or tears an unsynced write, depending on the seed", () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 50; seed++) {
       const { world, medium } = makeDisk(seed);
@@ -82,7 +82,7 @@ describe("a loss of power", () => {
     expect([...seen].sort()).toEqual(["kept", "lost", "torn"]);
   });
 
-  test("tears a write under way, and its completion never comes", () => {
+  test("a crash can tear an in-flight write, and the write never completes", () => {
     let torn = 0;
     for (let seed = 0; seed < 50; seed++) {
       const { world, medium } = makeDisk(seed, { writeLatencyMs: { from: 5, to: 5 } });
@@ -98,7 +98,7 @@ describe("a loss of power", () => {
     expect(torn).toBeGreaterThan(5);
   });
 
-  test("loses names made since their folder was synced, or not, but keeps their order", () => {
+  test("a power loss keeps a prefix of the files created since the directory was fsynced", () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const { world, medium } = makeDisk(seed);
@@ -118,7 +118,7 @@ describe("a loss of power", () => {
     expect([...seen].sort()).toEqual(["a", "ab", "abc"]);
   });
 
-  test("finds a rename done or not done, never half", () => {
+  test("a rename is atomic across a power loss", () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const { world, medium } = makeDisk(seed);
@@ -137,8 +137,8 @@ describe("a loss of power", () => {
   });
 });
 
-describe("faults", () => {
-  test("the end of the process alone loses nothing that was written", () => {
+describe("SimulatedDisk faults", () => {
+  test("a process crash loses no completed write", () => {
     const { world, medium } = makeDisk();
     const disk = medium.start();
     const file = value<FileHandle>(world, (done) => disk.open("a", { mode: "create" }, done));
@@ -147,13 +147,13 @@ describe("faults", () => {
     expect(medium.contents("a")).toEqual(ONES);
   });
 
-  test("what a failed sync left behind is not saved by the next one", () => {
+  test("a successful fsync does not persist the pages of an earlier failed fsync", () => {
     const { world, medium } = makeDisk();
     const disk = medium.start();
     const file = durableFile(world, disk, 20_000);
     value<undefined>(world, (done) => disk.write(file, 0, [ONES], done));
     medium.faults.syncError = { of: 1, outOf: 1 };
-    expect(answered<undefined>(world, (done) => disk.sync(file, done)).ok).toBe(false);
+    expect(resultOf<undefined>(world, (done) => disk.sync(file, done)).ok).toBe(false);
     medium.faults.syncError = { of: 0, outOf: 1 };
     value<undefined>(world, (done) => disk.sync(file, done));
     expect(value(world, (done) => disk.read(file, 0, 3, done))).toEqual(ONES.slice(0, 3));
@@ -161,18 +161,18 @@ describe("faults", () => {
     expect(medium.contents("a")).toEqual(new Uint8Array(20_000));
   });
 
-  test("a full disk refuses growth and takes writes inside files", () => {
+  test("a full disk rejects writes that grow a file and accepts overwrites", () => {
     const { world, medium } = makeDisk(1, { capacityBytes: 25_000 });
     const disk = medium.start();
     const file = durableFile(world, disk, 20_000);
-    const grown = answered<undefined>(world, (done) => disk.write(file, 10_000, [ONES], done));
+    const grown = resultOf<undefined>(world, (done) => disk.write(file, 10_000, [ONES], done));
     expect(grown).toMatchObject({ ok: false, error: { code: "no-space" } });
     value<undefined>(world, (done) => disk.write(file, 0, [ONES], done));
     medium.faults.capacityBytes = 50_000;
     value<undefined>(world, (done) => disk.write(file, 10_000, [ONES], done));
   });
 
-  test("an image restores everything as it was, whatever was written since", () => {
+  test("restoring an image discards everything written since it was taken", () => {
     const { world, medium } = makeDisk();
     let disk = medium.start();
     const file = durableFile(world, disk, 20_000);
@@ -188,7 +188,7 @@ describe("faults", () => {
     expect(value(world, (done) => disk.list("", done))).toHaveLength(1);
   });
 
-  test("flips, cuts and losses are on the medium", () => {
+  test("bit flips, truncations and file losses persist across a power loss", () => {
     const { world, medium } = makeDisk();
     const disk = medium.start();
     durableFile(world, disk, 20_000);
@@ -204,7 +204,7 @@ describe("faults", () => {
     expect(medium.files()).toEqual([]);
   });
 
-  test("a buffer that changes while it is being written is a programmer error", () => {
+  test("modifying a buffer during its write fails an assertion", () => {
     const { world, medium } = makeDisk();
     const disk = medium.start();
     const file = durableFile(world, disk, 100);
@@ -214,7 +214,7 @@ describe("faults", () => {
     expect(() => world.runFor(10)).toThrow("bytes changed");
   });
 
-  test("equal seeds give equal runs", () => {
+  test("the same seed produces the same disk contents", () => {
     const run = (seed: number): string => {
       const { world, medium } = makeDisk(seed);
       const disk = medium.start();

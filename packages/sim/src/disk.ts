@@ -10,10 +10,10 @@ import { type DiskFaults, noDiskFaults } from "./disk-faults.ts";
 import type { SimulatedFile } from "./disk-file.ts";
 import { type SimulatedFolder, SimulatedNames } from "./disk-names.ts";
 import {
+  type Counter,
   DiskProcess,
   type ProcessGate,
   type SimulatedDiskPorts,
-  type Tally,
 } from "./disk-process.ts";
 
 /** A point-in-time copy of a whole disk. */
@@ -24,7 +24,7 @@ export interface DiskImage {
 /** After a `power` crash, unsynced data may be lost. After a `process` crash, only in-flight requests are in doubt. */
 export type CrashKind = "power" | "process";
 
-const OPEN_GATE: ProcessGate = { mayAsk: () => true, answer: (tell) => tell() };
+const OPEN_GATE: ProcessGate = { mayRequest: () => true, deliver: (completion) => completion() };
 
 /** The storage medium of one simulated node. */
 export class SimulatedDisk {
@@ -34,7 +34,7 @@ export class SimulatedDisk {
     return this.#injected.count;
   }
 
-  readonly #injected: Tally = { count: 0 };
+  readonly #injected: Counter = { count: 0 };
   readonly #ports: SimulatedDiskPorts;
   readonly #names = new SimulatedNames();
   #process: DiskProcess | undefined;
@@ -46,7 +46,7 @@ export class SimulatedDisk {
 
   /** Returns the `Disk` for a new process. The previous process must have crashed. */
   start(gate: ProcessGate = OPEN_GATE): Disk {
-    assert(this.#process === undefined, "the process before is still running");
+    assert(this.#process === undefined, "the previous process is still running");
     const parts = { names: this.#names, faults: this.faults, injected: this.#injected, gate };
     this.#process = new DiskProcess(this.#ports, parts);
     return this.#process;
@@ -76,13 +76,13 @@ export class SimulatedDisk {
 
   /** Replaces the disk's contents with an image. The process must have crashed. */
   restore(image: DiskImage): void {
-    assert(this.#process === undefined, "a running process keeps its files");
+    assert(this.#process === undefined, "cannot restore a disk while its process is running");
     this.#names.replace(image.root);
   }
 
   /** Erases the whole disk, or the contents of one directory. The process must have crashed. */
   wipe(folder = ""): void {
-    assert(this.#process === undefined, "a running process keeps its files");
+    assert(this.#process === undefined, "cannot wipe a disk while its process is running");
     const names = [...(this.#names.folder(folder)?.current.keys() ?? [])];
     for (const name of names) this.#names.unlink(folder === "" ? name : `${folder}/${name}`);
     this.#names.replace(this.#names.root);
@@ -107,7 +107,7 @@ export class SimulatedDisk {
   flipBit(path: string, position: number, bit: number): void {
     const file = this.#file(path);
     const byte = file.read(position, 1)[0];
-    assert(byte !== undefined, "a flip needs a byte");
+    assert(byte !== undefined, "the position of a bit flip must be inside the file");
     file.overwrite(position, Uint8Array.of(byte ^ (1 << bit)));
   }
 

@@ -15,7 +15,7 @@ import { Screen } from "./campaign/screen.ts";
 import { describeTally } from "./report/progress.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const EXIT = { well: 0, usage: 2, broken: 3 } as const;
+const EXIT = { ok: 0, usage: 2, violation: 3 } as const;
 
 process.exitCode = await main();
 
@@ -27,19 +27,19 @@ async function main(): Promise<number> {
     });
     if (options === undefined) {
       process.stdout.write(HELP);
-      return EXIT.well;
+      return EXIT.ok;
     }
     return await runCampaign(options);
   } catch (error) {
     if (!(error instanceof UsageError) && !(error instanceof PlanError)) throw error;
-    console.error(`${error.message}\nnpm run sim -- --help says what there is.`);
+    console.error(`${error.message}\nRun npm run sim -- --help for usage.`);
     return EXIT.usage;
   }
 }
 
 async function runCampaign(options: CampaignOptions): Promise<number> {
   const { trials, total, title } = trialsOf(options);
-  const commit = presentCommit();
+  const commit = currentCommit();
   const say = options.json ? console.error : console.log;
   const screen = new Screen(say, options.json ? process.stderr : process.stdout);
   screen.say(`${title}, ${options.workers} threads, commit ${commit}`);
@@ -54,7 +54,7 @@ async function runCampaign(options: CampaignOptions): Promise<number> {
     screen.say(line);
   screen.say(describeVerdict(result));
   if (options.json) console.log(JSON.stringify({ commit, ...result }, undefined, 2));
-  return result.failures.length > 0 ? EXIT.broken : EXIT.well;
+  return result.failures.length > 0 ? EXIT.violation : EXIT.ok;
 }
 
 interface Trials {
@@ -70,7 +70,7 @@ function trialsOf({ source, faultyMs, twice }: CampaignOptions): Trials {
       const untilMs = forMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + forMs;
       const trials = trialsOfSeeds(first, count, { untilMs, faultyMs, twice });
       const length = faultyMs === undefined ? "" : `, ${faultyMs / 1_000} s of faults each`;
-      const title = count === 1 ? `seed ${first}` : `seeds from ${first} on`;
+      const title = count === 1 ? `seed ${first}` : `seeds starting at ${first}`;
       return { trials, total: count, title: `${title}${length}` };
     }
     case "plan": {
@@ -93,15 +93,15 @@ function trialsOf({ source, faultyMs, twice }: CampaignOptions): Trials {
 }
 
 function describeVerdict({ failures }: CampaignResult): string {
-  if (failures.length === 0) return "every promise held";
-  return `${failures.length} runs broke a promise: ${failures.map(({ name }) => name).join(", ")}`;
+  if (failures.length === 0) return "no violations";
+  return `${failures.length} runs had violations: ${failures.map(({ name }) => name).join(", ")}`;
 }
 
 /** Describes the current commit, marked if the working tree is modified. It is "unknown" outside a git checkout. */
-function presentCommit(): string {
+function currentCommit(): string {
   const commit = git(["rev-parse", "--short", "HEAD"]);
   if (commit === undefined) return "unknown";
-  return git(["status", "--porcelain", "-uno"]) === "" ? commit : `${commit}, changed`;
+  return git(["status", "--porcelain", "-uno"]) === "" ? commit : `${commit}, modified`;
 }
 
 function git(args: readonly string[]): string | undefined {

@@ -101,8 +101,8 @@ export class SimNetwork {
     this.#receivers.delete(id);
     for (const other of this.#receivers.keys()) {
       const connection = this.#connection(id, other);
-      const heard = this.#link(id, other).cuts === 0;
-      if (connection.up && heard && !silently) this.#break(connection);
+      const isReachable = this.#link(id, other).cuts === 0;
+      if (connection.up && isReachable && !silently) this.#break(connection);
     }
   }
 

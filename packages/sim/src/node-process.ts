@@ -93,8 +93,8 @@ export class NodeProcess {
       config,
       {
         disk: host.disk.start({
-          mayAsk: () => this.#passEffect(),
-          answer: (tell) => this.#letThrough(() => this.#careful(tell)),
+          mayRequest: () => this.#passEffect(),
+          deliver: (completion) => this.#passOrHold(() => this.#runGuarded(completion)),
         }),
         crc32,
         digest: digest16,
@@ -108,7 +108,7 @@ export class NodeProcess {
       },
       this.#guarded(host.events),
     );
-    this.door = this.#makeDoor();
+    this.door = this.#makeEndpoint();
   }
 
   get isPaused(): boolean {
@@ -150,7 +150,7 @@ export class NodeProcess {
     this.#state = { kind: "running" };
     // Finish the interrupted step before delivering the events that arrived during the pause.
     if (state.late !== undefined) this.#run(state.late);
-    for (const pass of this.#held.splice(0)) this.#letThrough(pass);
+    for (const pass of this.#held.splice(0)) this.#passOrHold(pass);
     if (this.#woken) this.#wake();
   }
 
@@ -170,14 +170,14 @@ export class NodeProcess {
     return {
       onFrame: (from: NodeId, channel: Channel, frame: Uint8Array) => {
         if (this.#state.kind === "running") engine.onFrame(from, channel, frame);
-        else this.#letThrough(() => engine.onFrame(from, channel, frame));
+        else this.#passOrHold(() => engine.onFrame(from, channel, frame));
       },
-      onPeerUp: (peer) => this.#letThrough(() => engine.onPeerUp(peer, "main")),
-      onPeerDown: (peer) => this.#letThrough(() => engine.onPeerDown(peer, "main")),
+      onPeerUp: (peer) => this.#passOrHold(() => engine.onPeerUp(peer, "main")),
+      onPeerDown: (peer) => this.#passOrHold(() => engine.onPeerDown(peer, "main")),
     };
   }
 
-  #makeDoor(): EngineDoor {
+  #makeEndpoint(): EngineDoor {
     const { engine } = this;
     /** Maps client handles to engine handles. They differ because a request to a paused process has to wait. */
     const handles = new Map<number, number>();
@@ -186,20 +186,20 @@ export class NodeProcess {
       call: (group, request, done) => {
         last += 1;
         const handle = last;
-        const answer = (reply: EngineReply): void => {
+        const respond = (reply: EngineReply): void => {
           handles.delete(handle);
           if (this.#answerStallMs > 0) this.#stallAnswer();
-          this.#letThrough(() => done(reply));
+          this.#passOrHold(() => done(reply));
         };
-        this.#letThrough(() => {
+        this.#passOrHold(() => {
           handles.set(handle, 0);
-          const inner = engine.call(group, request, answer);
+          const inner = engine.call(group, request, respond);
           if (handles.has(handle)) handles.set(handle, inner);
         });
         return handle;
       },
       cancel: (handle) =>
-        this.#letThrough(() => {
+        this.#passOrHold(() => {
           const inner = handles.get(handle);
           if (inner !== undefined) engine.cancel(inner);
         }),
@@ -209,13 +209,13 @@ export class NodeProcess {
   }
 
   /** Passes an event into or out of the process: immediately, after a pause, or never. */
-  #letThrough(pass: () => void): void {
+  #passOrHold(pass: () => void): void {
     if (this.#state.kind === "running") pass();
     else if (this.#state.kind === "paused") this.#held.push(pass);
   }
 
   /** Runs engine code. An exception ends the process, because an engine that threw must not run again. */
-  #careful(run: () => void): void {
+  #runGuarded(run: () => void): void {
     try {
       run();
     } catch (error) {
@@ -233,18 +233,18 @@ export class NodeProcess {
   }
 
   #guarded(events: NodeEvents): NodeEvents {
-    const isOver = (): boolean => this.#state.kind === "ended";
+    const hasEnded = (): boolean => this.#state.kind === "ended";
     return {
       fatal: (reason) => {
-        if (!isOver()) events.fatal(reason);
+        if (!hasEnded()) events.fatal(reason);
       },
       refused: (refusal) => {
-        if (!isOver()) events.refused(refusal);
+        if (!hasEnded()) events.refused(refusal);
       },
       log: events.log,
       roleChanged: events.roleChanged,
       applied: (group, entry, machine) => {
-        if (!isOver()) events.applied?.(group, entry, machine);
+        if (!hasEnded()) events.applied?.(group, entry, machine);
       },
     };
   }
@@ -292,7 +292,7 @@ export class NodeProcess {
   }
 
   #run(now: Readings): void {
-    this.#careful(() => this.engine.run(now.ms, now.wallMs));
+    this.#runGuarded(() => this.engine.run(now.ms, now.wallMs));
     if (this.#state.kind !== "ended") this.#host.stepped();
   }
 

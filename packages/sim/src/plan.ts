@@ -78,22 +78,26 @@ export function planOf(seed: number, size: PlanSize): Plan {
     network: drawNetwork(random),
     disk: drawDisk(random),
     sizes: withoutCache(seed, drawSizes(random), size.only),
-    workload: withMore(seed, standard, size.only),
+    workload: withOptionalWorkloads(seed, standard, size.only),
     strikes: drawStrikes(stream(seed, "strikes"), { nodes, faultyMs: size.faultyMs }),
     lastingMinority: drawMinority(random, nodes),
   };
-  return size.only === undefined && size.singly !== true ? withSecondFailures(plan) : plan;
+  return size.only === undefined && size.singly !== true ? withCompoundFaults(plan) : plan;
 }
 
 /** Adds compound faults and, in some seeds, a leftover bootstrap flag. */
-function withSecondFailures(plan: Plan): Plan {
-  const hasOldFlag = stream(plan.seed, "old flag").chance(1, 4);
+function withCompoundFaults(plan: Plan): Plan {
+  const hasBootstrapFlag = stream(plan.seed, "old flag").chance(1, 4);
   const more = drawMore(plan.seed, plan, plan.strikes);
-  return { ...plan, ...more, ...(hasOldFlag ? { bootstrap: true } : {}) };
+  return { ...plan, ...more, ...(hasBootstrapFlag ? { bootstrap: true } : {}) };
 }
 
 /** Adds FIFO queues, standard queues with message groups and rare requests, each from its own random stream. */
-function withMore(seed: number, workload: WorkloadPlan, only: PlanSize["only"]): WorkloadPlan {
+function withOptionalWorkloads(
+  seed: number,
+  workload: WorkloadPlan,
+  only: PlanSize["only"],
+): WorkloadPlan {
   const queues = [...workload.queues];
   if (only !== "standard")
     queues.push(...drawFifoQueues(stream(seed, "fifo queues"), queues.length));

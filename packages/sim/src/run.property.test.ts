@@ -31,21 +31,21 @@ function run(plan: Plan, twice = false): Promise<Outcome> {
   return pool.run({ plan, twice, trace: false });
 }
 
-describe("a cluster under random faults keeps its promises", () => {
-  test.each(SEEDS)("seed %i", async (seed) => {
+describe("simulation with random faults", () => {
+  test.each(SEEDS)("seed %i has no violations", async (seed) => {
     const result = await run(planOf(seed, { faultyMs: FAULTY_MS }));
     expect(result.violations).toEqual([]);
     expect(result.acknowledged).toBeGreaterThan(0);
   });
 
-  test("the same seed gives the same run", async () => {
+  test("the same seed produces the same trace", async () => {
     const { violations, runs } = await run(planOf(15, { faultyMs: FAULTY_MS }), true);
     expect({ violations, runs }).toEqual({ violations: [], runs: 2 });
   });
 });
 
-describe("what failed once does not fail again", () => {
-  test.each(readRegressions())("$symptom", async ({ plan }) => {
+describe("recorded regressions", () => {
+  test.each(readRegressions())("does not recur: $symptom", async ({ plan }) => {
     expect((await run(plan)).violations).toEqual([]);
   });
 });

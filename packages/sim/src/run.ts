@@ -35,7 +35,7 @@ const FIRST_LEADER_LIMIT_MS = 30_000;
 /** A file that is no longer needed must be closed within this time. */
 const CLOSE_LIMIT_MS = 5_000;
 /** After these faults, the cluster cannot be expected to know how long an outage lasted. */
-const TIMELESS: ReadonlySet<Strike["kind"]> = new Set([
+const TIME_LOSING_FAULTS: ReadonlySet<Strike["kind"]> = new Set([
   "clock-jump",
   "wipe",
   "old-disk",
@@ -69,7 +69,7 @@ class Run {
   constructor(plan: Plan, older: readonly NodeId[]) {
     this.#plan = plan;
     this.#checkers = allCheckers({
-      keepsTime: !plan.strikes.some(({ kind }) => TIMELESS.has(kind)),
+      keepsTime: !plan.strikes.some(({ kind }) => TIME_LOSING_FAULTS.has(kind)),
     });
     const watch = new Watch(this.#checkers, (id, what) => this.#cluster.log(id, what));
     this.#cluster = new SimCluster({
@@ -128,20 +128,21 @@ class Run {
     const broken = (promise: string, what: string): void => {
       violations.push({ checker: "run", promise, what });
     };
-    if (!drained) broken("work goes on once a majority is up", this.#describeRest());
+    if (!drained) broken("the cluster makes progress once a majority is up", this.#describeRest());
     for (const { node, reason } of cluster.deaths) {
-      broken("no node stops by itself", `node ${node}: ${reason}`);
+      broken("no node exits with a fatal error", `node ${node}: ${reason}`);
     }
     // No plan gives a majority stale disks, so this event is a false alarm that tells operators to stop everything.
     const alarm = cluster.trace.find((line) => line.includes(" log.forgotten "));
-    if (alarm !== undefined) broken("no leader says that it forgot what was acknowledged", alarm);
+    if (alarm !== undefined) broken("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
-    if (leftOpen !== "") broken("files that nobody wants any more are closed", leftOpen);
+    if (leftOpen !== "") broken("no file handles are leaked", leftOpen);
     const states = new Set(cluster.ids.map((id) => this.#stateOf(id)));
-    if (drained && states.size > 1) broken("replicas are equal", [...states].join(" / "));
+    if (drained && states.size > 1) broken("all replicas converge", [...states].join(" / "));
     for (const id of cluster.ids) {
       const what = cluster.replica(id)?.machine.checkInvariants();
-      if (what !== undefined) broken("the state's invariants hold", `node ${id}: ${what}`);
+      if (what !== undefined)
+        broken("the invariants of the state machine hold", `node ${id}: ${what}`);
     }
     violations.push(...this.#nemesis.violations);
     for (const checker of this.#checkers) {
@@ -201,7 +202,7 @@ class Run {
     const states = cluster.ids.map((id) => `${id}=${this.#stateOf(id)}`).join(" ");
     return (
       `leader ${leader ?? "none"}, ${this.#workload.describeRest(machine)}, ${states}, ` +
-      `not taken in ${this.#nemesis.patients}`
+      `${this.#nemesis.patients} awaiting readmission`
     );
   }
 }

@@ -52,12 +52,12 @@ export class History {
 
   /** Returns the calls in invocation order. */
   calls(): Call[] {
-    const answers = new Map<number, Answered>();
+    const completions = new Map<number, Answered>();
     const invocations: Invoked[] = [];
     for (const event of this.#events) {
       if (event.kind === "invoked") invocations.push(event);
-      else answers.set(event.call, event);
+      else completions.set(event.call, event);
     }
-    return invocations.map((invoked) => ({ invoked, answered: answers.get(invoked.call) }));
+    return invocations.map((invoked) => ({ invoked, answered: completions.get(invoked.call) }));
   }
 }

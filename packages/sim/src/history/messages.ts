@@ -151,8 +151,8 @@ function noteSettle(of: Of, { invoked, answered }: Call, begunAt: number): void 
   });
 }
 
-function resultOf(answer: Answer | undefined, place: number): Showing["result"] {
-  if (answer?.kind === "settled") return answer.results[place] ?? "unknown";
+function resultOf(answer: Answer | undefined, position: number): Showing["result"] {
+  if (answer?.kind === "settled") return answer.results[position] ?? "unknown";
   return answer?.kind === "refused" ? "refused" : "unknown";
 }
 

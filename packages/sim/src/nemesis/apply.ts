@@ -46,11 +46,11 @@ export class Nemesis {
   readonly #operator: Operator;
   readonly #relapses: Relapses;
   /** Nodes whose wall clock was stepped recently. */
-  readonly #setClocks = new Set<NodeId>();
+  readonly #steppedClocks = new Set<NodeId>();
 
   /** `baseline` is the behaviour of the network without faults. */
-  constructor(cluster: SimCluster, calm: NetworkFaults) {
-    this.#ground = new Ground(cluster, calm);
+  constructor(cluster: SimCluster, baseline: NetworkFaults) {
+    this.#ground = new Ground(cluster, baseline);
     this.#patients = new Patients(this.#ground);
     this.#oldDisks = new OldDisks(this.#ground, this.#patients);
     this.#operator = new Operator(this.#ground);
@@ -192,19 +192,19 @@ export class Nemesis {
   #jumpClock(strike: Extract<Strike, { kind: "clock-jump" }>): boolean {
     const ground = this.#ground;
     const id = ground.resolve(strike.victim, strike.atMs);
-    if (id === undefined || !ground.budget.allows([...this.#setClocks, id])) return false;
-    this.#setClocks.add(id);
-    let looks = 0;
-    const look = (): void => {
-      looks = ground.cluster.isUp(id) && ground.cluster.leader() !== undefined ? looks + 1 : 0;
-      if (looks > ANCHOR_LOOKS || ground.isOver) this.#setClocks.delete(id);
-      else ground.later(1_000, look);
+    if (id === undefined || !ground.budget.allows([...this.#steppedClocks, id])) return false;
+    this.#steppedClocks.add(id);
+    let polls = 0;
+    const poll = (): void => {
+      polls = ground.cluster.isUp(id) && ground.cluster.leader() !== undefined ? polls + 1 : 0;
+      if (polls > ANCHOR_POLLS || ground.isOver) this.#steppedClocks.delete(id);
+      else ground.later(1_000, poll);
     };
-    look();
+    poll();
     ground.cluster.jumpClock(id, strike.byMs);
     return true;
   }
 }
 
 /** The number of seconds within which a node persists its clock offset, plus one as a margin. */
-const ANCHOR_LOOKS = 2;
+const ANCHOR_POLLS = 2;

@@ -36,7 +36,7 @@ export class Budget {
     this.#holds.set(id, (this.#holds.get(id) ?? 0) + 1);
     let held = true;
     return () => {
-      assert(held, "a hold is released once");
+      assert(held, "a hold must be released only once");
       held = false;
       const left = (this.#holds.get(id) ?? 0) - 1;
       if (left > 0) this.#holds.set(id, left);

@@ -20,7 +20,7 @@ import type {
 } from "./strike.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };
-const EVERYTHING = Number.MAX_SAFE_INTEGER;
+const UNLIMITED = Number.MAX_SAFE_INTEGER;
 /** After this many ms, a misdirected write is no longer the last write before a crash. */
 const STRAY_MS = 250;
 
@@ -41,7 +41,7 @@ export function damage(ground: Ground, patients: Patients, strike: Damage): bool
   if (id === undefined || !patients.examine(id)) return false;
   const what = damageDisk(ground.cluster.disk(id), strike);
   if (what === undefined) return false;
-  ground.log(id, `damage${strike.running ? " while it runs" : ""}: ${what}`);
+  ground.log(id, `corruption${strike.running ? " while running" : ""}: ${what}`);
   if (!strike.running) ground.cluster.crash(id, "process");
   const lurksMs = strike.running ? Math.max(1, strike.lastsMs) : 0;
   patients.admit(id, { lurksMs, certain: false, fragile: false }, strike.lastsMs);
@@ -52,7 +52,7 @@ export function damage(ground: Ground, patients: Patients, strike: Damage): bool
 export function strayWrite(ground: Ground, patients: Patients, strike: StrayWrite): boolean {
   const id = ground.victim(strike);
   if (id === undefined || !patients.examine(id)) return false;
-  ground.log(id, "a write will go astray");
+  ground.log(id, "the next write will be misdirected");
   ground.cluster.disk(id).faults.strayWrite = true;
   const lurksMs = STRAY_MS + strike.lastsMs;
   patients.admit(id, { lurksMs, certain: false, fragile: true }, 0);
@@ -131,8 +131,8 @@ const BOOT_MAX = 2 ** 52;
 export function manyStarts(ground: Ground, strike: ManyStarts): boolean {
   const id = ground.victim(strike);
   const disk = id === undefined ? undefined : ground.cluster.disk(id);
-  const isThere = disk?.files().some(({ path }) => path === META_PATH) === true;
-  if (id === undefined || disk === undefined || !isThere) return false;
+  const exists = disk?.files().some(({ path }) => path === META_PATH) === true;
+  if (id === undefined || disk === undefined || !exists) return false;
   ground.cluster.crash(id, "process");
   const meta = disk.contents(META_PATH);
   const boot = new ByteReader(meta.subarray(BOOT_AT)).u53();
@@ -142,7 +142,7 @@ export function manyStarts(ground: Ground, strike: ManyStarts): boolean {
   changed.raw(meta.subarray(changed.length, meta.length - 4));
   changed.u32(crc32(changed.view()));
   disk.overwrite(META_PATH, 0, changed.take());
-  ground.log(id, `was started ${strike.starts} times more`);
+  ground.log(id, `boot counter advanced by ${strike.starts} starts`);
   ground.fail(id, strike.lastsMs, () => ground.restart(id));
   return true;
 }
@@ -153,8 +153,8 @@ export function fullDisk(ground: Ground, strike: FullDisk): boolean {
   if (id === undefined) return false;
   fill(ground, id, strike.freeBytes);
   ground.fail(id, strike.lastsMs, () => {
-    ground.cluster.disk(id).faults.capacityBytes = EVERYTHING;
-    ground.log(id, "disk has room again");
+    ground.cluster.disk(id).faults.capacityBytes = UNLIMITED;
+    ground.log(id, "disk has free space again");
   });
   return true;
 }
@@ -165,5 +165,5 @@ export function fill(ground: Ground, id: NodeId, freeBytes: number): void {
   let used = 0;
   for (const { bytes } of disk.files()) used += bytes;
   disk.faults.capacityBytes = used + freeBytes;
-  ground.log(id, `disk takes ${freeBytes} bytes more`);
+  ground.log(id, `disk has ${freeBytes} bytes free`);
 }

@@ -15,7 +15,7 @@ const AFTERMATH_MS = 1_500;
 const OUTAGES_MS = [300, 3_000, 20_000, 90_000];
 
 /** The faults after which a node restarts on an altered disk, or has to recover from its disk. */
-const INJURIES: ReadonlySet<Strike["kind"]> = new Set([
+const RECOVERY_FAULTS: ReadonlySet<Strike["kind"]> = new Set([
   "damage",
   "wipe",
   "old-disk",
@@ -29,15 +29,15 @@ interface Draw {
   readonly faultyMs: number;
 }
 
-interface MoreFaults {
+interface FaultClass {
   readonly name: string;
   /** The class is enabled in one of this many seeds. */
   readonly oneIn: number;
   readonly draw: (draw: Draw) => Strike;
 }
 
-const CLASSES: readonly MoreFaults[] = [
-  { name: "disks in turn", oneIn: 6, draw: drawTurns },
+const CLASSES: readonly FaultClass[] = [
+  { name: "disks in turn", oneIn: 6, draw: drawRollingReplacement },
   { name: "slow disks", oneIn: 8, draw: drawSlowDisks },
   { name: "full disks", oneIn: 8, draw: drawFullDisks },
   { name: "slow reads", oneIn: 7, draw: drawSlowReads },
@@ -58,11 +58,11 @@ export function drawMore(
   const all = [...strikes, ...more].sort((a, b) => a.atMs - b.atMs);
   const random = stream(seed, "outage");
   if (!random.chance(1, 6)) return { strikes: all, faultyMs };
-  const atMs = drawMoment({ random, faultyMs });
+  const atMs = drawTime({ random, faultyMs });
   return withOutage(all, { atMs, lastsMs: random.pick(OUTAGES_MS) }, faultyMs);
 }
 
-function drawMoment({ random, faultyMs }: Draw): number {
+function drawTime({ random, faultyMs }: Draw): number {
   return random.between(200, Math.max(200, faultyMs - 500));
 }
 
@@ -70,7 +70,7 @@ function drawMoment({ random, faultyMs }: Draw): number {
 function drawRelapses(random: Prng, strikes: readonly Strike[]): Strike[] {
   if (random.chance(1, 2)) return [];
   return strikes
-    .filter((strike) => INJURIES.has(strike.kind) && random.chance(1, 2))
+    .filter((strike) => RECOVERY_FAULTS.has(strike.kind) && random.chance(1, 2))
     .map((strike) => drawRelapse(random, strike));
 }
 
@@ -88,7 +88,7 @@ function drawRelapse(random: Prng, { atMs, ...strike }: Strike): Strike {
   };
 }
 
-function drawTurns({ random, faultyMs }: Draw): Strike {
+function drawRollingReplacement({ random, faultyMs }: Draw): Strike {
   return {
     kind: "disks-in-turn",
     atMs: random.between(1_500, Math.max(1_500, Math.floor(faultyMs / 2))),
@@ -102,21 +102,21 @@ function drawSlowDisks(draw: Draw): Strike {
   const { random } = draw;
   const slowMs = random.pick([50, 300, 700]);
   const lastsMs = random.between(500, 4_000);
-  return { kind: "slow-disks", atMs: drawMoment(draw), slowMs, lastsMs };
+  return { kind: "slow-disks", atMs: drawTime(draw), slowMs, lastsMs };
 }
 
 function drawFullDisks(draw: Draw): Strike {
   const { random } = draw;
   const freeBytes = random.pick([0, 4_096, 65_536]);
   const lastsMs = random.between(500, 4_000);
-  return { kind: "full-disks", atMs: drawMoment(draw), freeBytes, lastsMs };
+  return { kind: "full-disks", atMs: drawTime(draw), freeBytes, lastsMs };
 }
 
 function drawSlowReads(draw: Draw): Strike {
   const { random } = draw;
   const slowMs = random.pick([20, 100, 400]);
   const lastsMs = random.between(500, 5_000);
-  return { kind: "slow-reads", atMs: drawMoment(draw), victim: "follower", slowMs, lastsMs };
+  return { kind: "slow-reads", atMs: drawTime(draw), victim: "follower", slowMs, lastsMs };
 }
 
 function withOutage(
@@ -135,5 +135,5 @@ function drawManyStarts(draw: Draw): Strike {
   const { random } = draw;
   const starts = random.pick([1_000, 150_000, 1_000_000]);
   const victim = random.pick(["leader", "follower"] as const);
-  return { kind: "many-starts", atMs: drawMoment(draw), victim, starts, lastsMs: 100 };
+  return { kind: "many-starts", atMs: drawTime(draw), victim, starts, lastsMs: 100 };
 }

@@ -73,7 +73,7 @@ function drawVictim({ random, nodes }: Draw): Victim {
 }
 
 /** Draws a duration that is usually short and occasionally long. */
-function drawSpan(random: Prng): number {
+function drawDuration(random: Prng): number {
   return random.between(10, random.pick([200, 1_500, 4_000]));
 }
 
@@ -91,11 +91,18 @@ function drawEnds({ random, nodes }: Draw): { readonly from: number; readonly to
 function drawCrash(on: Draw, power: boolean): Strike {
   const { random, atMs } = on;
   const effect = random.chance(1, 2) ? 0 : random.between(1, random.pick([3, 20, 200]));
-  return { kind: "crash", atMs, victim: drawVictim(on), power, effect, lastsMs: drawSpan(random) };
+  return {
+    kind: "crash",
+    atMs,
+    victim: drawVictim(on),
+    power,
+    effect,
+    lastsMs: drawDuration(random),
+  };
 }
 
 function drawPowerCut({ random, atMs }: Draw): Strike {
-  return { kind: "power-cut", atMs, lastsMs: drawSpan(random) };
+  return { kind: "power-cut", atMs, lastsMs: drawDuration(random) };
 }
 
 function drawRollingRestart({ random, atMs }: Draw): Strike {
@@ -104,25 +111,25 @@ function drawRollingRestart({ random, atMs }: Draw): Strike {
 }
 
 function drawPause(on: Draw): Strike {
-  return { kind: "pause", atMs: on.atMs, victim: drawVictim(on), lastsMs: drawSpan(on.random) };
+  return { kind: "pause", atMs: on.atMs, victim: drawVictim(on), lastsMs: drawDuration(on.random) };
 }
 
 function drawStall(on: Draw): Strike {
   const { random, atMs } = on;
   const before = random.pick(["use-of-clock", "answer"] as const);
-  return { kind: "stall", atMs, victim: drawVictim(on), before, lastsMs: drawSpan(random) };
+  return { kind: "stall", atMs, victim: drawVictim(on), before, lastsMs: drawDuration(random) };
 }
 
 function drawWipe(on: Draw): Strike {
   const { random, atMs } = on;
   const folder = random.pick(["", "", "wal", "groups"] as const);
-  return { kind: "wipe", atMs, victim: drawVictim(on), folder, lastsMs: drawSpan(random) };
+  return { kind: "wipe", atMs, victim: drawVictim(on), folder, lastsMs: drawDuration(random) };
 }
 
 function drawOldDisk({ random, atMs, nodes }: Draw): Strike {
   const agoMs = random.between(500, 6_000);
   const node = random.between(1, nodes);
-  return { kind: "old-disk", atMs, node, agoMs, lastsMs: drawSpan(random) };
+  return { kind: "old-disk", atMs, node, agoMs, lastsMs: drawDuration(random) };
 }
 
 const FILES: readonly FileKind[] = [
@@ -147,7 +154,7 @@ function drawDamage(on: Draw): Strike {
     how: random.pick(DAMAGES),
     running: random.chance(1, 2),
     salt: drawSalt(random),
-    lastsMs: drawSpan(random),
+    lastsMs: drawDuration(random),
   };
 }
 
@@ -160,7 +167,7 @@ function drawDiskErrors(on: Draw): Strike {
   const { random, atMs } = on;
   const request = random.pick(["read", "write", "sync"] as const);
   const per10k = random.pick([30, 300, 3_000, 10_000]);
-  const lastsMs = drawSpan(random);
+  const lastsMs = drawDuration(random);
   return { kind: "disk-errors", atMs, victim: drawVictim(on), request, per10k, lastsMs };
 }
 
@@ -174,7 +181,7 @@ function drawSlowDisk(on: Draw): Strike {
     victim: drawVictim(on),
     slowMs,
     per10k,
-    lastsMs: drawSpan(random),
+    lastsMs: drawDuration(random),
   };
 }
 
@@ -188,24 +195,24 @@ function drawFullDisk(on: Draw): Strike {
 function drawIsolation(on: Draw): Strike {
   const { random, atMs } = on;
   const ways = random.pick(["both", "in", "out"] as const);
-  return { kind: "isolate", atMs, victim: drawVictim(on), ways, lastsMs: drawSpan(random) };
+  return { kind: "isolate", atMs, victim: drawVictim(on), ways, lastsMs: drawDuration(random) };
 }
 
 function drawSplit({ random, atMs }: Draw): Strike {
   const shape = random.pick(["minority", "minority", "shards"] as const);
-  return { kind: "split", atMs, shape, salt: drawSalt(random), lastsMs: drawSpan(random) };
+  return { kind: "split", atMs, shape, salt: drawSalt(random), lastsMs: drawDuration(random) };
 }
 
 function drawBridge(on: Draw): Strike {
   const { random, atMs } = on;
   const salt = drawSalt(random);
-  return { kind: "bridge", atMs, victim: drawVictim(on), salt, lastsMs: drawSpan(random) };
+  return { kind: "bridge", atMs, victim: drawVictim(on), salt, lastsMs: drawDuration(random) };
 }
 
 function drawCutLink(on: Draw): Strike {
   const { random, atMs } = on;
   const both = random.chance(1, 2);
-  return { kind: "cut-link", atMs, ...drawEnds(on), both, lastsMs: drawSpan(random) };
+  return { kind: "cut-link", atMs, ...drawEnds(on), both, lastsMs: drawDuration(random) };
 }
 
 function drawFlap(on: Draw): Strike {
@@ -254,5 +261,5 @@ function drawMembership(on: Draw): Strike {
     steps.push({ kind: random.pick(["demote", "remove"] as const), victim: drawVictim(on) });
   }
   const promoting = random.chance(1, 2);
-  return { kind: "membership", atMs, steps, promoting, lastsMs: drawSpan(random) };
+  return { kind: "membership", atMs, steps, promoting, lastsMs: drawDuration(random) };
 }

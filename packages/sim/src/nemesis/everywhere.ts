@@ -8,7 +8,7 @@ import type { FullDisks, Outage, SlowDisks } from "./strike.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 const ALWAYS: Chance = { of: 1, outOf: 1 };
-const EVERYTHING = Number.MAX_SAFE_INTEGER;
+const UNLIMITED = Number.MAX_SAFE_INTEGER;
 /** The maximum spread between the nodes' restarts after an outage, in ms. */
 const APART_MS = 400;
 
@@ -16,15 +16,15 @@ const APART_MS = 400;
 export function outage(ground: Ground, strike: Outage): boolean {
   if (ground.isDark) return false;
   const { cluster } = ground;
-  ground.log(undefined, `no power for ${strike.lastsMs} ms`);
+  ground.log(undefined, `power outage for ${strike.lastsMs} ms`);
   ground.isDark = true;
   for (const id of cluster.ids) cluster.crash(id, "power");
   ground.mendLater(strike.lastsMs, () => {
     ground.isDark = false;
-    ground.log(undefined, "there is power again");
+    ground.log(undefined, "power restored");
     cluster.ids.forEach((id, ordinal) => {
-      const turn = (ordinal * 3 + strike.atMs) % cluster.ids.length;
-      ground.later((turn * (strike.atMs % APART_MS)) / cluster.ids.length, () => {
+      const rank = (ordinal * 3 + strike.atMs) % cluster.ids.length;
+      ground.later((rank * (strike.atMs % APART_MS)) / cluster.ids.length, () => {
         // A node that has another fault is restarted when that fault heals.
         if (!ground.budget.isFailed(id)) ground.restart(id);
       });
@@ -36,11 +36,11 @@ export function outage(ground: Ground, strike: Outage): boolean {
 /** Limits the free space of all disks. */
 export function fullDisks(ground: Ground, strike: FullDisks): boolean {
   const { ids } = ground.cluster;
-  if (ids.some((id) => ground.cluster.disk(id).faults.capacityBytes < EVERYTHING)) return false;
+  if (ids.some((id) => ground.cluster.disk(id).faults.capacityBytes < UNLIMITED)) return false;
   for (const id of ids) fill(ground, id, strike.freeBytes);
   ground.mendLater(strike.lastsMs, () => {
-    ground.log(undefined, "all disks have room again");
-    for (const id of ids) ground.cluster.disk(id).faults.capacityBytes = EVERYTHING;
+    ground.log(undefined, "all disks have free space again");
+    for (const id of ids) ground.cluster.disk(id).faults.capacityBytes = UNLIMITED;
   });
   return true;
 }
@@ -55,7 +55,7 @@ export function slowDisks(ground: Ground, strike: SlowDisks): boolean {
     faults.slowSyncMs = strike.slowMs;
   }
   ground.mendLater(strike.lastsMs, () => {
-    ground.log(undefined, "no disk is slow any more");
+    ground.log(undefined, "all disks are fast again");
     for (const { faults } of disks) faults.slowSync = NEVER;
   });
   return true;

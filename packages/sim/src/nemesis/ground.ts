@@ -27,7 +27,7 @@ export class Ground {
   constructor(cluster: SimCluster, calmNetwork: NetworkFaults) {
     this.cluster = cluster;
     this.calmNetwork = calmNetwork;
-    this.budget = new Budget(() => electoratesByAnyOpinion(cluster));
+    this.budget = new Budget(() => knownVoterSets(cluster));
   }
 
   log(id: NodeId | undefined, what: string): void {
@@ -99,8 +99,8 @@ export class Ground {
     const leader = cluster.leader();
     const status = leader === undefined ? undefined : cluster.replica(leader)?.raft.status();
     if (status === undefined) return undefined;
-    const isPast = cluster.ids.some((id) => (cluster.replica(id)?.role.term ?? 0) > status.term);
-    return isPast ? undefined : status;
+    const isDeposed = cluster.ids.some((id) => (cluster.replica(id)?.role.term ?? 0) > status.term);
+    return isDeposed ? undefined : status;
   }
 
   /**
@@ -121,7 +121,7 @@ export class Ground {
 }
 
 /** Returns the voter sets of every membership that some node uses or will use after a restart. */
-function electoratesByAnyOpinion(cluster: SimCluster): readonly Electorate[] {
+function knownVoterSets(cluster: SimCluster): readonly Electorate[] {
   const all: Electorate[] = [];
   for (const id of cluster.ids) {
     const membership = cluster.membershipOf(id);

@@ -81,7 +81,7 @@ export function cutLink(ground: Ground, strike: CutLink): boolean {
   const mends = [network.cut(from, to)];
   if (strike.both) mends.push(network.cut(to, from));
   ground.mendLater(strike.lastsMs, () => {
-    ground.log(from, `reaches ${to} again`);
+    ground.log(from, `link to ${to} restored`);
     runAll(mends);
   });
   return true;
@@ -123,11 +123,11 @@ export function weather(ground: Ground, strike: Weather): boolean {
   const { network } = ground.cluster;
   const { delayMsMax, lossPer10k, duplicatePer10k, reorder } = strike;
   const delayMs = { from: 1, to: delayMsMax };
-  const bad = { delayMs, lossPer10k, duplicatePer10k, reorder };
-  ground.log(undefined, "bad weather");
-  network.faults = bad;
+  const degraded = { delayMs, lossPer10k, duplicatePer10k, reorder };
+  ground.log(undefined, "network degraded");
+  network.faults = degraded;
   ground.mendLater(strike.lastsMs, () => {
-    if (network.faults === bad) network.faults = ground.calmNetwork;
+    if (network.faults === degraded) network.faults = ground.calmNetwork;
   });
   return true;
 }
@@ -136,7 +136,7 @@ export function weather(ground: Ground, strike: Weather): boolean {
 export function breakConnections(ground: Ground, strike: BreakConnections): boolean {
   const id = ground.resolve(strike.victim, strike.atMs);
   if (id === undefined || !ground.cluster.isUp(id)) return false;
-  ground.log(id, "connections break");
+  ground.log(id, "connections reset");
   ground.cluster.network.breakConnections(id);
   return true;
 }

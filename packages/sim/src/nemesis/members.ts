@@ -5,7 +5,7 @@ import type { Ground } from "./ground.ts";
 import type { MembershipStrike, Transfer } from "./strike.ts";
 
 /** How often the operator checks whether all nodes are voters again, in ms. */
-const LOOK_EVERY_MS = 150;
+const POLL_INTERVAL_MS = 150;
 
 /** Requests a leadership transfer. */
 export function transfer(ground: Ground, strike: Transfer): boolean {
@@ -13,7 +13,7 @@ export function transfer(ground: Ground, strike: Transfer): boolean {
   const raft = leadingRaft(ground);
   if (to === undefined || raft === undefined) return false;
   const result = raft.transferLeadership(to);
-  ground.log(to, `is to lead: ${result.ok ? "asked" : result.reason}`);
+  ground.log(to, `leadership transfer: ${result.ok ? "requested" : result.reason}`);
   return result.ok;
 }
 
@@ -22,7 +22,7 @@ export class Operator {
   readonly #ground: Ground;
   #restoring = false;
   /** The number of active faults that keep each node demoted or removed. */
-  readonly #out = new Map<NodeId, number>();
+  readonly #excluded = new Map<NodeId, number>();
 
   constructor(ground: Ground) {
     this.#ground = ground;
@@ -36,15 +36,15 @@ export class Operator {
     const change = this.#changeOf(strike, membership);
     if (change === undefined) return false;
     const result = raft.changeMembership(change);
-    this.#ground.log(undefined, `${describe(change)}: ${result.ok ? "begun" : result.reason}`);
+    this.#ground.log(undefined, `${describe(change)}: ${result.ok ? "started" : result.reason}`);
     if (!result.ok) return false;
     const ids = change.filter(isLoss).map((step) => step.id);
-    for (const id of ids) this.#out.set(id, (this.#out.get(id) ?? 0) + 1);
+    for (const id of ids) this.#excluded.set(id, (this.#excluded.get(id) ?? 0) + 1);
     this.#ground.mendLater(strike.lastsMs, () => {
       for (const id of ids) {
-        const left = (this.#out.get(id) ?? 0) - 1;
-        if (left > 0) this.#out.set(id, left);
-        else this.#out.delete(id);
+        const left = (this.#excluded.get(id) ?? 0) - 1;
+        if (left > 0) this.#excluded.set(id, left);
+        else this.#excluded.delete(id);
       }
       this.restore();
     });
@@ -55,7 +55,7 @@ export class Operator {
   restore(): void {
     if (this.#restoring) return;
     this.#restoring = true;
-    this.#look(0);
+    this.#poll(0);
   }
 
   #changeOf(strike: MembershipStrike, membership: Membership): MemberChange[] | undefined {
@@ -86,14 +86,14 @@ export class Operator {
     return this.#ground.budget.wouldHold([...voters], joining) ? change : undefined;
   }
 
-  #look(round: number): void {
+  #poll(round: number): void {
     const missing = this.#missing();
-    if (missing !== undefined && missing.length === 0 && this.#out.size === 0) {
+    if (missing !== undefined && missing.length === 0 && this.#excluded.size === 0) {
       this.#restoring = false;
       return;
     }
     if (missing !== undefined && missing.length > 0) this.#readmit(missing, round);
-    this.#ground.later(LOOK_EVERY_MS, () => this.#look(round + 1));
+    this.#ground.later(POLL_INTERVAL_MS, () => this.#poll(round + 1));
   }
 
   /** Restores all missing voters in one change if possible, otherwise one at a time. */
@@ -107,7 +107,7 @@ export class Operator {
       if (!this.#mayGain(raft.status().membership, change)) continue;
       const result = raft.changeMembership(change);
       if (!result.ok) continue;
-      this.#ground.log(undefined, `${describe(change)}: begun`);
+      this.#ground.log(undefined, `${describe(change)}: started`);
       return;
     }
   }
@@ -131,7 +131,7 @@ export class Operator {
     if (status.membership.outgoing.length > 0) return undefined;
     const change: MemberChange[] = [];
     for (const id of this.#ground.cluster.ids) {
-      if (this.#out.has(id)) continue;
+      if (this.#excluded.has(id)) continue;
       const member = status.membership.members.find((each) => each.id === id);
       if (member === undefined) change.push({ kind: "add", id });
       else if (member.role === "learner") change.push({ kind: "promote", id });

@@ -9,7 +9,7 @@ import type { DisksInTurn, OldDisk, Strike } from "./strike.ts";
 /** How long a node is down while its disk is replaced, in ms. */
 const DOWN_MS = 50;
 /** How often a rolling replacement checks whether it can proceed to the next node, in ms. */
-const LOOK_EVERY_MS = 20;
+const POLL_INTERVAL_MS = 20;
 
 /** Takes disk images and later restores them. */
 export class OldDisks {
@@ -60,16 +60,16 @@ export class OldDisks {
     if (budget.failed > 0 || this.#patients.count > 0) return false;
     const untilMs = cluster.world.nowMs + strike.lastsMs;
     const waiting = [...cluster.ids];
-    const look = (): void => {
+    const poll = (): void => {
       if (this.#ground.isOver || cluster.world.nowMs > untilMs) return;
       if (cluster.ids.every((id) => this.#ground.isReady(id))) {
         const id = waiting[0];
         if (id === undefined) return;
         if (this.#replace(strike, id, DOWN_MS)) waiting.shift();
       }
-      this.#ground.later(LOOK_EVERY_MS, look);
+      this.#ground.later(POLL_INTERVAL_MS, poll);
     };
-    look();
+    poll();
     return true;
   }
 
@@ -79,7 +79,7 @@ export class OldDisks {
     if (!budget.allows([id])) return false;
     const isEmpty = strike.kind === "disks-in-turn" && strike.disk === "empty";
     const old = this.#images.get(strike)?.get(id);
-    if (!isEmpty && (old === undefined || !this.#isMissed(id, old))) return false;
+    if (!isEmpty && (old === undefined || !this.#isDetectablyStale(id, old))) return false;
     if (!this.#patients.examine(id)) return false;
     cluster.crash(id, "power");
     if (isEmpty || old === undefined) {
@@ -87,7 +87,7 @@ export class OldDisks {
       this.#patients.admitWiped(id, downMs);
       return true;
     }
-    cluster.log(id, `its disk of ${strike.agoMs} ms before the strike is put back`);
+    cluster.log(id, `disk restored to its state ${strike.agoMs} ms before the fault`);
     cluster.disk(id).restore(old.image);
     this.#patients.admit(id, { lurksMs: 0, certain: true, fragile: false }, downMs);
     return true;
@@ -98,17 +98,17 @@ export class OldDisks {
    * that every quorum contains such a witness. The same must hold for the voters in the image, which the restored node
    * will contact. Until then, the image is indistinguishable from the current disk.
    */
-  #isMissed(id: NodeId, old: Image): boolean {
+  #isDetectablyStale(id: NodeId, old: Image): boolean {
     const leader = this.#ground.leaderStatus();
     if (leader === undefined || leader.id === id) return false;
     return [votersOf(leader.membership), old.voters].every((voters) => {
-      const knowing = voters.filter((each) => each !== id && this.#knows(each, id, old));
-      return knowing.length > voters.length / 2;
+      const witnesses = voters.filter((each) => each !== id && this.#isWitness(each, id, old));
+      return witnesses.length > voters.length / 2;
     });
   }
 
   /** Whether `node` has applied a record showing that `id` acknowledged more than the image contains. */
-  #knows(node: NodeId, id: NodeId, old: Image): boolean {
+  #isWitness(node: NodeId, id: NodeId, old: Image): boolean {
     const records = this.#ground.cluster.replica(node)?.raft.recordedMatches() ?? [];
     const record = records.find((each) => each.node === id);
     if (record === undefined) return false;

@@ -10,7 +10,7 @@ import type { Crash, Pause, PowerCut, RollingRestart, Stall } from "./strike.ts"
 /** The time that a node gets for a graceful shutdown, in ms. */
 const GRACE_MS = 300;
 /** The wait between two nodes of a rolling restart, in ms. */
-const TURN_MS = 300;
+const RESTART_GAP_MS = 300;
 
 /** Crashes a node immediately or before one of its next I/O requests, and restarts it later. */
 export function crash(ground: Ground, strike: Crash): boolean {
@@ -61,8 +61,8 @@ export function powerCut(ground: Ground, strike: PowerCut): boolean {
   cluster.ids.forEach((id, ordinal) => {
     cluster.crash(id, "power");
     // Stagger the restarts, in an order that differs between power cuts.
-    const turn = ((ordinal * 3 + strike.atMs) % cluster.ids.length) + 1;
-    const lastsMs = Math.ceil((strike.lastsMs * turn) / cluster.ids.length);
+    const rank = ((ordinal * 3 + strike.atMs) % cluster.ids.length) + 1;
+    const lastsMs = Math.ceil((strike.lastsMs * rank) / cluster.ids.length);
     ground.fail(id, lastsMs, () => ground.restart(id));
   });
   return true;
@@ -71,11 +71,11 @@ export function powerCut(ground: Ground, strike: PowerCut): boolean {
 /** Restarts each node in sequence, skipping nodes that are faulty or may not fail at that time. */
 export function rollingRestart(ground: Ground, strike: RollingRestart): boolean {
   if (ground.budget.failed > 0) return false;
-  const turn = (at: number): void => {
+  const restartNode = (at: number): void => {
     const id = ground.cluster.ids[at];
     if (id === undefined) return;
     if (ground.victim({ victim: id, atMs: strike.atMs }) === undefined) {
-      turn(at + 1);
+      restartNode(at + 1);
       return;
     }
     const downMs = strike.grace ? GRACE_MS + strike.lastsMs : strike.lastsMs;
@@ -89,18 +89,18 @@ export function rollingRestart(ground: Ground, strike: RollingRestart): boolean 
       }
       ground.restart(id);
     });
-    ground.later(downMs + TURN_MS, () => {
-      if (!ground.isOver) turn(at + 1);
+    ground.later(downMs + RESTART_GAP_MS, () => {
+      if (!ground.isOver) restartNode(at + 1);
     });
   };
-  turn(0);
+  restartNode(0);
   return true;
 }
 
 /** Shuts the process down gracefully: it transfers leadership, flushes accepted writes and exits. */
 function stop(ground: Ground, id: NodeId): void {
   const process = ground.cluster.process(id);
-  ground.log(id, "asked to stop");
+  ground.log(id, "graceful shutdown requested");
   process?.engine.beginStop();
   ground.later(GRACE_MS / 2, () => {
     if (ground.cluster.process(id) !== process || process === undefined) return;

@@ -18,7 +18,7 @@ export interface Injury {
   readonly fragile: boolean;
 }
 
-type Stage = "lurking" | "checking" | "wiped";
+type Phase = "latent" | "checking" | "wiped";
 
 interface Patient {
   readonly id: NodeId;
@@ -26,7 +26,7 @@ interface Patient {
   readonly release: () => void;
   /** The node's incarnation when it lost data. */
   readonly incarnation: number;
-  stage: Stage;
+  phase: Phase;
   sinceMs: number;
   /** The node rejected its data directory, so only a wipe helps. */
   refused: boolean;
@@ -34,13 +34,13 @@ interface Patient {
   suspected: boolean;
 }
 
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** A process that exited by itself is restarted after this many ms. */
 const RESTART_MS = 200;
 /** If a restart detects the corruption at all, it does so within this many ms. */
 const CHECK_MS = 1_500;
 /** How long a node with lost state may remain undetected while there is a leader. */
-const RECOGNISED_WITHIN_MS = 20_000;
+const DETECTED_WITHIN_MS = 20_000;
 
 /** Supervises nodes from a loss of data until their readmission. */
 export class Patients {
@@ -64,17 +64,17 @@ export class Patients {
       injury,
       release: budget.hold(id),
       incarnation: this.#incarnations.get(id) ?? 0,
-      stage: injury.lurksMs > 0 ? "lurking" : "checking",
+      phase: injury.lurksMs > 0 ? "latent" : "checking",
       sinceMs: cluster.world.nowMs,
       refused: false,
       suspected: false,
     };
     this.#patients.set(id, patient);
-    if (patient.stage === "lurking") this.#lookAgain(patient);
+    if (patient.phase === "latent") this.#schedulePoll(patient);
     else {
       this.#ground.mendLater(downMs, () => {
         this.#restart(patient);
-        this.#lookAgain(patient);
+        this.#schedulePoll(patient);
       });
     }
   }
@@ -93,7 +93,7 @@ export class Patients {
   /** Starts tracking a node whose disk was wiped. */
   admitWiped(id: NodeId, downMs: number): void {
     this.admit(id, { lurksMs: 0, certain: true, fragile: false }, downMs);
-    must(this.#patients.get(id), "the patient").stage = "wiped";
+    must(this.#patients.get(id), "the tracked node").phase = "wiped";
   }
 
   /** Returns whether an injected disk fault explains the node's exit, and if so arranges its restart. */
@@ -114,47 +114,47 @@ export class Patients {
 
   readonly #incarnations = new Map<NodeId, number>();
 
-  #lookAgain(patient: Patient): void {
-    this.#ground.later(LOOK_EVERY_MS, () => {
-      if (!this.#look(patient)) this.#lookAgain(patient);
+  #schedulePoll(patient: Patient): void {
+    this.#ground.later(POLL_INTERVAL_MS, () => {
+      if (!this.#poll(patient)) this.#schedulePoll(patient);
     });
   }
 
   /** Advances the recovery. Returns true once the node is readmitted. */
-  #look(patient: Patient): boolean {
+  #poll(patient: Patient): boolean {
     const { cluster } = this.#ground;
     const { id, injury } = patient;
     const forMs = cluster.world.nowMs - patient.sinceMs;
     if (!cluster.isUp(id)) {
-      if (forMs >= RESTART_MS) this.#treatDead(patient);
+      if (forMs >= RESTART_MS) this.#handleExit(patient);
       return false;
     }
     const isInProbation = cluster.replica(id)?.raft.status().probation === true;
-    if (isInProbation && patient.stage !== "lurking") patient.suspected = true;
-    if (this.#isWell(patient)) {
-      this.#ground.log(id, "taken in again");
+    if (isInProbation && patient.phase !== "latent") patient.suspected = true;
+    if (this.#isRecovered(patient)) {
+      this.#ground.log(id, "readmitted");
       this.#patients.delete(id);
       patient.release();
       return true;
     }
-    if (patient.stage === "lurking" && forMs >= injury.lurksMs) {
+    if (patient.phase === "latent" && forMs >= injury.lurksMs) {
       cluster.crash(id, "process");
       this.#enter(patient, "checking");
-    } else if (patient.stage === "checking" && !this.#isRecognised(patient)) {
-      this.#treatUnsuspected(patient, forMs);
+    } else if (patient.phase === "checking" && !this.#isDetected(patient)) {
+      this.#handleUndetected(patient, forMs);
     }
     return false;
   }
 
-  #treatDead(patient: Patient): void {
-    const early = patient.stage === "lurking" && patient.injury.fragile;
+  #handleExit(patient: Patient): void {
+    const early = patient.phase === "latent" && patient.injury.fragile;
     if (patient.refused || early) this.#wipe(patient);
-    else if (patient.stage === "lurking") this.#enter(patient, "checking");
+    else if (patient.phase === "latent") this.#enter(patient, "checking");
     this.#restart(patient);
   }
 
   /** Handles a node that is running and has not detected its loss. */
-  #treatUnsuspected(patient: Patient, forMs: number): void {
+  #handleUndetected(patient: Patient, forMs: number): void {
     const { id, injury } = patient;
     if (!injury.certain) {
       if (forMs < CHECK_MS) return;
@@ -163,11 +163,11 @@ export class Patients {
       this.#restart(patient);
       return;
     }
-    if (forMs < RECOGNISED_WITHIN_MS) return;
+    if (forMs < DETECTED_WITHIN_MS) return;
     this.violations.push({
       checker: "nemesis",
-      promise: "a node that forgot is recognised",
-      what: `node ${id} goes on ${forMs} ms after its disk was put back`,
+      promise: "a node with lost state is detected",
+      what: `node ${id} is still undetected ${forMs} ms after its old disk was restored`,
     });
     this.#ground.cluster.crash(id, "process");
     this.#wipe(patient);
@@ -175,14 +175,14 @@ export class Patients {
   }
 
   #wipe(patient: Patient): void {
-    this.#ground.log(patient.id, "the operator empties its directory");
+    this.#ground.log(patient.id, "the operator wipes the data directory");
     this.#ground.cluster.wipe(patient.id);
     patient.refused = false;
     this.#enter(patient, "wiped");
   }
 
-  #enter(patient: Patient, stage: Stage): void {
-    patient.stage = stage;
+  #enter(patient: Patient, phase: Phase): void {
+    patient.phase = phase;
     patient.sinceMs = this.#ground.cluster.world.nowMs;
   }
 
@@ -192,12 +192,12 @@ export class Patients {
   }
 
   /** Whether the node was readmitted with a different incarnation than the one that lost data. */
-  #isWell(patient: Patient): boolean {
+  #isRecovered(patient: Patient): boolean {
     const status = this.#ground.cluster.replica(patient.id)?.raft.status();
-    if (status === undefined || patient.stage === "lurking") return false;
+    if (status === undefined || patient.phase === "latent") return false;
     if (!this.#ground.isTakenIn(patient.id)) return false;
     // A node that was removed and added in the meantime has a new incarnation but still has the corruption.
-    if (!this.#isRecognised(patient)) return false;
+    if (!this.#isDetected(patient)) return false;
     return status.incarnation !== patient.incarnation || !this.#isMember(patient.id);
   }
 
@@ -210,9 +210,9 @@ export class Patients {
    * Whether the node is still starting, is in probation, or has been readmitted by at least some nodes. A new
    * incarnation proves detection of a stale disk, but corruption must have been reported by the node itself.
    */
-  #isRecognised({ id, incarnation, injury, stage, suspected }: Patient): boolean {
+  #isDetected({ id, incarnation, injury, phase, suspected }: Patient): boolean {
     const status = this.#ground.cluster.replica(id)?.raft.status();
-    if (status === undefined || status.probation || suspected || stage === "wiped") return true;
+    if (status === undefined || status.probation || suspected || phase === "wiped") return true;
     return injury.certain && (status.incarnation !== incarnation || !this.#isMember(id));
   }
 }

@@ -21,7 +21,7 @@ export function describeFailure(failure: Failure, commit: string): string[] {
   const { name, replay, violations } = failure;
   const lines = [`FAILED ${name}, commit ${commit}`];
   for (const { checker, promise, what } of violations.slice(0, VIOLATIONS_SHOWN)) {
-    lines.push(`  broken: ${promise}`, `    found by ${checker}: ${what.slice(0, WHAT_MAX)}`);
+    lines.push(`  violated: ${promise}`, `    found by ${checker}: ${what.slice(0, WHAT_MAX)}`);
   }
   const more = violations.length - VIOLATIONS_SHOWN;
   if (more > 0) lines.push(`  and ${more} more`);
@@ -40,7 +40,7 @@ function describeSize({ strikes, nodes, faultyMs, workload }: Plan): string {
   const { senders, workers, readers, administrators, movers, queues } = workload;
   const clients = senders + workers + readers + administrators + movers;
   return (
-    `${strikes.length} strikes, ${nodes} nodes, ${faultyMs / 1_000} s, ` +
-    `${clients} clients, ${queues.length} queues`
+    `${strikes.length} faults, ${nodes} nodes, ${faultyMs / 1_000} s, ${clients} clients, ` +
+    `${queues.length} queues`
   );
 }

@@ -54,9 +54,9 @@ export function describeTally(tally: Tally, elapsedMs: number, processorMs: numb
     `${count(tally.plans)} plans in ${span(elapsedMs)}, ${virtualHours.toFixed(2)} virtual hours, ` +
       `${count(tally.faults)} faults, ${count(tally.acknowledged)} acknowledged sends, ` +
       `${count(tally.tombstones)} tombstones`,
-    `${count(tally.steps)} simulated events, ${count((tally.steps * 1_000) / elapsedMs)} a second, ` +
-      `${count((steps * 1_000) / processorMs)} for each second of processor time`,
-    `${count(processorMs / Math.max(1, tally.runs))} ms of processor time a run`,
+    `${count(tally.steps)} simulated events, ${count((tally.steps * 1_000) / elapsedMs)} per ` +
+      `second, ${count((steps * 1_000) / processorMs)} per second of CPU time`,
+    `${count(processorMs / Math.max(1, tally.runs))} ms of CPU time per run`,
   ];
 }
 

@@ -15,10 +15,10 @@ const NOISE: readonly RegExp[] = [
   /^skipped /,
   /^pre-candidate of /,
   /^follower of term \d+, leader 0$/,
-  /^is to lead: asked$/,
+  /^leadership transfer: requested$/,
 ];
 
-interface Scene {
+interface SummaryEvent {
   readonly atMs: number;
   readonly nodes: string[];
   readonly what: string;
@@ -26,53 +26,57 @@ interface Scene {
 
 /** Returns the last `linesMax` lines of the summary. */
 export function tellStory(trace: readonly string[], linesMax: number): string[] {
-  const scenes: Scene[] = [];
+  const events: SummaryEvent[] = [];
   for (const line of trace) {
     const [, at, node, text] = LINE.exec(line) ?? [];
     if (at === undefined || node === undefined || text === undefined) continue;
-    const isBroken = text.startsWith(BROKEN);
-    if (!isBroken && NOISE.some((each) => each.test(text))) continue;
-    add(scenes, { atMs: Number(at), nodes: [node], what: isBroken ? text : inWords(text) });
-    if (isBroken) break;
+    const isViolation = text.startsWith(BROKEN);
+    if (!isViolation && NOISE.some((each) => each.test(text))) continue;
+    add(events, { atMs: Number(at), nodes: [node], what: isViolation ? text : inWords(text) });
+    if (isViolation) break;
   }
-  const left = scenes.slice(-linesMax).map(render);
-  const untold = scenes.length - left.length;
-  return untold > 0 ? [`(${untold} things before)`, ...left] : left;
+  const left = events.slice(-linesMax).map(render);
+  const omitted = events.length - left.length;
+  return omitted > 0 ? [`(${omitted} earlier events omitted)`, ...left] : left;
 }
 
-function add(scenes: Scene[], scene: Scene): void {
-  const [node = "-"] = scene.nodes;
-  for (let at = scenes.length - 1; at >= 0; at--) {
-    const known = scenes[at];
-    if (known === undefined || scene.atMs - known.atMs > TOGETHER_MS) break;
-    if (known.what === scene.what && !known.nodes.includes(node)) {
+function add(events: SummaryEvent[], event: SummaryEvent): void {
+  const [node = "-"] = event.nodes;
+  for (let at = events.length - 1; at >= 0; at--) {
+    const known = events[at];
+    if (known === undefined || event.atMs - known.atMs > TOGETHER_MS) break;
+    if (known.what === event.what && !known.nodes.includes(node)) {
       known.nodes.push(node);
       return;
     }
     // Never reorder the events of one node.
     if (known.nodes.includes(node)) break;
   }
-  scenes.push(scene);
+  events.push(event);
 }
 
 /** Rewrites role changes and log events in a more readable form. */
 function inWords(text: string): string {
   const [, role, term, leader] = /^(\S+) of term (\d+), leader (\d+)$/.exec(text) ?? [];
   if (role === "leader") return `leads term ${term}`;
-  if (role === "candidate") return `asks for votes in term ${term}`;
+  if (role === "candidate") return `campaigns in term ${term}`;
   if (role === "follower") return `follows node ${leader} in term ${term}`;
   const [, event, fields] = /^([a-z-]+\.[a-z-]+) (\{.*\})$/s.exec(text) ?? [];
   if (event === undefined || fields === undefined) return text;
-  const told = fields.slice(1, -1).replaceAll('"', "").replaceAll(",", ", ").replaceAll(":", " ");
-  return `says ${event}${told === "" ? "" : `: ${told}`}`;
+  const details = fields
+    .slice(1, -1)
+    .replaceAll('"', "")
+    .replaceAll(",", ", ")
+    .replaceAll(":", " ");
+  return `logs ${event}${details === "" ? "" : `: ${details}`}`;
 }
 
-function render({ atMs, nodes, what }: Scene): string {
+function render({ atMs, nodes, what }: SummaryEvent): string {
   const [first = "-"] = nodes;
   const many = [...nodes].sort().join(", ");
-  const who = first === "-" ? "" : `${nodes.length > 1 ? "nodes" : "node"} ${many}: `;
+  const subject = first === "-" ? "" : `${nodes.length > 1 ? "nodes" : "node"} ${many}: `;
   const mark = what.startsWith(BROKEN) ? "!!" : "  ";
-  const text = `${who}${what}`;
+  const text = `${subject}${what}`;
   const short = text.length <= WIDTH_MAX || mark === "!!" ? text : `${text.slice(0, WIDTH_MAX)} …`;
   return `${mark} ${(atMs / 1_000).toFixed(3).padStart(8)} s  ${short}`;
 }

@@ -5,9 +5,9 @@
 import type { Strike } from "../nemesis/strike.ts";
 
 /** The prefix of a violation in a trace. */
-export const BROKEN: string = "broken: ";
+export const BROKEN: string = "violated: ";
 /** The prefix of a fault in a trace. */
-export const STRIKE: string = "strike ";
+export const STRIKE: string = "fault ";
 
 const LINE = /^(\d+(?:\.\d+)?) (\S+) (.*)$/s;
 const WIDTH_MAX = 200;
@@ -21,8 +21,8 @@ function renderLine(line: string): string {
   const [, ms, node, what] = LINE.exec(line) ?? [];
   if (ms === undefined || node === undefined || what === undefined) return `   ${line}`;
   const seconds = (Number(ms) / 1_000).toFixed(3).padStart(9);
-  const who = node === "-" ? "      " : `node ${node}`;
-  return `${markOf(what)} ${seconds} s  ${who}  ${shortened(what)}`;
+  const subject = node === "-" ? "      " : `node ${node}`;
+  return `${markOf(what)} ${seconds} s  ${subject}  ${shortened(what)}`;
 }
 
 function markOf(what: string): string {

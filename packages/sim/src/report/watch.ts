@@ -5,18 +5,18 @@ import { BROKEN } from "./timeline.ts";
 /** An observer that polls the other checkers after each step. */
 export class Watch implements Checker {
   readonly name: string = "watch";
-  readonly promise: string = "a finding is seen at its time";
+  readonly promise: string = "a violation is traced when it occurs";
   readonly violations: readonly Violation[] = [];
   readonly #checkers: readonly Checker[];
   /** Each checker's append-only list of violations, cached to make the poll at every step cheap. */
   readonly #lists: readonly (readonly Violation[])[];
-  readonly #tell: (node: NodeView["id"], what: string) => void;
+  readonly #log: (node: NodeView["id"], what: string) => void;
   #seen = 0;
 
-  constructor(checkers: readonly Checker[], tell: (node: NodeView["id"], what: string) => void) {
+  constructor(checkers: readonly Checker[], log: (node: NodeView["id"], what: string) => void) {
     this.#checkers = checkers;
     this.#lists = checkers.map((checker) => checker.violations);
-    this.#tell = tell;
+    this.#log = log;
   }
 
   stepped(node: NodeView): void {
@@ -27,7 +27,7 @@ export class Watch implements Checker {
     for (const { name, violations } of this.#checkers) {
       const last = violations.at(-1);
       if (last !== undefined)
-        this.#tell(node.id, `${BROKEN}${last.promise} (${name}): ${last.what}`);
+        this.#log(node.id, `${BROKEN}${last.promise} (${name}): ${last.what}`);
     }
   }
 }

@@ -6,7 +6,7 @@ import { minimise } from "./ddmin.ts";
 import { failsLike, shrink } from "./shrink.ts";
 
 /** Builds a `firstFailing` function from the predicate `fails`. */
-function judge<T>(fails: (candidate: T) => boolean): {
+function failingWhen<T>(fails: (candidate: T) => boolean): {
   firstFailing(candidates: readonly T[]): Promise<number | undefined>;
 } {
   return {
@@ -17,73 +17,76 @@ function judge<T>(fails: (candidate: T) => boolean): {
   };
 }
 
-describe("the fewest items with which a failure comes", () => {
+describe("minimise", () => {
   const items = Array.from({ length: 40 }, (_, i) => i);
   const cases: readonly { readonly name: string; readonly needed: readonly number[] }[] = [
-    { name: "none is needed", needed: [] },
+    { name: "no item", needed: [] },
     { name: "one", needed: [17] },
-    { name: "two far apart", needed: [0, 39] },
+    { name: "two distant items", needed: [0, 39] },
     { name: "three", needed: [3, 20, 21] },
     { name: "all", needed: items },
   ];
-  test.each(cases)("$name", async ({ needed }) => {
-    const { firstFailing } = judge<readonly number[]>((kept) =>
-      needed.every((item) => kept.includes(item)),
-    );
-    expect(await minimise(items, firstFailing)).toEqual(needed);
-  });
+  test.each(cases)(
+    "minimise keeps exactly the items that the failure needs: $name",
+    async ({ needed }) => {
+      const { firstFailing } = failingWhen<readonly number[]>((kept) =>
+        needed.every((item) => kept.includes(item)),
+      );
+      expect(await minimise(items, firstFailing)).toEqual(needed);
+    },
+  );
 
-  test("of an empty list there is nothing to leave out", async () => {
+  test("minimise returns an empty list unchanged", async () => {
     expect(await minimise([], async () => undefined)).toEqual([]);
   });
 });
 
-describe("a plan that fails becomes simpler and still fails", () => {
+describe("shrink", () => {
   const plan = busyPlan();
 
-  test("what the failure does not need goes", async () => {
-    const { firstFailing } = judge<Plan>(({ strikes }) =>
+  test("shrinking removes the faults, nodes and clients that the failure does not need", async () => {
+    const { firstFailing } = failingWhen<Plan>(({ strikes }) =>
       strikes.some((strike) => strike.kind === "power-cut"),
     );
-    const least = await shrink(plan, firstFailing);
-    expect(least.strikes.map((strike) => strike.kind)).toEqual(["power-cut"]);
-    expect(least.nodes).toBe(3);
-    expect(least.clocks).toHaveLength(3);
-    expect(least.workload.queues).toHaveLength(1);
-    expect(least.workload.senders).toBe(1);
-    expect(Object.values(least.workload.rates).every((rate) => rate === 0)).toBe(true);
+    const shrunk = await shrink(plan, firstFailing);
+    expect(shrunk.strikes.map((strike) => strike.kind)).toEqual(["power-cut"]);
+    expect(shrunk.nodes).toBe(3);
+    expect(shrunk.clocks).toHaveLength(3);
+    expect(shrunk.workload.queues).toHaveLength(1);
+    expect(shrunk.workload.senders).toBe(1);
+    expect(Object.values(shrunk.workload.rates).every((rate) => rate === 0)).toBe(true);
   });
 
-  test("what it needs stays", async () => {
-    const { firstFailing } = judge<Plan>(
+  test("shrinking keeps the faults, nodes and behaviours that the failure needs", async () => {
+    const { firstFailing } = failingWhen<Plan>(
       ({ nodes, workload, strikes }) =>
         nodes >= 5 && workload.rates.release > 0 && strikes.length >= 2,
     );
-    const least = await shrink(plan, firstFailing);
-    expect(least.nodes).toBe(5);
-    expect(least.strikes).toHaveLength(2);
-    expect(Object.values(least.workload.rates).filter((rate) => rate > 0)).toHaveLength(1);
+    const shrunk = await shrink(plan, firstFailing);
+    expect(shrunk.nodes).toBe(5);
+    expect(shrunk.strikes).toHaveLength(2);
+    expect(Object.values(shrunk.workload.rates).filter((rate) => rate > 0)).toHaveLength(1);
   });
 
-  test("without time the plan stays as it is", async () => {
+  test("shrinking returns the plan unchanged when the time is up", async () => {
     expect(await shrink(plan, async () => undefined)).toBe(plan);
   });
 
-  test("strikes hit nodes that are there", async () => {
-    const { firstFailing } = judge<Plan>(({ strikes }) =>
+  test("shrinking the cluster redirects faults to the remaining nodes", async () => {
+    const { firstFailing } = failingWhen<Plan>(({ strikes }) =>
       strikes.some((strike) => strike.kind === "wipe"),
     );
-    const least = await shrink(plan, firstFailing);
-    expect(least.nodes).toBe(3);
-    expect(least.strikes).toMatchObject([{ kind: "wipe", victim: 3 }]);
+    const shrunk = await shrink(plan, firstFailing);
+    expect(shrunk.nodes).toBe(3);
+    expect(shrunk.strikes).toMatchObject([{ kind: "wipe", victim: 3 }]);
   });
 });
 
-test("a failure is the same when the same checker finds the same promise broken", () => {
+test("failures are alike when the same checker reports the same property", () => {
   const violation = (checker: string, promise: string): Violation => ({
     checker,
     promise,
-    what: "it was",
+    what: "details",
   });
   const failure = violation("leases", "one lease at a time");
   expect(failsLike(failure, [])).toBe(false);

@@ -13,12 +13,12 @@ export const SIMPLIFICATIONS: readonly Simplification[] = [
   shorterTimes,
   fewerNodes,
   fewerQueues,
-  plainerFifo,
-  plainerFair,
+  simplerFifo,
+  simplerFair,
   fewerClients,
-  calmerRates,
+  lowerRates,
   smallerRequests,
-  calmSurroundings,
+  idealEnvironment,
   shorterStrikes,
 ];
 
@@ -26,7 +26,7 @@ const NODES_MIN = 3;
 const FAULTY_MS_MIN = 200;
 const QUICK_DISK = { from: 0, to: 0 } as const;
 const KIB = 1024;
-const ROOMY = {
+const LARGE_SIZES = {
   walSegmentBytes: 1024 * KIB,
   checkpointEveryBytes: 1024 * KIB,
   retainedBytesMax: 1024 * KIB,
@@ -108,7 +108,7 @@ function withoutFirst(plan: Plan, count: number): Plan {
 }
 
 /** Reduces FIFO queues to one group, no duplicates or no receive attempts. */
-function plainerFifo(plan: Plan): Plan[] {
+function simplerFifo(plan: Plan): Plan[] {
   const each = (change: Partial<FifoPlan>): Partial<WorkloadPlan> => ({
     queues: plan.workload.queues.map((queue) =>
       queue.fifo === undefined ? queue : { ...queue, fifo: { ...queue.fifo, ...change } },
@@ -118,7 +118,7 @@ function plainerFifo(plan: Plan): Plan[] {
 }
 
 /** Reduces fair queues to one group, no loud group, no ungrouped messages or default settings. */
-function plainerFair(plan: Plan): Plan[] {
+function simplerFair(plan: Plan): Plan[] {
   const each = (change: (fair: FairPlan) => FairPlan): Partial<WorkloadPlan> => ({
     queues: plan.workload.queues.map((queue) =>
       queue.fair === undefined ? queue : { ...queue, fair: change(queue.fair) },
@@ -150,7 +150,7 @@ function fewerClients(plan: Plan): Plan[] {
   ]);
 }
 
-function calmerRates(plan: Plan): Plan[] {
+function lowerRates(plan: Plan): Plan[] {
   const { rates } = plan.workload;
   const kinds = Object.entries(rates).filter(([, rate]) => rate > 0);
   const single = kinds.map(([kind]) => ({ rates: { ...rates, [kind]: 0 } }));
@@ -173,19 +173,19 @@ function smallerRequests(plan: Plan): Plan[] {
   ]);
 }
 
-function calmSurroundings(plan: Plan): Plan[] {
+function idealEnvironment(plan: Plan): Plan[] {
   const quick = {
     readLatencyMs: QUICK_DISK,
     writeLatencyMs: QUICK_DISK,
     syncLatencyMs: { from: 1, to: 1 },
   };
-  const calm = { ...CALM_NETWORK, delayMs: { from: 1, to: 1 } };
+  const network = { ...CALM_NETWORK, delayMs: { from: 1, to: 1 } };
   const clocks = plan.clocks.map(() => TRUE_CLOCK);
   const parts: readonly Partial<Plan>[] = [
-    { network: calm },
+    { network },
     { clocks },
     { disk: { ...plan.disk, ...quick } },
-    { sizes: { ...plan.sizes, ...ROOMY } },
+    { sizes: { ...plan.sizes, ...LARGE_SIZES } },
     { lastingMinority: [] },
   ];
   return parts.map((part) => ({ ...plan, ...part })).filter((other) => !isEqual(other, plan));

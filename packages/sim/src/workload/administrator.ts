@@ -29,7 +29,7 @@ export class Administrator {
   readonly #stage: Stage;
   readonly #client: Client;
   #marks = 0;
-  #made = 0;
+  #created = 0;
 
   constructor(stage: Stage, client: Client) {
     this.#stage = stage;
@@ -50,9 +50,9 @@ export class Administrator {
       const intervalMs = isConditional ? random.pick(PURGE_INTERVALS_MS) : undefined;
       stage.ask(this.#client, purgeRequest(queue, this.#client.ids.next(), intervalMs), done);
     } else if (isConditional) {
-      this.#takeOver(queue, done);
-    } else if (random.chance(1, this.#makesOtherKinds ? 3 : 10)) {
-      this.#comeOrGo(done);
+      this.#replaceOwner(queue, done);
+    } else if (random.chance(1, this.#createsOtherKinds ? 3 : 10)) {
+      this.#createOrDelete(done);
     } else {
       const set = setRequest(queue, this.#changes(queue), this.#client.ids.next());
       stage.ask(this.#client, set, () =>
@@ -62,7 +62,7 @@ export class Administrator {
   }
 
   /** Sets the queue's "owner" attribute by compare-and-set. Sometimes it deliberately expects no owner. */
-  #takeOver(queue: KnownQueue, done: () => void): void {
+  #replaceOwner(queue: KnownQueue, done: () => void): void {
     const { owners } = this.#stage;
     this.#marks += 1;
     const from = this.#client.random.chance(1, 5) ? undefined : owners.get(queue.name);
@@ -96,18 +96,18 @@ export class Administrator {
     return { ...changes, visibilityTimeoutMs: random.pick(TIMEOUTS_MS) };
   }
 
-  #comeOrGo(done: () => void): void {
+  #createOrDelete(done: () => void): void {
     const stage = this.#stage;
-    const most = this.#makesOtherKinds ? 1 : PASSING_QUEUES_MAX;
+    const most = this.#createsOtherKinds ? 1 : PASSING_QUEUES_MAX;
     if (stage.passing.length >= most) this.#remove(done);
-    else this.#make(done);
+    else this.#create(done);
   }
 
-  get #makesOtherKinds(): boolean {
+  get #createsOtherKinds(): boolean {
     return (this.#stage.plan.rare?.otherKinds ?? 0) > 0;
   }
 
-  #make(done: () => void): void {
+  #create(done: () => void): void {
     const stage = this.#stage;
     const catalogued = this.#takeName();
     const { name } = catalogued;
@@ -123,11 +123,11 @@ export class Administrator {
   /** Returns a new name, or the name of a queue that has certainly been deleted. */
   #takeName(): CataloguedName {
     const { freed } = this.#stage;
-    const mayTake = this.#makesOtherKinds && freed.length > 0 && this.#client.random.chance(2, 3);
+    const mayTake = this.#createsOtherKinds && freed.length > 0 && this.#client.random.chance(2, 3);
     const taken = mayTake ? freed.shift() : undefined;
     if (taken !== undefined) return { ...taken, lives: taken.lives + 1 };
-    this.#made += 1;
-    return { name: `passing-${this.#client.number}-${this.#made}`, lives: 1 };
+    this.#created += 1;
+    return { name: `passing-${this.#client.number}-${this.#created}`, lives: 1 };
   }
 
   /** Draws the queue type, which is usually a standard queue without message groups. */

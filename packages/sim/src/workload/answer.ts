@@ -15,7 +15,7 @@ import type {
 /** The character with which bodies are padded. */
 export const PADDING = ".";
 /** The placeholder body of a record that is corrupt. */
-export const DAMAGED_BODY = "(damaged)";
+export const DAMAGED_BODY = "(corrupt)";
 
 const SETTLED_NAMES: readonly Settled[] = ["ok", "gone", "stale", "not-in-flight", "too-long"];
 /** Greater than any sequence number of a simulated queue. */

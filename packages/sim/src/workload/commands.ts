@@ -102,8 +102,8 @@ export function sendRequest(
   const request = commandOf((writer) => {
     encodeMessages(writer, { requestId: id.id, queueId: queue.id, messages: records }, crc32);
   });
-  const asked = messages.map(({ bytes: _, ...message }) => message);
-  const operation: Operation = { kind: "send", queue: queue.name, messages: asked };
+  const recorded = messages.map(({ bytes: _, ...message }) => message);
+  const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
   return { operation, request, requestKey: id.key };
 }
 
@@ -145,12 +145,12 @@ export function sendFifoRequest(
     encodeSendFifo(writer, { requestId: id.id, queueId: queue.id, messages: records }, crc32);
   });
   const inGroup = queue.fifo?.deduplicationScope === "messageGroup";
-  const asked = messages.map(({ body, group, deduplicationId }) => ({
+  const recorded = messages.map(({ body, group, deduplicationId }) => ({
     body,
     group,
     deduplicationId: inGroup ? `${group} ${deduplicationId}` : deduplicationId,
   }));
-  const operation: Operation = { kind: "send", queue: queue.name, messages: asked };
+  const operation: Operation = { kind: "send", queue: queue.name, messages: recorded };
   return { operation, request, requestKey: id.key };
 }
 
@@ -249,14 +249,14 @@ export function setRequest(
   changes: QueueAttributeChanges,
   id: NamedRequestId,
 ): Request {
-  const about = { requestId: id.id, queueId: queue.id, extra: new Map(), tags: new Map() };
+  const fields = { requestId: id.id, queueId: queue.id, extra: new Map(), tags: new Map() };
   const numbers: Record<string, number> = {};
   for (const [name, value] of Object.entries(changes)) {
     if (typeof value === "number") numbers[name] = value;
   }
   return {
     operation: { kind: "set", queue: queue.name, attributes: numbers },
-    request: commandOf((writer) => encodeSetQueue(writer, { ...about, attributes: changes })),
+    request: commandOf((writer) => encodeSetQueue(writer, { ...fields, attributes: changes })),
     requestKey: id.key,
   };
 }
@@ -307,7 +307,7 @@ export function startMoveRequest(
   id: NamedRequestId,
 ): Request {
   const { taskId, destination, perSecond } = options;
-  const about = { requestId: id.id, queueId: queue.id, taskId, perSecond };
+  const fields = { requestId: id.id, queueId: queue.id, taskId, perSecond };
   return {
     operation: {
       kind: "start-move",
@@ -316,7 +316,7 @@ export function startMoveRequest(
       ...(perSecond === undefined ? {} : { perSecond }),
     },
     request: commandOf((writer) => {
-      encodeStartMove(writer, { ...about, destination: destination?.id });
+      encodeStartMove(writer, { ...fields, destination: destination?.id });
     }),
     requestKey: id.key,
   };
@@ -380,11 +380,11 @@ export interface NewQueue {
 
 /** Builds the first of three idempotent steps that create a queue: reserving its name. */
 export function reserveStep(queue: NewQueue, id: NamedRequestId): Request {
-  const about = { ...queue, extra: new Map(), tags: new Map() };
+  const fields = { ...queue, extra: new Map(), tags: new Map() };
   return {
     operation: createOperation(queue),
     request: commandOf((writer) =>
-      encodeReserveQueue(writer, { requestId: id.id, group: GROUP, ...about }),
+      encodeReserveQueue(writer, { requestId: id.id, group: GROUP, ...fields }),
     ),
     requestKey: id.key,
   };
@@ -396,11 +396,11 @@ export function createStep(
   id: NamedRequestId,
 ): Request {
   const { name, attributes, placement } = queue;
-  const about = { name, attributes, placement, extra: new Map(), tags: new Map() };
+  const fields = { name, attributes, placement, extra: new Map(), tags: new Map() };
   return {
     operation: createOperation(queue),
     request: commandOf((writer) =>
-      encodeCreateQueue(writer, { requestId: id.id, queueId: queue.id, ...about }),
+      encodeCreateQueue(writer, { requestId: id.id, queueId: queue.id, ...fields }),
     ),
     requestKey: id.key,
   };

@@ -35,21 +35,21 @@ export interface Told {
 
 type Done = (told: Told) => void;
 
-interface Conversation {
-  readonly ask: Ask;
+interface PendingCall {
+  readonly spec: Ask;
   readonly call: number;
   readonly done: Done;
   attempts: number;
-  over: boolean;
+  isDone: boolean;
   /** Cancels the attempt in flight. */
   withdraw: () => void;
 }
 
 /** How long a client waits for a response, beyond a receive's long-poll time, before it retries, in ms. */
-const PATIENCE_MS = { from: 300, to: 3_000 };
+const TIMEOUT_MS = { from: 300, to: 3_000 };
 const PAUSE_MS = { from: 5, to: 50 };
 const ATTEMPTS_MAX = 60;
-const NOBODY_UP_MS = 100;
+const NO_NODE_RETRY_MS = 100;
 
 /** Executes client calls against the cluster. */
 export class Edge {
@@ -66,83 +66,83 @@ export class Edge {
   }
 
   /** Makes a call and returns its number. `done` is called once, with an unknown outcome if the client disconnects. */
-  ask(ask: Ask, done: Done): number {
+  ask(spec: Ask, done: Done): number {
     const { world } = this.#cluster;
-    const call = this.#history.invoke(ask.operation, {
-      client: ask.client,
+    const call = this.#history.invoke(spec.operation, {
+      client: spec.client,
       atMs: world.nowMs,
-      ...(ask.requestKey === undefined ? {} : { requestKey: ask.requestKey }),
-      ...(ask.repeats === undefined ? {} : { repeats: ask.repeats }),
+      ...(spec.requestKey === undefined ? {} : { requestKey: spec.requestKey }),
+      ...(spec.repeats === undefined ? {} : { repeats: spec.repeats }),
     });
     this.busy += 1;
-    const conversation: Conversation = {
-      ask,
+    const pending: PendingCall = {
+      spec,
       call,
       done,
       attempts: 0,
-      over: false,
+      isDone: false,
       withdraw: () => undefined,
     };
-    if (ask.hangUpAfterMs !== undefined) {
-      world.schedule(ask.hangUpAfterMs, () => {
-        if (conversation.over) return;
-        conversation.withdraw();
-        this.#end(conversation, { answer: { kind: "unknown" }, reply: undefined });
+    if (spec.hangUpAfterMs !== undefined) {
+      world.schedule(spec.hangUpAfterMs, () => {
+        if (pending.isDone) return;
+        pending.withdraw();
+        this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
       });
     }
-    this.#attempt(conversation);
+    this.#attempt(pending);
     return call;
   }
 
-  #attempt(conversation: Conversation): void {
+  #attempt(pending: PendingCall): void {
     const { world } = this.#cluster;
-    if (conversation.over) return;
+    if (pending.isDone) return;
     const up = this.#cluster.ids.filter((id) => this.#cluster.isUp(id));
     const node = up.length === 0 ? undefined : this.#random.pick(up);
     const engine = node === undefined ? undefined : this.#cluster.engine(node);
     if (node === undefined || engine === undefined) {
-      world.schedule(NOBODY_UP_MS, () => this.#attempt(conversation));
+      world.schedule(NO_NODE_RETRY_MS, () => this.#attempt(pending));
       return;
     }
-    conversation.attempts += 1;
-    const { request } = conversation.ask;
-    let here = true;
+    pending.attempts += 1;
+    const { request } = pending.spec;
+    let isCurrent = true;
     const handle = engine.call(GROUP, request, (reply) => {
-      if (!here || conversation.over) {
-        this.#comesTooLate(node, reply);
+      if (!isCurrent || pending.isDone) {
+        this.#onLateReply(node, reply);
         return;
       }
-      here = false;
-      this.#answered(conversation, node, reply);
+      isCurrent = false;
+      this.#onReply(pending, node, reply);
     });
-    conversation.withdraw = () => {
-      here = false;
+    pending.withdraw = () => {
+      isCurrent = false;
       engine.cancel(handle);
     };
     const waitMs = request.kind === "receive" ? request.waitMs : 0;
-    const patienceMs = waitMs + this.#random.between(PATIENCE_MS.from, PATIENCE_MS.to);
-    world.schedule(patienceMs, () => {
-      if (!here || conversation.over) return;
-      conversation.withdraw();
-      this.#again(conversation);
+    const timeoutMs = waitMs + this.#random.between(TIMEOUT_MS.from, TIMEOUT_MS.to);
+    world.schedule(timeoutMs, () => {
+      if (!isCurrent || pending.isDone) return;
+      pending.withdraw();
+      this.#retry(pending);
     });
   }
 
   /** Undoes a grant that arrives after the client has disconnected or retried elsewhere, for example after a pause. */
-  #comesTooLate(node: NodeId, reply: EngineReply): void {
+  #onLateReply(node: NodeId, reply: EngineReply): void {
     if (reply.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
-    this.#giveBack(node, reply.grant);
+    this.#undoGrant(node, reply.grant);
   }
 
-  #answered(conversation: Conversation, node: NodeId, reply: EngineReply): void {
-    if (reply.kind === "failed" && isPassing(reply.code)) {
-      this.#again(conversation);
+  #onReply(pending: PendingCall, node: NodeId, reply: EngineReply): void {
+    if (reply.kind === "failed" && isTransient(reply.code)) {
+      this.#retry(pending);
       return;
     }
     if (reply.kind === "granted" && !this.#isFresh(node, reply.grant)) {
       // A replayed grant may already be held by the client of an earlier attempt, so it must not be undone.
-      if (!reply.grant.replayed) this.#giveBack(node, reply.grant);
-      this.#end(conversation, {
+      if (!reply.grant.replayed) this.#undoGrant(node, reply.grant);
+      this.#end(pending, {
         answer: { kind: "granted", messages: [] },
         reply: undefined,
         node,
@@ -150,34 +150,34 @@ export class Edge {
       return;
     }
     // An earlier attempt may have taken effect even though this one was rejected before it reached the log.
-    const answer = answerOf(reply, conversation.attempts > 1);
-    this.#end(conversation, { answer, reply, node });
+    const answer = answerOf(reply, pending.attempts > 1);
+    this.#end(pending, { answer, reply, node });
   }
 
-  #again(conversation: Conversation): void {
+  #retry(pending: PendingCall): void {
     const { world } = this.#cluster;
-    if (conversation.attempts >= ATTEMPTS_MAX) {
-      this.#end(conversation, { answer: { kind: "unknown" }, reply: undefined });
+    if (pending.attempts >= ATTEMPTS_MAX) {
+      this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
       return;
     }
     const pauseMs = this.#random.between(PAUSE_MS.from, PAUSE_MS.to);
-    world.schedule(pauseMs, () => this.#attempt(conversation));
+    world.schedule(pauseMs, () => this.#attempt(pending));
   }
 
   #end(
-    conversation: Conversation,
+    pending: PendingCall,
     end: { answer: Answer; reply: EngineReply | undefined; node?: NodeId },
   ): void {
-    conversation.over = true;
+    pending.isDone = true;
     this.busy -= 1;
     const clusterTimeMs = this.#clusterTime();
-    this.#history.answer(conversation.call, end.answer, {
+    this.#history.answer(pending.call, end.answer, {
       atMs: this.#cluster.world.nowMs,
       ...(end.node === undefined ? {} : { node: end.node }),
       ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
       ...(end.node === undefined ? {} : { isLeaders: end.node === this.#cluster.leader() }),
     });
-    conversation.done({ call: conversation.call, answer: end.answer, reply: end.reply });
+    pending.done({ call: pending.call, answer: end.answer, reply: end.reply });
   }
 
   /** Returns cluster time by the clock of the leader with the highest term. */
@@ -191,7 +191,7 @@ export class Edge {
     return isFreshGrant(grant, this.#cluster.engine(node)?.clusterNow(GROUP));
   }
 
-  #giveBack(node: NodeId, grant: GrantedOutcome): void {
+  #undoGrant(node: NodeId, grant: GrantedOutcome): void {
     const leases = Array.from({ length: grant.count }, (_, i) => ({
       sequence: sequence(grant.sequences[i] ?? 0),
       token: fencingToken(grant.tokens[i] ?? 0),
@@ -203,6 +203,6 @@ export class Edge {
   }
 }
 
-function isPassing(code: string): boolean {
+function isTransient(code: string): boolean {
   return code === "UNAVAILABLE" || code === "THROTTLED";
 }

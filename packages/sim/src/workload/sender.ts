@@ -50,10 +50,10 @@ export class Sender {
     const { random } = this.#client;
     const { passing, queues, plan } = this.#stage;
     if (passing.length > 0 && random.chance(1, 8)) return random.pick(passing);
-    const graves = new Set(
+    const deadLetterQueues = new Set(
       plan.queues.filter((each) => each.maximumReceives > 0).map((each) => each.deadLetterQueue),
     );
-    return random.pick(queues.filter((_, place) => !graves.has(place)));
+    return random.pick(queues.filter((_, index) => !deadLetterQueues.has(index)));
   }
 
   #requestFor(queue: KnownQueue, count: number): Request {

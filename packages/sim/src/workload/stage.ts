@@ -72,19 +72,20 @@ export class Stage {
   }
 
   /** Makes a call as `client`. Occasionally it disconnects early or repeats the call later. */
-  ask(client: Client, request: Request, done: (told: Told) => void): void {
+  ask(client: Client, request: Request, done: (result: Told) => void): void {
     const { rates } = this.plan;
     const { random } = client;
-    const wild = !this.isCalm;
-    const hangsUp = wild && random.chance(rates.hangUp, 10_000);
-    const ask = {
+    const mayMisbehave = !this.isCalm;
+    const hangsUp = mayMisbehave && random.chance(rates.hangUp, 10_000);
+    const spec = {
       client: client.number,
       ...request,
       ...(hangsUp ? { hangUpAfterMs: random.between(0, 60) } : {}),
     };
-    const call = this.edge.ask(ask, done);
+    const call = this.edge.ask(spec, done);
     // Receives are not repeated, because cancelling the repeat would undo the grants that the first call holds.
-    const repeats = wild && request.requestKey !== undefined && request.request.kind === "command";
+    const repeats =
+      mayMisbehave && request.requestKey !== undefined && request.request.kind === "command";
     if (!repeats || !random.chance(rates.repeat, 10_000)) return;
     const delayMs = random.pick([1, 30, 400, 3_000]);
     this.later(delayMs, () => {

@@ -55,13 +55,13 @@ export class Worker {
     const stage = this.#stage;
     const { random } = this.#client;
     const request = receiveRequest(queue, options, this.#client.ids.next());
-    stage.ask(this.#client, request, (told) => {
+    stage.ask(this.#client, request, (result) => {
       if (tries > 1 && !stage.isCalm && random.chance(2, 3)) {
         const pauseMs = random.pick(TRY_AGAIN_MS);
         stage.later(pauseMs, () => this.#receive(queue, options, tries - 1));
         return;
       }
-      const receipts = receiptsOf(queue, told);
+      const receipts = receiptsOf(queue, result);
       const workMs = random.between(0, WORK_MS_MAX);
       if (receipts.length === 0) stage.later(workMs, () => this.#misbehave());
       else this.#work(queue, receipts, workMs);
@@ -162,7 +162,7 @@ export class Worker {
     const stage = this.#stage;
     const request = settleRequest(action, queue, leases, this.#client.ids.next());
     stage.ask(this.#client, request, ({ answer }) => {
-      if (action === "tombstone") this.tombstones += effective(answer);
+      if (action === "tombstone") this.tombstones += successCount(answer);
       stage.discard(leases);
       this.#misbehave();
     });
@@ -176,7 +176,7 @@ export class Worker {
       this.run();
       return;
     }
-    const receipt = this.#falseReceipt();
+    const receipt = this.#invalidReceipt();
     const action = random.pick(["tombstone", "extend", "release", "undelivered"] as const);
     const timed = action === "extend" || action === "release";
     const lease = {
@@ -186,12 +186,12 @@ export class Worker {
     };
     const request = settleRequest(action, receipt.queue, [lease], this.#client.ids.next());
     stage.ask(this.#client, request, ({ answer }) => {
-      if (action === "tombstone") this.tombstones += effective(answer);
+      if (action === "tombstone") this.tombstones += successCount(answer);
       this.run();
     });
   }
 
-  #falseReceipt(): HeldReceipt {
+  #invalidReceipt(): HeldReceipt {
     const { random } = this.#client;
     const { used, queues } = this.#stage;
     if (used.length > 0 && random.chance(2, 3)) return random.pick(used);
@@ -206,7 +206,7 @@ export class Worker {
   }
 }
 
-function effective(answer: Answer): number {
+function successCount(answer: Answer): number {
   return answer.kind === "settled" ? answer.results.filter((each) => each === "ok").length : 0;
 }
 
