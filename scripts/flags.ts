@@ -14,19 +14,19 @@ export function readFlags<T extends ParseArgsConfig>(
   try {
     return parseArgs(config);
   } catch (error) {
-    return refuseFlags(error instanceof Error ? error.message : String(error));
+    return exitWithUsageError(error instanceof Error ? error.message : String(error));
   }
 }
 
 /** Parses the value of a flag that takes an integer of at least `min`. */
-export function wholeFlag(name: string, text: string, min = 0): number {
+export function integerFlag(name: string, text: string, min = 0): number {
   const value = Number(text);
   if (text.trim() !== "" && Number.isSafeInteger(value) && value >= min) return value;
-  return refuseFlags(`--${name} must be an integer of at least ${min}, not "${text}"`);
+  return exitWithUsageError(`--${name} must be an integer of at least ${min}, not "${text}"`);
 }
 
 /** Prints a usage error and exits with status 2. */
-export function refuseFlags(problem: string): never {
+export function exitWithUsageError(problem: string): never {
   console.error(`${problem.replace(/\.?$/, ".")} Use --help to list the flags.`);
   return process.exit(2);
 }

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { request as askInClear, Agent as ClearAgent } from "node:http";
 import { request as askByTls, Agent as TlsAgent } from "node:https";
 import { fileURLToPath } from "node:url";
-import { certify, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
+import { issueCertificate, makeAuthority } from "../../packages/cli/src/certificates/authority.ts";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
@@ -75,7 +75,7 @@ async function measure(slices: number): Promise<void> {
     requests: [{ kind: "plain", matches: () => true, handler }],
     upgrades: [],
   } as const;
-  const pair = await certify(await makeAuthority("bench", Date.now()), ["localhost"], {
+  const pair = await issueCertificate(await makeAuthority("bench", Date.now()), ["localhost"], {
     nowMs: Date.now(),
     days: 1,
   });

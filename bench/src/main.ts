@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { readFlags, refuseFlags, wholeFlag } from "../../scripts/flags.ts";
+import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
 import type { Figures } from "./assignment.ts";
 import { describeMachine } from "./machine.ts";
 import { type Settings, SYSTEMS, type Workload, workloads } from "./plan.ts";
@@ -49,11 +49,11 @@ const { values: flags } = readFlags(HELP, {
 });
 
 const settings: Settings = {
-  seconds: wholeFlag("seconds", flags.seconds, 1),
-  warmUpSeconds: wholeFlag("warm-up", flags["warm-up"]),
-  growth: flags.growth.split(",").map((each) => wholeFlag("growth", each)),
+  seconds: integerFlag("seconds", flags.seconds, 1),
+  warmUpSeconds: integerFlag("warm-up", flags["warm-up"]),
+  growth: flags.growth.split(",").map((each) => integerFlag("growth", each)),
 };
-const runs = wholeFlag("runs", flags.runs, 1);
+const runs = integerFlag("runs", flags.runs, 1);
 if (flags.profile !== undefined) {
   mkdirSync(flags.profile, { recursive: true });
   // The nodes inherit it.
@@ -171,7 +171,7 @@ function choose<T extends { readonly name: string }>(
   const unknown = names.find((name) => !all.some((each) => each.name === name));
   if (unknown !== undefined) {
     const known = [...new Set(all.map((each) => each.name))].join(", ");
-    refuseFlags(`--${flag} takes ${known}, not "${unknown}"`);
+    exitWithUsageError(`--${flag} takes ${known}, not "${unknown}"`);
   }
   return all.filter((each) => names.includes(each.name));
 }

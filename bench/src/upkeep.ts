@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient } from "@kqueuey/client";
-import { readFlags, refuseFlags, wholeFlag } from "../../scripts/flags.ts";
+import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
 import { layOut } from "../../test/system/harness/cluster.ts";
 import { until } from "../../test/system/harness/condition.ts";
 import { Program } from "../../test/system/harness/node-process.ts";
@@ -51,10 +51,10 @@ const RUNS: Readonly<Record<string, () => Promise<void>>> = {
   backup: () => cost(writeBackup),
 };
 const run = RUNS[positionals[0] ?? ""];
-if (run === undefined) refuseFlags(`say what to measure: ${Object.keys(RUNS).join(", ")}`);
-const rate = wholeFlag("rate", flags.rate, 1);
-const times = wholeFlag("times", flags.times, 1);
-const bodyBytes = wholeFlag("body", flags.body, 1);
+if (run === undefined) exitWithUsageError(`say what to measure: ${Object.keys(RUNS).join(", ")}`);
+const rate = integerFlag("rate", flags.rate, 1);
+const times = integerFlag("times", flags.times, 1);
+const bodyBytes = integerFlag("body", flags.body, 1);
 const dataBytes = bytesOf(flags.data);
 endAtSignals();
 const cluster = await layOut({ flags: ["--wal-segment-bytes", "64MiB", "--limits", "relaxed"] });
@@ -203,6 +203,6 @@ async function order(what: Readonly<Record<string, unknown>> | undefined): Promi
 
 function bytesOf(text: string): number {
   const [, count, unit] = /^(\d+)(MiB|GiB)$/.exec(text) ?? [];
-  if (count === undefined) refuseFlags(`--data takes a size such as 2GiB, not "${text}"`);
+  if (count === undefined) exitWithUsageError(`--data takes a size such as 2GiB, not "${text}"`);
   return Number(count) * (unit === "GiB" ? 1_073_741_824 : 1_048_576);
 }

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { readFlags, refuseFlags, wholeFlag } from "../../scripts/flags.ts";
+import { exitWithUsageError, integerFlag, readFlags } from "../../scripts/flags.ts";
 import type { Figures } from "./assignment.ts";
 import { compile } from "./compile-load.ts";
 import { median } from "./results.ts";
@@ -57,18 +57,18 @@ const { positionals, values: flags } = readFlags(HELP, {
   },
 });
 const [olderFolder, newerFolder] = positionals;
-if (olderFolder === undefined || newerFolder === undefined) refuseFlags("name two folders");
+if (olderFolder === undefined || newerFolder === undefined) exitWithUsageError("name two folders");
 for (const folder of [olderFolder, newerFolder]) {
   if (!existsSync(join(folder, "packages/cli/bundle/main.js"))) {
-    refuseFlags(`no version was built in ${folder}: npm install && npm run build`);
+    exitWithUsageError(`no version was built in ${folder}: npm install && npm run build`);
   }
 }
 const kind = KINDS.find((name) => name === flags.workload.toUpperCase());
-if (kind === undefined) refuseFlags(`--workload is one of ${KINDS.join(", ")}`);
-const starts = wholeFlag("starts", flags.starts, 2);
-const pairs = wholeFlag("pairs", flags.pairs, 1);
-const turnMs = wholeFlag("ms", flags.ms, 100);
-const warmUpMs = wholeFlag("warm-up", flags["warm-up"]) * 1_000;
+if (kind === undefined) exitWithUsageError(`--workload is one of ${KINDS.join(", ")}`);
+const starts = integerFlag("starts", flags.starts, 2);
+const pairs = integerFlag("pairs", flags.pairs, 1);
+const turnMs = integerFlag("ms", flags.ms, 100);
+const warmUpMs = integerFlag("warm-up", flags["warm-up"]) * 1_000;
 
 endAtSignals();
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { renewManual } from "../../packages/cli/src/manual.ts";
+import { regenerateManual } from "../../packages/cli/src/manual.ts";
 import { ERRORS } from "../../packages/contract/src/errors.ts";
 import { describeConfig } from "../../packages/server/src/config/print.ts";
 import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
@@ -38,7 +38,7 @@ const sqsDifferences = table(
 );
 
 const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>> = {
-  "docs/api/cli.md": renewManual,
+  "docs/api/cli.md": regenerateManual,
   "docs/api/errors.md": withTable(errors),
   "docs/api/sqs.md": withTable(sqsDifferences),
   "docs/operate/config.md": withTable(describeConfig().trimEnd()),

@@ -26,7 +26,7 @@ const SHARED: BuildOptions = {
 };
 
 /** Writes NAME.js and NAME.cjs for each entry, and their shared chunks, to `folder`. Returns esbuild's metafile. */
-export async function joinLibrary(entries: Entries, folder: string): Promise<Metafile> {
+export async function bundleLibrary(entries: Entries, folder: string): Promise<Metafile> {
   const { metafile } = await build({
     ...SHARED,
     entryPoints: { ...entries },

@@ -6,9 +6,9 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { noticesOf } from "../notices.mjs";
-import { joinLibrary } from "./joining.ts";
+import { bundleLibrary } from "./joining.ts";
 import { type Manifest, publicManifest } from "./manifest.ts";
-import { rollTypes } from "./types.ts";
+import { bundleTypes } from "./types.ts";
 
 const CLIENT = "packages/client";
 const COMMAND = "packages/cli";
@@ -22,8 +22,8 @@ export async function stageClient(folder: string): Promise<void> {
   const dist = resetFolder(folder, "dist");
   const entries = { index: `${CLIENT}/dist/index`, testing: `${CLIENT}/dist/testing/index` };
   const code = Object.entries(entries).map(([name, path]) => [name, `${path}.js`]);
-  const metafile = await joinLibrary(Object.fromEntries(code), dist);
-  const types = rollTypes(Object.values(entries).map((path) => `${path}.d.ts`));
+  const metafile = await bundleLibrary(Object.fromEntries(code), dist);
+  const types = bundleTypes(Object.values(entries).map((path) => `${path}.d.ts`));
   Object.keys(entries).forEach((name, at) => {
     for (const end of ["d.ts", "d.cts"]) {
       writeFileSync(join(dist, `${name}.${end}`), types[at] ?? "");

@@ -25,7 +25,7 @@ declare global {
 `;
 
 /** Returns the text of one .d.ts file for each entry. Entries are compiled .d.ts paths from the repository root. */
-export function rollTypes(entries: readonly string[]): string[] {
+export function bundleTypes(entries: readonly string[]): string[] {
   const texts = generateDtsBundle(
     entries.map((path) => ({
       filePath: join(ROOT, path),

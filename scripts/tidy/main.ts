@@ -4,12 +4,12 @@ import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { REPO_RULES } from "./repo-rules.ts";
-import { judge, type Repo, type RepoFile } from "./rule.ts";
+import { type Repo, type RepoFile, runRules } from "./rule.ts";
 import { TEXT_RULES } from "./text-rules.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const repo = readRepo();
-const findings = judge(repo, [...TEXT_RULES, ...REPO_RULES]);
+const findings = runRules(repo, [...TEXT_RULES, ...REPO_RULES]);
 for (const { path, line, rule, message } of findings) {
   console.log(`${path}${line > 0 ? `:${line}` : ""}  ${rule}: ${message}`);
 }

@@ -30,7 +30,10 @@ export interface Rule {
 }
 
 /** Runs `rules` over `repo`, and returns the findings with the name of their rule. */
-export function judge(repo: Repo, rules: readonly Rule[]): (Finding & { readonly rule: string })[] {
+export function runRules(
+  repo: Repo,
+  rules: readonly Rule[],
+): (Finding & { readonly rule: string })[] {
   return rules.flatMap((rule) =>
     rule.check(repo).map((finding) => ({ ...finding, rule: rule.name })),
   );

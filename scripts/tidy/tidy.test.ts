@@ -1,7 +1,7 @@
 /** Proves that every repository rule can fail, and that none fails on a clean repository. */
 import { describe, expect, test } from "vitest";
 import { REPO_RULES } from "./repo-rules.ts";
-import { judge, type Repo, type Rule } from "./rule.ts";
+import { type Repo, type Rule, runRules } from "./rule.ts";
 import { TEXT_RULES } from "./text-rules.ts";
 
 const RULES: readonly Rule[] = [...TEXT_RULES, ...REPO_RULES];
@@ -30,7 +30,7 @@ function repoOf(files: Readonly<Record<string, string>>): Repo {
 }
 
 function rulesBroken(files: Readonly<Record<string, string>>): string[] {
-  return [...new Set(judge(repoOf(files), RULES).map((finding) => finding.rule))];
+  return [...new Set(runRules(repoOf(files), RULES).map((finding) => finding.rule))];
 }
 
 /** For each rule, the files that make the clean repository violate it. */
@@ -59,7 +59,7 @@ const BAD: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 
 describe("repository rules", () => {
   test("a clean repository has no findings", () => {
-    expect(judge(repoOf({}), RULES)).toEqual([]);
+    expect(runRules(repoOf({}), RULES)).toEqual([]);
   });
 
   test.each(RULES.map((rule) => rule.name))(
@@ -73,7 +73,7 @@ describe("repository rules", () => {
 
   test("a guarantee that names a missing test file is reported", () => {
     const page = "## 1. Kept\n\nHeld by `test/system/gone.test.ts`.\n";
-    expect(judge(repoOf({ "docs/internals/guarantee-tests.md": page }), RULES)).toEqual([
+    expect(runRules(repoOf({ "docs/internals/guarantee-tests.md": page }), RULES)).toEqual([
       {
         path: "docs/internals/guarantee-tests.md",
         line: 1,

@@ -38,7 +38,7 @@ export function exampleText(examples: readonly string[]): string {
 }
 
 /** Thrown by a command that has already printed its outcome, to exit with the given code. */
-export class Finished extends Error {
+export class CommandExit extends Error {
   override readonly name = "CommandExit";
   readonly exitCode: number;
 
@@ -75,7 +75,7 @@ export async function withClient<T>(
 }
 
 /** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */
-export function identityFor(
+export function authHeadersFor(
   context: CliContext,
   options: TargetOptions,
 ): Readonly<Record<string, string>> {

@@ -19,7 +19,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
 ];
 
 /** Returns the usage message, without the program name and the final newline. `command` is the invoked command. */
-export function complaintOf(error: CommanderError, program: Command, command: Command): string {
+export function usageMessageOf(error: CommanderError, program: Command, command: Command): string {
   const text = error.message.replace(/^error: /, "");
   const [, word] = /^unknown command '(.*?)'/s.exec(text) ?? [];
   if (word !== undefined) {

@@ -1,17 +1,17 @@
 /** Reports a failed command as text or JSON, and chooses its exit code. */
 import { KQueueyError } from "@kqueuey/contract";
 import { type Command, CommanderError } from "commander";
-import { Finished } from "./cluster-command.ts";
-import { complaintOf } from "./complaint.ts";
+import { CommandExit } from "./cluster-command.ts";
+import { usageMessageOf } from "./complaint.ts";
 import type { CliContext } from "./context.ts";
 import { renderError } from "./errors.ts";
 import { EXIT_CODE, exitCodeOf } from "./exit-code.ts";
-import { inOwnWords } from "./own-words.ts";
+import { withFlagNames } from "./own-words.ts";
 import { errorToJson, renderJson } from "./render/json.ts";
 import { UsageError } from "./usage-error.ts";
 
 /** The parsed invocation that failed. */
-export interface Call {
+export interface Invocation {
   readonly program: Command;
   /** The words that name the invoked command. Empty for the program itself. */
   readonly path: readonly string[];
@@ -27,8 +27,8 @@ const PRINTED: ReadonlySet<string> = new Set([
 ]);
 
 /** Prints the error, unless it was already printed, and returns the exit code. */
-export function reportEnd(context: CliContext, error: unknown, invocation: Call): number {
-  if (error instanceof Finished) return error.exitCode;
+export function reportFailure(context: CliContext, error: unknown, invocation: Invocation): number {
+  if (error instanceof CommandExit) return error.exitCode;
   if (error instanceof CommanderError && PRINTED.has(error.code)) {
     return error.exitCode === 0 ? EXIT_CODE.done : EXIT_CODE.usage;
   }
@@ -40,7 +40,7 @@ export function reportEnd(context: CliContext, error: unknown, invocation: Call)
   const isFileError = isSystemError(error) && invocation.path[0] !== "serve";
   if (error instanceof CommanderError || error instanceof UsageError || isFileError) {
     const isOwn = !(error instanceof CommanderError);
-    const text = isOwn ? error.message : complaintOf(error, invocation.program, command);
+    const text = isOwn ? error.message : usageMessageOf(error, invocation.program, command);
     const help = isOwn ? "" : `  See ${["kqueuey", ...invocation.path, "--help"].join(" ")}\n`;
     const [what = text] = text.split("\n");
     const json = errorToJson(new KQueueyError("INVALID_ARGUMENT", what));
@@ -54,7 +54,7 @@ export function reportEnd(context: CliContext, error: unknown, invocation: Call)
   if (signal.aborted && isInterrupted) return EXIT_CODE.interrupted;
   const { code, message, details } = known;
   // Configuration errors keep their key names, because the setting may come from a file.
-  const text = code === "CONFIG_INVALID" ? message : inOwnWords(message, command);
+  const text = code === "CONFIG_INVALID" ? message : withFlagNames(message, command);
   const reported = new KQueueyError(code, text, { details });
   context.err(invocation.json ? renderJson(errorToJson(reported)) : renderError(reported));
   return exitCodeOf(code);

@@ -1,10 +1,10 @@
 /** Tests the conventions that every command must follow, and the lazily loaded server commands. */
 import { describe, expect, it } from "vitest";
-import { buildWholeProgram } from "./program.ts";
+import { buildFullProgram } from "./program.ts";
 import { cliContext, setUp } from "./testing/command-line.ts";
 import { pathOf } from "./word-order.ts";
 
-const program = await buildWholeProgram(cliContext());
+const program = await buildFullProgram(cliContext());
 const commands = [program, ...program.commands.flatMap((each) => [each, ...each.commands])];
 
 describe("every command", () => {

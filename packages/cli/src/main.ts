@@ -11,10 +11,10 @@ import { createClient, linesOf } from "@kqueuey/client";
 import type { CliContext } from "./context.ts";
 import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
 import { EXIT_CODE } from "./exit-code.ts";
-import { fileOutput, outputTaken } from "./output.ts";
+import { fileOutput, outputFlushed } from "./output.ts";
 import { runCli } from "./program.ts";
-import { Starter } from "./starter.ts";
-import { isTyped } from "./typed.ts";
+import { ParentWatch } from "./starter.ts";
+import { isInteractive } from "./typed.ts";
 
 /** Reloads the configuration files. Set only once the command has become a service. */
 let reload: (() => void) | undefined;
@@ -54,9 +54,9 @@ const PARENT_CHECK_INTERVAL_MS = 1_000;
 /** Stops this process when its npm parent exits. Children of `kqueuey dev` use the IPC channel instead. */
 function stopWhenParentExits(): void {
   if (process.connected) return;
-  const parentWatch = new Starter(process.pid);
+  const parentWatch = new ParentWatch(process.pid);
   const timer = setInterval(() => {
-    if (!parentWatch.isGone) return;
+    if (!parentWatch.hasExited) return;
     clearInterval(timer);
     if (!stopping.signal.aborted) stop("the process that started this one exited");
   }, PARENT_CHECK_INTERVAL_MS);
@@ -161,13 +161,13 @@ const context: CliContext = {
   out: (text) => {
     output.write(text);
   },
-  outTaken: () => outputTaken(output, stopping.signal),
+  outTaken: () => outputFlushed(output, stopping.signal),
   err: (text) => {
     process.stderr.write(text);
   },
   outIsTerminal: process.stdout.isTTY === true,
   errIsTerminal: process.stderr.isTTY === true,
-  isTyped: () => isTyped(),
+  isTyped: () => isInteractive(),
   ...(hasTerminals ? { ask, keys } : {}),
   screen: () => ({
     rows: process.stdout.rows ?? 24,
@@ -201,7 +201,7 @@ const LINGER_MS = 1_000;
 
 process.exitCode = await runCli(process.argv.slice(2), context);
 // A service exits without waiting for its output to be read.
-if (reload === undefined) await outputTaken(output, stopping.signal);
+if (reload === undefined) await outputFlushed(output, stopping.signal);
 // The IPC channel to `kqueuey dev` would keep the process alive.
 if (process.connected) process.disconnect();
 setTimeout(() => process.exit(), LINGER_MS).unref();

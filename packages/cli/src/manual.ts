@@ -2,12 +2,12 @@
 import type { Command } from "commander";
 import type { CliContext } from "./context.ts";
 import { EXIT_CODES } from "./exit-code.ts";
-import { buildWholeProgram } from "./program.ts";
+import { buildFullProgram } from "./program.ts";
 import { pathOf } from "./word-order.ts";
 
 /** Returns the page with its generated tables updated. The text around them is unchanged. */
-export async function renewManual(page: string): Promise<string> {
-  const program = await buildWholeProgram(STUB_CONTEXT);
+export async function regenerateManual(page: string): Promise<string> {
+  const program = await buildFullProgram(STUB_CONTEXT);
   const parts = { commands: commandTable(program), "exit codes": exitCodeTable() };
   return Object.entries(parts).reduce((text, [name, part]) => replacePart(text, name, part), page);
 }

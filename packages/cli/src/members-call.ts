@@ -1,6 +1,6 @@
 /** HTTP client for the membership API (`/members`), which only the leader serves. */
 import { KQueueyError } from "@kqueuey/contract";
-import { type ClusterOptions, identityFor, withClient } from "./cluster-command.ts";
+import { authHeadersFor, type ClusterOptions, withClient } from "./cluster-command.ts";
 import type { CliContext } from "./context.ts";
 import { causeOf } from "./fetch-failure.ts";
 
@@ -33,7 +33,7 @@ export async function listNodes(
   /** A warning if the loss of one zone would cost the cluster its quorum. */
   readonly risk: string | undefined;
 }> {
-  const { level, next, nodes, risk } = await askMembers(context, options, undefined);
+  const { level, next, nodes, risk } = await callMembersApi(context, options, undefined);
   return {
     nodes: Array.isArray(nodes) ? nodes.filter(isNode) : [],
     level: typeof level === "number" ? level : 1,
@@ -46,7 +46,7 @@ export async function listNodes(
  * Sends a request to the current leader, following leader changes until the timeout. Without a request it lists the
  * members.
  */
-export async function askMembers(
+export async function callMembersApi(
   context: CliContext,
   options: ClusterOptions,
   request: Readonly<Record<string, unknown>> | undefined,
@@ -63,7 +63,7 @@ export async function askMembers(
     const json =
       url === undefined
         ? undefined
-        : await sendRequest(url, { context, options, order: request, untilMs, failure });
+        : await sendRequest(url, { context, options, request, untilMs, failure });
     if (json !== undefined) return json;
     if (performance.now() + RETRY_DELAY_MS > untilMs) throw unavailable(failure);
     await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
@@ -92,14 +92,14 @@ async function sendRequest(
   call: {
     readonly context: CliContext;
     readonly options: ClusterOptions;
-    readonly order: Readonly<Record<string, unknown>> | undefined;
+    readonly request: Readonly<Record<string, unknown>> | undefined;
     readonly untilMs: number;
     readonly failure: Failure;
   },
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const { context, options, order: request, untilMs, failure } = call;
+  const { context, options, request, untilMs, failure } = call;
   const url = new URL("/members", clientUrl);
-  const headers = { "content-type": "application/json", ...identityFor(context, options) };
+  const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
   const init = request && { method: "POST", body: JSON.stringify(request) };
   const timeout = AbortSignal.timeout(leftMs(untilMs));
   const signal = AbortSignal.any([context.signal, timeout]);

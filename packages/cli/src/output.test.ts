@@ -1,7 +1,7 @@
 /** Tests flushing standard output to slow readers and full disks. */
 import { Writable } from "node:stream";
 import { expect, test } from "vitest";
-import { fileOutput, outputTaken } from "./output.ts";
+import { fileOutput, outputFlushed } from "./output.ts";
 
 /** A stream that consumes one write each time `take` is called. */
 function slowReader(): { readonly output: Writable; readonly take: (error?: Error) => void } {
@@ -19,11 +19,11 @@ const never = new AbortController().signal;
 
 test("output counts as flushed only after the reader has consumed the last write", async () => {
   const { output, take } = slowReader();
-  expect(await outputTaken(output, never)).toBe(true);
+  expect(await outputFlushed(output, never)).toBe(true);
   output.write("one");
   output.write("two");
   let isFlushed = false;
-  const flushed = outputTaken(output, never).then((is) => {
+  const flushed = outputFlushed(output, never).then((is) => {
     isFlushed = is;
   });
   for (let piece = 0; piece < 3; piece++) {
@@ -38,16 +38,16 @@ test("output counts as flushed only after the reader has consumed the last write
 test("output is not flushed if the reader closes the pipe or Ctrl-C comes first", async () => {
   const gone = slowReader();
   gone.output.write("one");
-  const flushed = outputTaken(gone.output, never);
+  const flushed = outputFlushed(gone.output, never);
   gone.take(new Error("EPIPE"));
   expect(await flushed).toBe(false);
-  expect(await outputTaken(gone.output, never)).toBe(false);
+  expect(await outputFlushed(gone.output, never)).toBe(false);
   const paused = slowReader();
   paused.output.write("one");
   const interrupt = new AbortController();
-  const waiting = outputTaken(paused.output, interrupt.signal);
+  const waiting = outputFlushed(paused.output, interrupt.signal);
   interrupt.abort("SIGINT");
-  expect([await waiting, await outputTaken(paused.output, interrupt.signal)]).toEqual([
+  expect([await waiting, await outputFlushed(paused.output, interrupt.signal)]).toEqual([
     false,
     false,
   ]);
@@ -65,8 +65,8 @@ test("file output completes partial writes and reports failure when the disk is 
   });
   output.on("error", () => undefined);
   output.write("hello\n");
-  expect(await outputTaken(output, never)).toBe(true);
+  expect(await outputFlushed(output, never)).toBe(true);
   expect(file).toBe("hello\n");
   output.write("again\n");
-  expect(await outputTaken(output, never)).toBe(false);
+  expect(await outputFlushed(output, never)).toBe(false);
 });

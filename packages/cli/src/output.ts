@@ -22,7 +22,7 @@ export function fileOutput(write: (bytes: Uint8Array, from: number) => number): 
 }
 
 /** Resolves with true once all output is flushed, or with false if the reader is gone or `signal` is aborted first. */
-export function outputTaken(output: Writable, signal: AbortSignal): Promise<boolean> {
+export function outputFlushed(output: Writable, signal: AbortSignal): Promise<boolean> {
   if (output.writableLength === 0 || signal.aborted) {
     return Promise.resolve(output.writableLength === 0 && output.errored === null);
   }

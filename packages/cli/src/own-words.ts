@@ -16,7 +16,7 @@ const FIELD =
 const LIBRARY_ADVICE = /: ensureQueue .*$/s;
 
 /** Replaces each API field name in the message with the matching flag, if the command has one. */
-export function inOwnWords(message: string, command: Command): string {
+export function withFlagNames(message: string, command: Command): string {
   return message
     .replace(LIBRARY_ADVICE, "")
     .replace(FIELD, (found: string, field: string, ...numbers: unknown[]) => {

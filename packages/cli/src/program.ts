@@ -27,7 +27,7 @@ import { addKeyList, addKeyShow } from "./commands/key-list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key-rotate.ts";
 import { addMessageExplain } from "./commands/message-explain.ts";
 import { addMessagePeek } from "./commands/message-peek.ts";
-import { addPoll } from "./commands/poll.ts";
+import { addReceive } from "./commands/poll.ts";
 import { addQueueCreate } from "./commands/queue-create.ts";
 import { addQueueDelete } from "./commands/queue-delete.ts";
 import { addQueueList } from "./commands/queue-list.ts";
@@ -41,22 +41,22 @@ import { addSend } from "./commands/send.ts";
 import { addTop } from "./commands/top.ts";
 import { addVersion } from "./commands/version.ts";
 import type { CliContext } from "./context.ts";
-import { type Call, reportEnd } from "./ending.ts";
+import { type Invocation, reportFailure } from "./ending.ts";
 import { EXIT_CODE, EXIT_CODE_HELP } from "./exit-code.ts";
 import { packageVersion } from "./version.ts";
-import { type OrderedWords, orderWords } from "./word-order.ts";
+import { type ReorderedArguments, reorderArguments } from "./word-order.ts";
 
 /** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
   const json = hasJsonFlag(args);
-  let invocation: Call = { program: new Command("kqueuey"), path: [], json };
+  let invocation: Invocation = { program: new Command("kqueuey"), path: [], json };
   try {
     const [program, { path, words }] = await prepareProgram(args, context);
     invocation = { program, path, json };
     await program.parseAsync(words.length === 0 ? ["--help"] : words, { from: "user" });
     return EXIT_CODE.done;
   } catch (error) {
-    return reportEnd(context, error, invocation);
+    return reportFailure(context, error, invocation);
   }
 }
 
@@ -67,14 +67,14 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
 async function prepareProgram(
   args: readonly string[],
   context: CliContext,
-): Promise<readonly [program: Command, ordered: OrderedWords]> {
+): Promise<readonly [program: Command, ordered: ReorderedArguments]> {
   const program = buildProgram(context);
-  const ordered = orderWords(program, args);
+  const ordered = reorderArguments(program, args);
   const { path, words, unknown } = ordered;
   const called = unknown === undefined ? [path[0], words[0] === "help" ? words[1] : ""] : args;
   if (!namesServerCommand(called)) return [program, ordered];
-  const full = await buildWholeProgram(context);
-  return [full, orderWords(full, args)];
+  const full = await buildFullProgram(context);
+  return [full, reorderArguments(full, args)];
 }
 
 function namesServerCommand(words: readonly (string | undefined)[]): boolean {
@@ -97,7 +97,7 @@ const SERVER_COMMANDS = {
 } as const;
 
 /** Builds the complete command tree, including the lazily loaded server commands. */
-export async function buildWholeProgram(context: CliContext): Promise<Command> {
+export async function buildFullProgram(context: CliContext): Promise<Command> {
   const [serve, dev, backup, backups, verify, restore, recover] = await Promise.all([
     import("./commands/serve.ts"),
     import("./commands/dev.ts"),
@@ -165,11 +165,11 @@ function buildProgram(
   ]) {
     add(queue, context);
   }
-  for (const add of [addSend, addPoll, addAck, addExtend, addRelease]) add(program, context);
+  for (const add of [addSend, addReceive, addAck, addExtend, addRelease]) add(program, context);
   for (const add of [addMessage, addDlq, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   addCompletion(program, context, async (words) =>
-    namesServerCommand(words) ? buildWholeProgram(context) : program,
+    namesServerCommand(words) ? buildFullProgram(context) : program,
   );
   addVersion(program, context);
   return program;

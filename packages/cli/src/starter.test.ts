@@ -1,9 +1,9 @@
 /** Tests the detection of an exited npm parent process. */
 import { expect, test } from "vitest";
-import { type ProcessFacts, Starter } from "./starter.ts";
+import { ParentWatch, type ProcessInfo } from "./starter.ts";
 
 /** A process tree: the user's shell (1) runs npm (2), which runs a shell (3), which runs the program (4). */
-function processTree(): Map<number, ProcessFacts> {
+function processTree(): Map<number, ProcessInfo> {
   return new Map([
     [4, { parent: 3, isUnderNpm: true }],
     [3, { parent: 2, isUnderNpm: true }],
@@ -17,18 +17,18 @@ test.each<[string, number, boolean]>([
   ["the user's shell", 1, false],
 ])("when %s (pid %s) exits, the watch reports an exit: %s", (_who, exitedPid, expected) => {
   const processes = processTree();
-  const watch = new Starter(4, (pid) => processes.get(pid));
-  expect(watch.isGone).toBe(false);
+  const watch = new ParentWatch(4, (pid) => processes.get(pid));
+  expect(watch.hasExited).toBe(false);
   processes.delete(exitedPid);
   for (const [pid, info] of processes) {
     if (info.parent === exitedPid) processes.set(pid, { ...info, parent: 0 });
   }
-  expect(watch.isGone).toBe(expected);
+  expect(watch.hasExited).toBe(expected);
 });
 
 test("a program started directly from a shell ignores the exit of that shell", () => {
   const processes = new Map([[4, { parent: 3, isUnderNpm: false }]]);
-  const watch = new Starter(4, (pid) => processes.get(pid));
+  const watch = new ParentWatch(4, (pid) => processes.get(pid));
   processes.set(4, { parent: 0, isUnderNpm: false });
-  expect(watch.isGone).toBe(false);
+  expect(watch.hasExited).toBe(false);
 });

@@ -8,17 +8,17 @@
 import { readFileSync } from "node:fs";
 
 /** What the watch needs to know about a process. */
-export interface ProcessFacts {
+export interface ProcessInfo {
   readonly parent: number;
   /** Whether the process inherited the environment variables that npm sets for its scripts. */
   readonly isUnderNpm: boolean;
 }
 
 /** Looks up a process. Returns undefined if it does not exist or the host does not expose it. */
-export type ReadProcess = (pid: number) => ProcessFacts | undefined;
+export type ReadProcess = (pid: number) => ProcessInfo | undefined;
 
 /** Records the parent of each process from this one up to, but excluding, npm. */
-export class Starter {
+export class ParentWatch {
   readonly #read: ReadProcess;
   readonly #parents = new Map<number, number>();
 
@@ -33,7 +33,7 @@ export class Starter {
   }
 
   /** Whether npm or a process in between has exited, which shows as a changed parent. */
-  get isGone(): boolean {
+  get hasExited(): boolean {
     for (const [pid, parent] of this.#parents) {
       if (this.#read(pid)?.parent !== parent) return true;
     }
@@ -41,7 +41,7 @@ export class Starter {
   }
 }
 
-function readProcess(pid: number): ProcessFacts | undefined {
+function readProcess(pid: number): ProcessInfo | undefined {
   try {
     const isUnderNpm = readFileSync(`/proc/${pid}/environ`, "latin1").includes(NPM_VARIABLE_PREFIX);
     // The command name in parentheses may itself contain spaces and parentheses.

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, expect, it } from "vitest";
-import { isTyped, type ShellJob } from "./typed.ts";
+import { isInteractive, type ShellJob } from "./typed.ts";
 
 describe("isInteractive", () => {
   it.each<readonly [how: string, job: ShellJob | undefined, typed: boolean]>([
@@ -17,13 +17,13 @@ describe("isInteractive", () => {
     ["run by a package script", { leader: 5, command: "npm run clean" }, false],
     ["on a host without process information", undefined, false],
   ])("a command is classified as interactive or not: %s", (_, job, typed) => {
-    expect(isTyped(7, () => job)).toBe(typed);
+    expect(isInteractive(7, () => job)).toBe(typed);
   });
 
   it("a real process that leads its process group is interactive", async () => {
     const child = spawn("cat", { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     await once(child, "spawn");
-    expect(isTyped(child.pid)).toBe(true);
+    expect(isInteractive(child.pid)).toBe(true);
     child.stdin.end();
   });
 });

@@ -19,7 +19,7 @@ export interface ShellJob {
 const NPX = /^(npm exec|npx|\S*node \S*\/npx)\b/;
 
 /** Whether the process leads its process group or was run by a typed npx. False if the host does not expose this. */
-export function isTyped(pid: number = process.pid, read: typeof readJob = readJob): boolean {
+export function isInteractive(pid: number = process.pid, read: typeof readJob = readJob): boolean {
   const job = read(pid);
   return job !== undefined && (job.leader === pid || NPX.test(job.command));
 }

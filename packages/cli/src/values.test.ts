@@ -1,7 +1,7 @@
 /** Tests the parsers of option values, and the matching formatters. */
 import { describe, expect, it } from "vitest";
 import { Latencies } from "./latencies.ts";
-import { formatBytes, formatDuration, visible } from "./render/table.ts";
+import { escapeControls, formatBytes, formatDuration } from "./render/table.ts";
 import { setUp } from "./testing/command-line.ts";
 import { collectPair, countParser, parseDuration, parseEndpoints, parseSize } from "./values.ts";
 
@@ -107,7 +107,7 @@ describe("endpoints", () => {
 
 describe("escapeControls", () => {
   it("control characters in untrusted text are escaped", () => {
-    expect(visible("a\n\t\u001b[2J\u0085é")).toBe("a\\n\\t\\u001b[2J\\u0085é");
+    expect(escapeControls("a\n\t\u001b[2J\u0085é")).toBe("a\\n\\t\\u001b[2J\\u0085é");
   });
 });
 

@@ -34,7 +34,7 @@ export function parseDuration(text: string): number {
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /** Parses a polling interval. */
-export function parsePause(text: string): number {
+export function parseInterval(text: string): number {
   const ms = parseDuration(text);
   if (ms <= TIMEOUT_MS_MAX) return ms;
   throw new InvalidArgumentError("It must be at most 24d.");

@@ -6,7 +6,7 @@
 import type { Command, Option } from "commander";
 
 /** A reordered command line. */
-export interface OrderedWords {
+export interface ReorderedArguments {
   /** The words that name the command, such as `["queue", "list"]`. Empty if there is none. */
   readonly path: readonly string[];
   /** All arguments, with the command's words first. */
@@ -19,7 +19,7 @@ const VERSION = /^(-v|-V|--version)$/;
 const HELP = /^(-h|--help)$/;
 
 /** Moves the options that precede the command behind it. */
-export function orderWords(program: Command, args: readonly string[]): OrderedWords {
+export function reorderArguments(program: Command, args: readonly string[]): ReorderedArguments {
   const known = optionsByFlag(program);
   const path: string[] = [];
   const options: string[] = [];

@@ -1,6 +1,6 @@
 /** `npm run sim:planted`: builds the simulator with one planted bug at a time and shows that a checker catches it. */
 import { availableParallelism } from "node:os";
-import { readFlags, refuseFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { PLANTED_BUGS } from "./catalogue.ts";
 import { writeTable } from "./docs.ts";
@@ -45,7 +45,7 @@ function chosen(): readonly PlantedBug[] {
   return only.split(",").map((name) => {
     const bug = PLANTED_BUGS.find((each) => each.name === name);
     if (bug === undefined) {
-      return refuseFlags(`no planted bug is called "${name}": --list tells their names`);
+      return exitWithUsageError(`no planted bug is called "${name}": --list tells their names`);
     }
     return bug;
   });
@@ -73,9 +73,9 @@ if (values.list) {
   for (const { name, promise } of bugs) console.log(`${name.padEnd(46)} ${promise}`);
 } else {
   const results = await hunt(bugs, {
-    threads: wholeFlag("threads", values.threads, 1),
-    firstSeed: wholeFlag("seed", values.seed),
-    seedsMax: values.seeds === undefined ? undefined : wholeFlag("seeds", values.seeds, 1),
+    threads: integerFlag("threads", values.threads, 1),
+    firstSeed: integerFlag("seed", values.seed),
+    seedsMax: values.seeds === undefined ? undefined : integerFlag("seeds", values.seeds, 1),
     done: (caught) => {
       if (!values.json) console.log(describe(caught));
     },

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { readFlags, refuseFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { type Budget, campaign, type Outcome, replay } from "./campaign.ts";
 import { TARGETS } from "./registry.ts";
 import type { Target } from "./target.ts";
@@ -54,14 +54,16 @@ async function main(): Promise<number> {
   );
   const [first] = chosen;
   if (first === undefined) {
-    return refuseFlags(`there is no target "${name}": --list shows them all`);
+    return exitWithUsageError(`there is no target "${name}": --list shows them all`);
   }
   const seed =
-    flags.seed === undefined ? Math.floor(Math.random() * 2 ** 32) : wholeFlag("seed", flags.seed);
+    flags.seed === undefined
+      ? Math.floor(Math.random() * 2 ** 32)
+      : integerFlag("seed", flags.seed);
   if (flags.input !== undefined) return await replayFile(first, seed, flags.input);
-  const seconds = wholeFlag("seconds", flags.seconds, 1);
+  const seconds = integerFlag("seconds", flags.seconds, 1);
   const inputs =
-    flags.inputs === undefined ? Number.POSITIVE_INFINITY : wholeFlag("inputs", flags.inputs, 1);
+    flags.inputs === undefined ? Number.POSITIVE_INFINITY : integerFlag("inputs", flags.inputs, 1);
   const budget = { inputs, seconds, guided: !flags.blind };
   let failed = 0;
   for (const target of chosen) {

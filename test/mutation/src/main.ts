@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from "nod
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { readFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { draw, FOLDERS } from "./draw.ts";
 import type { Mutant } from "./mutate.ts";
 import { Imports, readFrom, sourcesBelow } from "./reach.ts";
@@ -52,8 +52,8 @@ function chosen(): Mutant[] {
   const files = FOLDERS.flatMap((folder) => sourcesBelow(root, folder));
   const inside = files.filter((file) => file.startsWith(values.in));
   return draw(inside, read, {
-    seed: wholeFlag("seed", values.seed),
-    count: wholeFlag("count", values.count),
+    seed: integerFlag("seed", values.seed),
+    count: integerFlag("count", values.count),
   });
 }
 
@@ -91,8 +91,8 @@ function byFile(mutants: readonly Mutant[]): Mutant[][] {
 async function run(): Promise<void> {
   const options = {
     root,
-    seeds: values.sample ? 0 : wholeFlag("seeds", values.seeds),
-    testsMax: wholeFlag("tests", values.tests),
+    seeds: values.sample ? 0 : integerFlag("seeds", values.seeds),
+    testsMax: integerFlag("tests", values.tests),
   };
   const mutants = chosen();
   const name = `${values.seed}-${values.in.replaceAll("/", "_")}.jsonl`;
@@ -123,7 +123,7 @@ async function run(): Promise<void> {
     }
     await trials.stop();
   };
-  await Promise.all(Array.from({ length: wholeFlag("workers", values.workers, 1) }, work));
+  await Promise.all(Array.from({ length: integerFlag("workers", values.workers, 1) }, work));
   report(results);
 }
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describeMachine } from "../../../bench/src/machine.ts";
-import { readFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { Cluster } from "../../system/harness/cluster.ts";
 import { Arena } from "../../system/nemesis/arena.ts";
 import { Faults } from "./faults.ts";
@@ -51,14 +51,14 @@ const { values: flags } = readFlags(HELP, {
   },
 });
 
-const minutes = wholeFlag("minutes", flags.minutes, 1);
+const minutes = integerFlag("minutes", flags.minutes, 1);
 const seed =
-  flags.seed === undefined ? Math.floor(Math.random() * 2 ** 32) : wholeFlag("seed", flags.seed);
+  flags.seed === undefined ? Math.floor(Math.random() * 2 ** 32) : integerFlag("seed", flags.seed);
 const options = {
-  clients: wholeFlag("clients", flags.clients, 1),
-  rate: wholeFlag("rate", flags.rate, 1),
-  backlog: wholeFlag("backlog", flags.backlog),
-  bodyBytes: wholeFlag("body-bytes", flags["body-bytes"]),
+  clients: integerFlag("clients", flags.clients, 1),
+  rate: integerFlag("rate", flags.rate, 1),
+  backlog: integerFlag("backlog", flags.backlog),
+  bodyBytes: integerFlag("body-bytes", flags["body-bytes"]),
 };
 
 process.exitCode = await main();

@@ -2,7 +2,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readFlags, wholeFlag } from "../../../scripts/flags.ts";
+import { integerFlag, readFlags } from "../../../scripts/flags.ts";
 import { planOf } from "./plan.ts";
 import { runPlan } from "./run.ts";
 
@@ -34,12 +34,14 @@ const { values } = readFlags(HELP, {
 const first =
   values.seed === undefined
     ? Math.floor(Math.random() * 1_000_000_000)
-    : wholeFlag("seed", values.seed);
-const strikes = wholeFlag("strikes", values.strikes);
+    : integerFlag("seed", values.seed);
+const strikes = integerFlag("strikes", values.strikes);
 const minutes =
-  values.minutes === undefined ? Number.POSITIVE_INFINITY : wholeFlag("minutes", values.minutes, 1);
+  values.minutes === undefined
+    ? Number.POSITIVE_INFINITY
+    : integerFlag("minutes", values.minutes, 1);
 const roundsUntold = values.minutes === undefined ? 1 : Number.POSITIVE_INFINITY;
-const rounds = values.rounds === undefined ? roundsUntold : wholeFlag("rounds", values.rounds, 1);
+const rounds = values.rounds === undefined ? roundsUntold : integerFlag("rounds", values.rounds, 1);
 
 let failed = 0;
 let done = 0;

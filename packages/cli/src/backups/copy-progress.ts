@@ -10,7 +10,7 @@ import { MIB } from "./words.ts";
 const PLAIN_EVERY_MS = 30_000;
 
 /** Progress reporter that counts bytes. */
-export class CopyProgress {
+export class TransferProgress {
   readonly #context: CliContext;
   readonly #verb: string;
   readonly #isPlain: boolean;
@@ -27,7 +27,7 @@ export class CopyProgress {
   }
 
   show(bytes: number, totalBytes: number): void {
-    this.#line.show({ done: bytes / MIB, part: bytes / totalBytes });
+    this.#line.show({ done: bytes / MIB, fraction: bytes / totalBytes });
     const nowMs = this.#context.nowMs();
     if (!this.#isPlain || nowMs - this.#reportedAtMs < PLAIN_EVERY_MS) return;
     this.#reportedAtMs = nowMs;

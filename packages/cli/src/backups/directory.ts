@@ -3,13 +3,13 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
 import { checkDirectory, type InspectedQueue, refusalText } from "@kqueuey/server";
-import { Finished, print } from "../cluster-command.ts";
+import { CommandExit, print } from "../cluster-command.ts";
 import { whenAborted } from "../commands/serve.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { Progress } from "../render/progress.ts";
 import { formatCount, formatMessages } from "../render/table.ts";
-import { countOf } from "./words.ts";
+import { pluralize } from "./words.ts";
 
 /** Whether `path` looks like a node's data directory. */
 export function isDataDirectory(path: string): boolean {
@@ -17,16 +17,16 @@ export function isDataDirectory(path: string): boolean {
 }
 
 /** Reads a whole data directory and reports progress. Ctrl-C rejects with CANCELLED. */
-export async function readDirectory(
+export async function readDataDirectory(
   context: CliContext,
   path: string,
   verb: string,
 ): ReturnType<typeof checkDirectory> {
   const { signal } = context;
   const progress = new Progress(context, verb, "%");
-  const result = checkDirectory(path, (part) => {
+  const result = checkDirectory(path, (fraction) => {
     // The check cannot be cancelled. After Ctrl-C it keeps reading until the process exits, which is soon.
-    if (!signal.aborted) progress.show({ done: part * 100, part });
+    if (!signal.aborted) progress.show({ done: fraction * 100, fraction });
   });
   const interrupted = whenAborted(signal).then(() => {
     throw new KQueueyError("CANCELLED", "interrupted");
@@ -35,12 +35,12 @@ export async function readDirectory(
 }
 
 /** Prints the result of verifying a data directory, and exits with code 2 if it is corrupt or unusable. */
-export async function verifyDirectory(
+export async function verifyDataDirectory(
   context: CliContext,
   path: string,
   options: { readonly json: boolean | undefined },
 ): Promise<void> {
-  const result = await readDirectory(context, path, "checked");
+  const result = await readDataDirectory(context, path, "checked");
   if (result.kind === "read") {
     const damaged = result.queues.filter((queue) => queue.damaged > 0);
     const lines =
@@ -58,7 +58,7 @@ export async function verifyDirectory(
     const json = { directory: path, isWhole: false, problem };
     print(context, options, { json, text: `${lines.join("\n")}\n` });
   }
-  throw new Finished(EXIT_CODE.usage);
+  throw new CommandExit(EXIT_CODE.usage);
 }
 
 function intactLine(
@@ -66,7 +66,7 @@ function intactLine(
   { node, queues }: { readonly node: number; readonly queues: readonly InspectedQueue[] },
 ): string {
   const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
-  const contents = `${formatMessages(messages)} in ${countOf(queues.length, "queue")}`;
+  const contents = `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`;
   return `${path} is intact: node ${node} has ${contents} as of its last log entry`;
 }
 

@@ -4,7 +4,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
 import { FakeCluster, fakeClient } from "../testing/fake-client.ts";
-import { CopiedCluster } from "./node-copy.ts";
+import { BackupSource } from "./node-copy.ts";
 
 test("after a repository failure the stream is closed, so that the only node can serve the retry at once", async () => {
   let isBusy = false;
@@ -35,7 +35,7 @@ test("after a repository failure the stream is closed, so that the only node can
   });
   const options = { endpoint: undefined, context: undefined, timeout: undefined, json: undefined };
   let attempts = 0;
-  await new CopiedCluster(context, options).copy(async ({ source }) => {
+  await new BackupSource(context, options).withStream(async ({ source }) => {
     await source[Symbol.asyncIterator]().next();
     attempts += 1;
     if (attempts === 1) throw new KQueueyError("UNAVAILABLE", "the store can't be used now");

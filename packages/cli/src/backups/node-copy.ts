@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
-import { type ClusterOptions, identityFor, withClient } from "../cluster-command.ts";
+import { authHeadersFor, type ClusterOptions, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 
 /** How many streams are started before the backup fails. */
@@ -16,13 +16,13 @@ const BUSY_STATUS = 429;
 const RECORD_TIMEOUT_MS = 10_000;
 
 /** A backup stream and the node that serves it. */
-export interface NodeCopy {
+export interface BackupStream {
   readonly node: number;
   readonly source: AsyncIterable<Uint8Array>;
 }
 
 /** The cluster as a source of backup streams. */
-export class CopiedCluster {
+export class BackupSource {
   readonly #context: CliContext;
   readonly #options: ClusterOptions;
   /** The number of failures so far, by node id. */
@@ -34,7 +34,7 @@ export class CopiedCluster {
   }
 
   /** Returns the cluster id. */
-  async name(): Promise<string> {
+  async clusterId(): Promise<string> {
     return (await this.#status()).clusterId;
   }
 
@@ -42,7 +42,10 @@ export class CopiedCluster {
    * Calls `run` with a backup stream that includes every write acknowledged before the call, and retries with a new
    * stream if the node breaks it off. Followers are tried before the leader, and `preferred` before other followers.
    */
-  async copy<T>(run: (withStream: NodeCopy) => Promise<T>, preferred?: number): Promise<T> {
+  async withStream<T>(
+    run: (withStream: BackupStream) => Promise<T>,
+    preferred?: number,
+  ): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       let failure: KQueueyError | undefined;
       const reading = new AbortController();
@@ -67,8 +70,8 @@ export class CopiedCluster {
   }
 
   /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
-  async remember(place: string, madeAtMs: number): Promise<void> {
-    const headers = identityFor(this.#context, this.#options);
+  async recordBackup(place: string, madeAtMs: number): Promise<void> {
+    const headers = authHeadersFor(this.#context, this.#options);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
     try {
       const [node] = this.#candidates(await this.#status(), undefined);
@@ -96,7 +99,7 @@ export class CopiedCluster {
       const from = Math.max(...status.nodes.map(({ appliedIndex }) => appliedIndex));
       for (const { id, clientUrl } of this.#candidates(status, preferred)) {
         const url = new URL(`/backup?from=${from}&keys=1`, clientUrl);
-        const headers = identityFor(this.#context, this.#options);
+        const headers = authHeadersFor(this.#context, this.#options);
         const response = await fetch(url, { headers, signal }).catch((error: unknown) => {
           this.#throwIfCancelled();
           this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);

@@ -7,12 +7,12 @@ import type { CliContext } from "../context.ts";
 import { FolderStore } from "./folder-store.ts";
 
 /** The options that describe a backup repository. */
-export interface PlaceOptions {
+export interface RepositoryOptions {
   readonly s3Endpoint?: string;
 }
 
 /** Adds `--s3-endpoint` to a command. */
-export function addPlaceOptions(command: Command): Command {
+export function addRepositoryOptions(command: Command): Command {
   return command.option(
     "--s3-endpoint <url>",
     "endpoint of an S3-compatible store, for s3://bucket/prefix (AWS_ENDPOINT_URL_S3)",
@@ -23,10 +23,10 @@ export function addPlaceOptions(command: Command): Command {
  * Opens the repository at `path`: an existing folder, a path with a trailing slash, or an S3 URL. Returns undefined if
  * `path` names a single backup file.
  */
-export async function placeOf(
+export async function openRepository(
   context: CliContext,
   path: string,
-  { s3Endpoint }: PlaceOptions,
+  { s3Endpoint }: RepositoryOptions,
 ): Promise<BackupStore | undefined> {
   if (/^s3:/i.test(path)) {
     if (s3Endpoint !== undefined && !/^https?:\/\/[^/]/.test(s3Endpoint)) {

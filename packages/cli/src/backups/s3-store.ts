@@ -27,7 +27,7 @@ export interface S3Options {
   /** Defaults to AWS_ENDPOINT_URL_S3, then to Amazon S3. */
   readonly endpoint: string | undefined;
   readonly signal: AbortSignal;
-  readonly silenceMsMax?: number;
+  readonly idleTimeoutMs?: number;
 }
 
 /** Stores each file of the repository as one object. */
@@ -64,7 +64,7 @@ export class S3Store implements BackupStore {
       requestHandler: {
         connectionTimeout: CONNECTION_TIMEOUT_MS,
         // `requestTimeout` would only log a warning instead of failing the request.
-        socketTimeout: options.silenceMsMax ?? IDLE_TIMEOUT_MS,
+        socketTimeout: options.idleTimeoutMs ?? IDLE_TIMEOUT_MS,
       },
       // Chunks carry their own digests, and other S3 implementations support fewer checksum algorithms.
       requestChecksumCalculation: "WHEN_REQUIRED",

@@ -4,13 +4,13 @@ import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
-import { CopyProgress } from "./copy-progress.ts";
-import { openFile, readWhole, saveCopy, saving } from "./whole-file.ts";
+import { TransferProgress } from "./copy-progress.ts";
+import { openBackupFile, saveBackupFile, teeTo, verifyBackupStream } from "./whole-file.ts";
 
 const BACKUP = fs.readFileSync(
   new URL("../../../server/testdata/backup-version-1.kq", import.meta.url),
 );
-const progress = new CopyProgress(cliContext(), "copied", true);
+const progress = new TransferProgress(cliContext(), "copied", true);
 
 test("every byte of a backup is written when the disk accepts only partial writes", async () => {
   const written: number[] = [];
@@ -26,7 +26,7 @@ test("every byte of a backup is written when the disk accepts only partial write
     yield Uint8Array.of(6, 7);
   }
   const passed: number[] = [];
-  for await (const chunk of saving(source(), target)) passed.push(...chunk);
+  for await (const chunk of teeTo(source(), target)) passed.push(...chunk);
   expect([passed, written]).toEqual([
     [1, 2, 3, 4, 5, 6, 7],
     [1, 2, 3, 4, 5, 6, 7],
@@ -42,13 +42,13 @@ test("a backup stays intact when an earlier backup to the same file is still bei
   }
   async function* slow(): AsyncGenerator<Uint8Array> {
     yield BACKUP.subarray(0, 5_000);
-    await saveCopy(all(), file, progress);
+    await saveBackupFile(all(), file, progress);
     // Bytes of a different backup.
     yield Buffer.alloc(BACKUP.length, 1);
   }
-  await expect(saveCopy(slow(), file, progress)).rejects.toThrow();
+  await expect(saveBackupFile(slow(), file, progress)).rejects.toThrow();
   expect(fs.readdirSync(folder)).toEqual(["orders.kq"]);
-  await expect(readWhole(openFile(file), progress)).resolves.toMatchObject({
+  await expect(verifyBackupStream(openBackupFile(file), progress)).resolves.toMatchObject({
     bytes: expect.any(Number),
   });
 });

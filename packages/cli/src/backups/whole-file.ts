@@ -4,27 +4,27 @@ import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader } from "@kqueuey/server";
-import type { CopyProgress } from "./copy-progress.ts";
+import type { TransferProgress } from "./copy-progress.ts";
 import { syncFolder } from "./folder-store.ts";
 
 /** Opens a backup file as a byte stream. */
-export function openFile(path: string): AsyncIterable<Uint8Array> {
+export function openBackupFile(path: string): AsyncIterable<Uint8Array> {
   if (existsSync(path)) return createReadStream(path);
   throw new KQueueyError("INVALID_ARGUMENT", `${path} does not exist`);
 }
 
 /** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */
-export async function saveCopy(
+export async function saveBackupFile(
   source: AsyncIterable<Uint8Array>,
   file: string,
-  progress: CopyProgress,
+  progress: TransferProgress,
 ): Promise<BackupHead> {
   const temporaryPath = `${file}.part`;
   // Remove what a killed backup left behind. A backup that is still writing there detects the replacement at its end.
   await rm(temporaryPath, { force: true });
   const target = await open(temporaryPath, "wx", 0o600);
   try {
-    const head = await readWhole(saving(source, target), progress);
+    const head = await verifyBackupStream(teeTo(source, target), progress);
     await target.sync();
     if (!(await isSameFile(target, temporaryPath))) {
       const text = `another backup to ${file} was started concurrently: use a separate file for each backup`;
@@ -49,7 +49,7 @@ async function isSameFile(file: FileHandle, name: string): Promise<boolean> {
 }
 
 /** Passes a stream through and writes every byte to `target`. */
-export async function* saving(
+export async function* teeTo(
   source: AsyncIterable<Uint8Array>,
   target: {
     write(bytes: Uint8Array, from: number): Promise<{ readonly bytesWritten: number }>;
@@ -63,9 +63,9 @@ export async function* saving(
 }
 
 /** Reads a backup to its end, which verifies its checksums, and returns its header. */
-export async function readWhole(
+export async function verifyBackupStream(
   source: AsyncIterable<Uint8Array>,
-  progress: CopyProgress,
+  progress: TransferProgress,
 ): Promise<BackupHead> {
   const reader = new BackupReader(source);
   const head = await reader.head();
@@ -80,7 +80,7 @@ export async function readWhole(
 }
 
 /** Passes a stream through and throws CANCELLED once `signal` is aborted. */
-export async function* whileWanted(
+export async function* abortable(
   source: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {

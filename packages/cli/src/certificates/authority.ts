@@ -46,7 +46,7 @@ export function isAuthority({ certificate, key }: KeyPair): boolean {
 }
 
 /** Issues a certificate for `names` (host names and IP addresses), valid for both server and client authentication. */
-export async function certify(
+export async function issueCertificate(
   authority: KeyPair,
   names: readonly string[],
   { nowMs, days }: { readonly nowMs: number; readonly days: number },

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
-import { certify, makeAuthority } from "./authority.ts";
+import { issueCertificate, makeAuthority } from "./authority.ts";
 import { parseNodeNames } from "./node-names.ts";
 
 let folder = "";
@@ -53,7 +53,7 @@ test("a node certificate never expires later than its CA", async () => {
   const nowMs = Date.now();
   const yearMs = 365 * 86_400_000;
   const authority = await makeAuthority("KQueuey", nowMs - 9 * yearMs);
-  const { certificate } = await certify(authority, ["node-1"], { nowMs, days: 730 });
+  const { certificate } = await issueCertificate(authority, ["node-1"], { nowMs, days: 730 });
   const ends = [certificate, authority.certificate].map((pem) => new X509Certificate(pem).validTo);
   expect(ends[0]).toBe(ends[1]);
 });

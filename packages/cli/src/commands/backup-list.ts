@@ -2,8 +2,8 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupSummary, listBackups } from "@kqueuey/server";
 import type { Command } from "commander";
-import { addPlaceOptions, type PlaceOptions, placeOf } from "../backups/place.ts";
-import { toMib } from "../backups/words.ts";
+import { addRepositoryOptions, openRepository, type RepositoryOptions } from "../backups/place.ts";
+import { formatMib } from "../backups/words.ts";
 import { exampleText, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { formatCount, renderTable } from "../render/table.ts";
@@ -19,9 +19,9 @@ export function addBackups(program: Command, context: CliContext): void {
     .argument("<location>", "a backup repository: a folder or s3://bucket/prefix")
     .option("--json", "print JSON")
     .addHelpText("after", exampleText(["kqueuey backups /mnt/backups/"]));
-  addPlaceOptions(command).action(
-    async (path: string, options: PlaceOptions & { readonly json: boolean | undefined }) => {
-      const repository = await placeOf(context, path, options);
+  addRepositoryOptions(command).action(
+    async (path: string, options: RepositoryOptions & { readonly json: boolean | undefined }) => {
+      const repository = await openRepository(context, path, options);
       if (repository === undefined) {
         const text = `${path} is not a backup repository; to check a single backup file, run kqueuey verify`;
         throw new KQueueyError("INVALID_ARGUMENT", text);
@@ -50,8 +50,8 @@ function renderBackups(backups: readonly BackupSummary[]): string {
       clusterId,
       formatCount(queues),
       formatCount(messages),
-      toMib(bytes),
-      toMib(addedBytes),
+      formatMib(bytes),
+      formatMib(addedBytes),
     ]),
   );
 }

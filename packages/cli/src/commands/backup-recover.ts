@@ -2,10 +2,10 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { lastWriteOf, refusalText, salvageCopy } from "@kqueuey/server";
 import type { Command } from "commander";
-import { CopyProgress } from "../backups/copy-progress.ts";
-import { isDataDirectory, readDirectory } from "../backups/directory.ts";
-import { saveCopy, whileWanted } from "../backups/whole-file.ts";
-import { countOf, describeHead } from "../backups/words.ts";
+import { TransferProgress } from "../backups/copy-progress.ts";
+import { isDataDirectory, readDataDirectory } from "../backups/directory.ts";
+import { abortable, saveBackupFile } from "../backups/whole-file.ts";
+import { describeHead, pluralize } from "../backups/words.ts";
 import { exampleText, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { formatCount, formatMessages, formatTime } from "../render/table.ts";
@@ -48,16 +48,16 @@ async function recover(context: CliContext, directory: string, options: Options)
   const damaged = queues.reduce((sum, queue) => sum + queue.damaged, 0);
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
-    `${formatMessages(messages)} in ${countOf(queues.length, "queue")}`,
+    `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`,
   ];
   if (damaged > 0)
     lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);
   const { to, json } = options;
   if (to === undefined) lines.push(...COMPARE_ADVICE);
   else {
-    const progress = new CopyProgress(context, "copied", json);
-    const source = whileWanted(salvageCopy(salvage), context.signal);
-    const head = await saveCopy(source, to, progress).finally(() => progress.end());
+    const progress = new TransferProgress(context, "copied", json);
+    const source = abortable(salvageCopy(salvage), context.signal);
+    const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
     lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
   }
   const about = { directory, node, term, entry: index, writtenAt, messages, damaged, queues };
@@ -70,7 +70,7 @@ async function inspect(context: CliContext, directory: string) {
     const text = `${directory} is not a data directory: pass the node's --storage-directory`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  const result = await readDirectory(context, directory, "read");
+  const result = await readDataDirectory(context, directory, "read");
   if (result.kind === "read") return result;
   const problem = result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;

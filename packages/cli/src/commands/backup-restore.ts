@@ -2,15 +2,15 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { findBackup, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
 import { type Command, Option } from "commander";
-import { CopyProgress } from "../backups/copy-progress.ts";
-import { addPlaceOptions, type PlaceOptions, placeOf } from "../backups/place.ts";
-import { openFile, whileWanted } from "../backups/whole-file.ts";
+import { TransferProgress } from "../backups/copy-progress.ts";
+import { addRepositoryOptions, openRepository, type RepositoryOptions } from "../backups/place.ts";
+import { abortable, openBackupFile } from "../backups/whole-file.ts";
 import { describeHead, headToJson } from "../backups/words.ts";
 import { exampleText, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { readText } from "../input/text-file.ts";
 
-interface RestoreOptions extends PlaceOptions {
+interface RestoreOptions extends RepositoryOptions {
   readonly json: boolean | undefined;
   readonly at?: string;
   readonly config?: string;
@@ -48,12 +48,12 @@ export function addRestore(program: Command, context: CliContext): void {
         "kqueuey restore today.kq --storage-directory ./data",
       ]),
     );
-  addPlaceOptions(command).action(async (path: string, options: RestoreOptions) => {
+  addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
     const { json, at, s3Endpoint: _, ...flags } = options;
     const { config } = loadConfig({ flags, env: context.env, readFile: readText });
     const { source, id } = await openBackup(context, path, options);
-    const progress = new CopyProgress(context, "restored", json);
-    const stream = whileWanted(source, context.signal);
+    const progress = new TransferProgress(context, "restored", json);
+    const stream = abortable(source, context.signal);
     const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
       progress.show(bytes, all),
     ).finally(() => progress.end());
@@ -71,12 +71,12 @@ async function openBackup(
   options: RestoreOptions,
 ): Promise<{ readonly source: AsyncIterable<Uint8Array>; readonly id?: string }> {
   const { at } = options;
-  const repository = await placeOf(context, path, options);
+  const repository = await openRepository(context, path, options);
   if (repository !== undefined) {
     const { id } = await findBackup(repository, at);
     return { source: readBackup(repository, id), id };
   }
-  if (at === undefined) return { source: openFile(path) };
+  if (at === undefined) return { source: openBackupFile(path) };
   throw new KQueueyError(
     "INVALID_ARGUMENT",
     `${path} is a single backup file: --at requires a backup repository`,

@@ -2,16 +2,16 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupStore, checkPlace } from "@kqueuey/server";
 import type { Command } from "commander";
-import { CopyProgress } from "../backups/copy-progress.ts";
-import { isDataDirectory, verifyDirectory } from "../backups/directory.ts";
-import { addPlaceOptions, type PlaceOptions, placeOf } from "../backups/place.ts";
-import { openFile, readWhole, whileWanted } from "../backups/whole-file.ts";
-import { countOf, describeHead, headToJson } from "../backups/words.ts";
-import { exampleText, Finished, print } from "../cluster-command.ts";
+import { TransferProgress } from "../backups/copy-progress.ts";
+import { isDataDirectory, verifyDataDirectory } from "../backups/directory.ts";
+import { addRepositoryOptions, openRepository, type RepositoryOptions } from "../backups/place.ts";
+import { abortable, openBackupFile, verifyBackupStream } from "../backups/whole-file.ts";
+import { describeHead, headToJson, pluralize } from "../backups/words.ts";
+import { CommandExit, exampleText, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 
-interface Options extends PlaceOptions {
+interface Options extends RepositoryOptions {
   readonly json: boolean | undefined;
 }
 
@@ -36,19 +36,19 @@ export function addVerify(program: Command, context: CliContext): void {
         "kqueuey verify /var/lib/kqueuey",
       ]),
     );
-  addPlaceOptions(command).action(async (path: string, options: Options) => {
+  addRepositoryOptions(command).action(async (path: string, options: Options) => {
     if (isDataDirectory(path)) {
-      await verifyDirectory(context, path, options);
+      await verifyDataDirectory(context, path, options);
       return;
     }
-    const repository = await placeOf(context, path, options);
+    const repository = await openRepository(context, path, options);
     if (repository !== undefined) {
       await verifyPlace(context, repository, options);
       return;
     }
-    const progress = new CopyProgress(context, "checked", options.json);
-    const source = whileWanted(openFile(path), context.signal);
-    const head = await readWhole(source, progress).finally(() => progress.end());
+    const progress = new TransferProgress(context, "checked", options.json);
+    const source = abortable(openBackupFile(path), context.signal);
+    const head = await verifyBackupStream(source, progress).finally(() => progress.end());
     const text = `${path} is intact: ${describeHead(head)}\n`;
     print(context, options, { json: headToJson(head), text });
   });
@@ -59,15 +59,15 @@ async function verifyPlace(
   repository: BackupStore,
   options: Options,
 ): Promise<void> {
-  const progress = new CopyProgress(context, "checked", options.json);
+  const progress = new TransferProgress(context, "checked", options.json);
   const { whole, damaged, pieces } = await checkPlace(repository, (bytes, all) => {
     if (context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     progress.show(bytes, all);
   }).finally(() => progress.end());
   const ids = whole.map(({ id }) => id);
-  const lines = [`${repository.where}: ${countOf(whole.length, "backup")} intact`];
+  const lines = [`${repository.where}: ${pluralize(whole.length, "backup")} intact`];
   if (damaged.length > 0) {
-    lines.push(`${countOf(damaged.length, "backup")} cannot be restored: ${damaged.join(", ")}`);
+    lines.push(`${pluralize(damaged.length, "backup")} cannot be restored: ${damaged.join(", ")}`);
     for (const chunk of pieces) lines.push(`  corrupt or missing: pieces/${chunk}`);
     lines.push(
       "Delete the corrupt files. The next `kqueuey backup` rewrites those that it still needs.",
@@ -77,5 +77,5 @@ async function verifyPlace(
     json: { whole: ids, damaged, damagedPieces: pieces },
     text: `${lines.join("\n")}\n`,
   });
-  if (damaged.length > 0) throw new Finished(EXIT_CODE.usage);
+  if (damaged.length > 0) throw new CommandExit(EXIT_CODE.usage);
 }

@@ -11,16 +11,22 @@ import {
 } from "@kqueuey/server";
 import type { Command } from "commander";
 import { InvalidArgumentError } from "commander";
-import { CopyProgress } from "../backups/copy-progress.ts";
-import { CopiedCluster } from "../backups/node-copy.ts";
-import { addPlaceOptions, type PlaceOptions, placeOf } from "../backups/place.ts";
-import { saveCopy } from "../backups/whole-file.ts";
-import { countOf, describeHead, describeSummary, headToJson, toMib } from "../backups/words.ts";
+import { TransferProgress } from "../backups/copy-progress.ts";
+import { BackupSource } from "../backups/node-copy.ts";
+import { addRepositoryOptions, openRepository, type RepositoryOptions } from "../backups/place.ts";
+import { saveBackupFile } from "../backups/whole-file.ts";
+import {
+  describeHead,
+  describeSummary,
+  formatMib,
+  headToJson,
+  pluralize,
+} from "../backups/words.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { parseDuration } from "../values.ts";
 
-interface Options extends ClusterOptions, PlaceOptions {
+interface Options extends ClusterOptions, RepositoryOptions {
   readonly retain?: KeepRule;
 }
 
@@ -43,14 +49,14 @@ export function addBackup(program: Command, context: CliContext): void {
       "in a repository, keep only this many backups of the cluster (24) or those of this period (30d)",
       parseRetain,
     );
-  addPlaceOptions(command);
+  addRepositoryOptions(command);
   addClusterOptions(command, [
     "kqueuey backup /mnt/backups/ --retain 48",
     "kqueuey backup s3://company-backups/queues --retain 30d",
     "kqueuey backup orders-$(date +%F).kq --endpoint https://10.0.0.1:9324",
   ]).action(async (path: string, options: Options) => {
     lowerPriority();
-    const repository = await placeOf(context, path, options);
+    const repository = await openRepository(context, path, options);
     if (repository !== undefined) await backUpToRepository(context, repository, options);
     else if (options.retain === undefined) await backUpToFile(context, path, options);
     else {
@@ -79,12 +85,15 @@ function parseRetain(text: string): KeepRule {
 }
 
 async function backUpToFile(context: CliContext, file: string, options: Options): Promise<void> {
-  const cluster = new CopiedCluster(context, options);
-  const progress = new CopyProgress(context, "copied", options.json);
+  const cluster = new BackupSource(context, options);
+  const progress = new TransferProgress(context, "copied", options.json);
   const { head, node } = await cluster
-    .copy(async ({ node, source }) => ({ node, head: await saveCopy(source, file, progress) }))
+    .withStream(async ({ node, source }) => ({
+      node,
+      head: await saveBackupFile(source, file, progress),
+    }))
     .finally(() => progress.end());
-  await cluster.remember(resolve(file), head.madeAtMs);
+  await cluster.recordBackup(resolve(file), head.madeAtMs);
   const json = { ...headToJson(head), file, node };
   print(context, options, { json, text: `copied ${describeHead(head)} to ${file}\n` });
 }
@@ -94,16 +103,16 @@ async function backUpToRepository(
   repository: BackupStore,
   options: Options,
 ): Promise<void> {
-  const cluster = new CopiedCluster(context, options);
-  const clusterId = await cluster.name();
-  const progress = new CopyProgress(context, "copied", options.json);
+  const cluster = new BackupSource(context, options);
+  const clusterId = await cluster.clusterId();
+  const progress = new TransferProgress(context, "copied", options.json);
   const summary = await backUpTo(repository, {
     clusterId,
-    copy: (run, preferred) => cluster.copy(run, preferred),
+    copy: (run, preferred) => cluster.withStream(run, preferred),
     signal: context.signal,
     progress: (bytes, all) => progress.show(bytes, all),
   }).finally(() => progress.end());
-  await cluster.remember(repository.where, Date.parse(summary.madeAt));
+  await cluster.recordBackup(repository.where, Date.parse(summary.madeAt));
   const { retain } = options;
   const removed = retain === undefined ? undefined : await removeOld(repository, retain, summary);
   const summaryLine = `backup ${summary.id}: ${describeSummary(summary)}\n`;
@@ -121,6 +130,6 @@ function describeRemoval({ backups, pieces, bytes, isPartial }: Removal): string
   const later = isPartial
     ? "; their space will be freed later because another backup is running"
     : "";
-  const freed = isPartial ? "" : `, freed ${toMib(bytes)}`;
-  return `removed ${countOf(backups.length, "older backup")}${freed}${later}\n`;
+  const freed = isPartial ? "" : `, freed ${formatMib(bytes)}`;
+  return `removed ${pluralize(backups.length, "older backup")}${freed}${later}\n`;
 }

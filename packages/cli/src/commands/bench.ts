@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import {
   addClusterOptions,
   type ClusterOptions,
-  Finished,
+  CommandExit,
   print,
   withClient,
 } from "../cluster-command.ts";
@@ -171,7 +171,7 @@ async function receiveLoop(run: Run): Promise<void> {
     const outcomes = await queue.tombstone(messages, { signal });
     run.tombstone.record(run.nowMs() - receivedAtMs);
     run.tombstoned += outcomes.filter((outcome) => outcome.outcome === "effective").length;
-    run.progress.show({ done: run.tombstoned, part: run.tombstoned / options.messages });
+    run.progress.show({ done: run.tombstoned, fraction: run.tombstoned / options.messages });
   }
 }
 
@@ -233,5 +233,5 @@ function report(context: CliContext, run: Run, times: Times): void {
   context.err(
     `kqueuey: ${formatMessages(messages - run.tombstoned)} sent but not received and acknowledged\n`,
   );
-  throw new Finished(EXIT_CODE.refused);
+  throw new CommandExit(EXIT_CODE.refused);
 }

@@ -47,7 +47,9 @@ export function addCerts(program: Command, context: CliContext): void {
     )
     .action(async (texts: readonly string[], options: Options) => {
       const nodes = parseNodeNames(texts);
-      const { certify, isAuthority, makeAuthority } = await import("../certificates/authority.ts");
+      const { issueCertificate, isAuthority, makeAuthority } = await import(
+        "../certificates/authority.ts"
+      );
       const nowMs = Date.now();
       const { out, days } = options;
       mkdirSync(out, { recursive: true, mode: 0o700 });
@@ -63,7 +65,7 @@ export function addCerts(program: Command, context: CliContext): void {
         const names = [`node-${id}`, ...hosts, "localhost", "127.0.0.1", "::1"];
         const directory = join(out, `node-${id}`);
         mkdirSync(directory, { recursive: true, mode: 0o700 });
-        const pair = await certify(authority, names, { nowMs, days });
+        const pair = await issueCertificate(authority, names, { nowMs, days });
         write(join(directory, "ca.crt"), authority.certificate);
         writePair(directory, { certificate: "tls.crt", key: "tls.key" }, pair);
         created.push({ node: id, directory, names });

@@ -3,8 +3,8 @@ import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import {
   addClusterOptions,
+  authHeadersFor,
   type ClusterOptions,
-  identityFor,
   print,
   withClient,
 } from "../cluster-command.ts";
@@ -57,7 +57,7 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
       "the cluster has no leader, so lost messages cannot be listed: try again",
     );
   }
-  const authHeaders = identityFor(context, options);
+  const authHeaders = authHeadersFor(context, options);
   const signal = AbortSignal.any([
     context.signal,
     AbortSignal.timeout(options.timeout ?? TIMEOUT_MS),

@@ -7,8 +7,8 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
-import { askMembers, type ClusterNode, listNodes } from "../members-call.ts";
-import { CLEAR_LINE, cutToScreen } from "../render/progress.ts";
+import { type ClusterNode, callMembersApi, listNodes } from "../members-call.ts";
+import { CLEAR_LINE, truncateToScreen } from "../render/progress.ts";
 import { formatCount, formatTime } from "../render/table.ts";
 import { countParser, parseDuration } from "../values.ts";
 
@@ -87,7 +87,7 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
     async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
       const undo = options.undo === true;
-      await askMembers(context, options, { action: "drain", node: drained, undo });
+      await callMembersApi(context, options, { action: "drain", node: drained, undo });
       const next = undo
         ? `node ${drained} is back in service`
         : `node ${drained} is drained and can be stopped; --undo returns it to service`;
@@ -106,7 +106,7 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
     .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
   addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(
     async (to: number, options: ClusterOptions) => {
-      await askMembers(context, options, { action: "transfer", node: to });
+      await callMembersApi(context, options, { action: "transfer", node: to });
       print(context, options, { json: { leader: to }, text: `node ${to} is the leader\n` });
     },
   );
@@ -123,7 +123,7 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
     );
   addClusterOptions(command, ["kqueuey cluster upgrade"]).action(
     async (options: ClusterOptions) => {
-      const { level } = await askMembers(context, options, { action: "upgrade" });
+      const { level } = await callMembersApi(context, options, { action: "upgrade" });
       print(context, options, {
         json: { level },
         text: `the cluster is at feature level ${String(level)}\n`,
@@ -145,7 +145,7 @@ async function invite(
 ): Promise<void> {
   const { nodes } = await listNodes(context, options);
   const request = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
-  const { token, nodeId, endsMs } = await askMembers(context, options, request);
+  const { token, nodeId, endsMs } = await callMembersApi(context, options, request);
   const ends = formatTime(Number(endsMs));
   // In a clone of the repository the program is only available through npx.
   const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
@@ -182,7 +182,7 @@ async function waitForVoter(
   let lastStep = "";
   const report = (step: string, rest = ""): void => {
     // A terminal gets one line that is updated on every poll; a log gets each step once.
-    if (isTerminal) context.err(`${CLEAR_LINE}${cutToScreen(context, step + rest)}`);
+    if (isTerminal) context.err(`${CLEAR_LINE}${truncateToScreen(context, step + rest)}`);
     else if (step !== lastStep) context.err(`${step}\n`);
     lastStep = step;
   };
@@ -271,7 +271,11 @@ async function remove(
   removed: number,
 ): Promise<void> {
   const dryRun = options.dryRun === true;
-  const response = await askMembers(context, options, { action: "remove", node: removed, dryRun });
+  const response = await callMembersApi(context, options, {
+    action: "remove",
+    node: removed,
+    dryRun,
+  });
   const { votersAfter, mayFailAfter, risk } = response;
   const voters = votersAfter === 1 ? "one voter is" : `${String(votersAfter)} voters are`;
   const tolerance =

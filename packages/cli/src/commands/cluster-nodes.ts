@@ -18,7 +18,7 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
     "kqueuey cluster nodes --json | jq '.nodes[] | select(.healthy | not).id'",
   ]).action(async (options: ClusterOptions) => {
     const { nodes, level, next, risk } = await listNodes(context, options);
-    const advice = next === undefined ? "" : adviceOnLevel(level, next);
+    const advice = next === undefined ? "" : upgradeHint(level, next);
     const warning = risk === undefined ? "" : `\n${risk}\n`;
     const json = { nodes, level, nextLevel: next ?? null, risk: risk ?? null };
     print(context, options, { json, text: renderNodes(nodes) + warning + advice });
@@ -26,7 +26,7 @@ export function addClusterNodes(parent: Command, context: CliContext): void {
 }
 
 /** The hint that all nodes support a higher feature level than the cluster uses. */
-export function adviceOnLevel(level: number, next: number): string {
+export function upgradeHint(level: number, next: number): string {
   return `\nfeature level ${level}; all nodes support level ${next}: run kqueuey cluster upgrade to enable it\n`;
 }
 

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { targetOf } from "../contexts/target.ts";
-import { askAccess } from "./key-call.ts";
+import { callAccessApi } from "./key-call.ts";
 import { renderNewKey } from "./key-text.ts";
 
 interface Options extends ClusterOptions {
@@ -31,7 +31,7 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     const body = { id: options.key, secret };
     const ifLost = lostResponseAdvice(options.key, secret);
     const request = { method: "POST", path: "secure", body, ifLost } as const;
-    const key = await askAccess(context, options, request);
+    const key = await callAccessApi(context, options, request);
     const isPlaintext = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
     const text = `Authentication is now required on every node.\n\n${renderNewKey(key)}\n${NEXT_STEP}${isPlaintext ? PLAINTEXT_WARNING : ""}`;
     print(context, options, { json: key, text });

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import {
   addClusterOptions,
   type ClusterOptions,
-  Finished,
+  CommandExit,
   print,
   withClient,
 } from "../cluster-command.ts";
@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { listNodes } from "../members-call.ts";
 import { formatCount, renderTable } from "../render/table.ts";
-import { adviceOnLevel } from "./cluster-nodes.ts";
+import { upgradeHint } from "./cluster-nodes.ts";
 
 interface Options extends ClusterOptions {
   readonly check?: boolean;
@@ -45,7 +45,7 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
   const advice = json ? "" : await levelAdvice(context, options);
   print(context, { json }, { json: statusToJson(status), text: renderStatus(status) + advice });
   const isHealthy = status.leader !== undefined && status.nodes.every(({ healthy }) => healthy);
-  if (options.check === true && !isHealthy) throw new Finished(EXIT_CODE.unavailable);
+  if (options.check === true && !isHealthy) throw new CommandExit(EXIT_CODE.unavailable);
 }
 
 /**
@@ -53,7 +53,7 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
  */
 async function levelAdvice(context: CliContext, options: Options): Promise<string> {
   const members = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
-  return members?.next === undefined ? "" : adviceOnLevel(members.level, members.next);
+  return members?.next === undefined ? "" : upgradeHint(members.level, members.next);
 }
 
 function statusToJson(status: ClusterStatus): Record<string, unknown> {

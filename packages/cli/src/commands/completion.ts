@@ -67,15 +67,15 @@ export function addCompletion(
 
 async function nameCandidates(
   context: CliContext,
-  { names, before, begin }: Completion,
+  { names, before, typedPrefix }: Completion,
   words: readonly string[],
 ): Promise<readonly Candidate[]> {
   if (names === undefined || names === "path") return [];
   try {
     const found =
-      names === "context" ? contextNames(context) : await queueNames(context, words, begin);
+      names === "context" ? contextNames(context) : await queueNames(context, words, typedPrefix);
     return found
-      .filter((name) => name.startsWith(begin))
+      .filter((name) => name.startsWith(typedPrefix))
       .map((name) => ({ value: `${before}${name}`, description: "" }));
   } catch {
     // Completion cannot show errors. The command itself reports them when it runs.

@@ -1,7 +1,7 @@
 /** The confirmation prompt before a destructive queue operation. Only interactive users are asked, never scripts. */
 import type { Client } from "@kqueuey/client";
 import type { Command } from "commander";
-import { type ClusterOptions, Finished } from "../cluster-command.ts";
+import { type ClusterOptions, CommandExit } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { targetOf } from "../contexts/target.ts";
 import { EXIT_CODE } from "../exit-code.ts";
@@ -41,5 +41,5 @@ export async function confirm(
   const answer = await ask(`${verb} queue ${queue} (${messages}) on ${where}? [y/N] `);
   if (/^\s*y(es)?\s*$/i.test(answer)) return;
   context.err(`${answer === "\n" ? answer : ""}nothing was changed\n`);
-  throw new Finished(EXIT_CODE.interrupted);
+  throw new CommandExit(EXIT_CODE.interrupted);
 }

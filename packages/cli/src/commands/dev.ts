@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { exampleText } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { runDev } from "../dev/launcher.ts";
-import { withChanges } from "../dev/members.ts";
+import { withMembershipChanges } from "../dev/members.ts";
 import { type DevOptions, planDev } from "../dev/plan.ts";
 import { DEV_FOLDER } from "../dev/state-file.ts";
 import { countParser } from "../values.ts";
@@ -66,7 +66,8 @@ export function addDev(parent: Command, context: CliContext): void {
       const { dataDir, fresh, port: first, json } = options;
       const ports = first === undefined ? {} : { clientPortBase: first, peerPortBase: first + 1 };
       const initialPlan = planDev({ ...options, ...ports }, resolve(dataDir));
-      const plan = fresh === true ? initialPlan : withChanges(initialPlan, options.logLevel);
+      const plan =
+        fresh === true ? initialPlan : withMembershipChanges(initialPlan, options.logLevel);
       return runDev(context, plan, { fresh: fresh === true, dataDir, json: json === true });
     });
 }

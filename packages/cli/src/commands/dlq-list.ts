@@ -3,10 +3,10 @@ import type { Client, PeekedMessage, QueueFiguresPage } from "@kqueuey/client";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
-import { formatRemaining } from "../render/progress.ts";
+import { formatShortDuration } from "../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../render/table.ts";
 import { countParser } from "../values.ts";
-import { bodyLine, messageToJson, peekMany } from "./message-peek.ts";
+import { bodyPreview, messageToJson, peekMany } from "./message-peek.ts";
 
 interface Options extends ClusterOptions {
   readonly limit: number;
@@ -51,7 +51,7 @@ async function listQueues(
   client: Client,
   options: ClusterOptions,
 ): Promise<void> {
-  const all = await allFigures(client, context.signal);
+  const all = await listAllQueueStats(client, context.signal);
   const byName = new Map(all.map((queue) => [queue.name, queue]));
   const rows = all.flatMap(({ name, deadLetterQueue }) => {
     const letters = deadLetterQueue === undefined ? undefined : byName.get(deadLetterQueue);
@@ -73,14 +73,14 @@ async function listQueues(
             row.queue,
             row.deadLetterQueue,
             formatCount(row.count),
-            row.count === 0 ? "" : formatRemaining(row.oldestMs),
+            row.count === 0 ? "" : formatShortDuration(row.oldestMs),
           ]),
         );
   print(context, options, { json: rows, text });
 }
 
 /** Returns the statistics of every queue that the caller may see. */
-export async function allFigures(
+export async function listAllQueueStats(
   client: Client,
   signal: AbortSignal,
 ): Promise<readonly QueueRow[]> {
@@ -171,9 +171,9 @@ function renderDeadLetters(
     messages.map((message) => [
       message.id,
       message.deadLetterSource ?? String(message.attributes["DeadLetterSource"] ?? ""),
-      `${formatRemaining(Date.now() - message.sentAtMs)} ago`,
+      `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
       shortened(reasonOf(message)),
-      bodyLine(message),
+      bodyPreview(message),
     ]),
   );
   const more = isAll ? "" : "\nthere are more messages: --limit shows up to 1000\n";

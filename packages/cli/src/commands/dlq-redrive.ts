@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { addClusterOptions, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { UsageError } from "../usage-error.ts";
-import { allFigures } from "./dlq-list.ts";
+import { listAllQueueStats } from "./dlq-list.ts";
 import { addMoveOptions, type RedriveOptions, redrive } from "./queue-redrive.ts";
 
 export function addDlqRedrive(parent: Command, context: CliContext): void {
@@ -37,7 +37,7 @@ async function deadLetterQueueOf(
   if (attributes.deadLetter !== undefined) return attributes.deadLetter.queue;
   // Without --to only dead letters move. With --to every message moves, so the queue must be a dead-letter queue.
   if (to === undefined) return queue;
-  const all = await allFigures(client, signal);
+  const all = await listAllQueueStats(client, signal);
   if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;
   throw new UsageError(
     `queue ${queue} neither has nor is a dead-letter queue; to move all its messages, run ` +

@@ -3,9 +3,9 @@ import type { ClusterStatus } from "@kqueuey/client";
 import type { Command } from "commander";
 import {
   addClusterOptions,
+  authHeadersFor,
   type ClusterOptions,
-  Finished,
-  identityFor,
+  CommandExit,
   print,
   withClient,
 } from "../cluster-command.ts";
@@ -13,7 +13,7 @@ import type { CliContext } from "../context.ts";
 import { type Finding, worstOf } from "../doctor/finding.ts";
 import { checkNode, type NodeCheck } from "../doctor/node-check.ts";
 import { EXIT_CODE } from "../exit-code.ts";
-import { visible } from "../render/table.ts";
+import { escapeControls } from "../render/table.ts";
 
 /** Timeout for fetching the cluster status, and again for checking the nodes. */
 const TIMEOUT_MS = 10_000;
@@ -41,13 +41,13 @@ async function examine(context: CliContext, options: ClusterOptions): Promise<vo
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     (client) => client.clusterStatus({ signal: context.signal }),
   );
-  const identity = identityFor(context, options);
+  const authHeaders = authHeadersFor(context, options);
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
   const checks = await Promise.all(
     status.nodes
       .filter(({ clientUrl }) => clientUrl !== "")
       .map(({ id, clientUrl, conditions }) =>
-        checkNode({ id, clientUrl, conditions, identity, signal }),
+        checkNode({ id, clientUrl, conditions, authHeaders, signal }),
       ),
   );
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
@@ -55,8 +55,8 @@ async function examine(context: CliContext, options: ClusterOptions): Promise<vo
   const findings = [...checkCluster(status, checks), ...checks.flatMap((check) => check.findings)];
   const worst = worstOf(findings);
   print(context, options, { json: { worst, findings }, text: renderFindings(findings) });
-  if (worst === "act") throw new Finished(EXIT_CODE.unavailable);
-  if (worst === "look") throw new Finished(EXIT_CODE.refused);
+  if (worst === "act") throw new CommandExit(EXIT_CODE.unavailable);
+  if (worst === "look") throw new CommandExit(EXIT_CODE.refused);
 }
 
 function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
@@ -73,7 +73,7 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
     const next = "start it, or see `kqueuey cluster replace --help` if its disk is gone";
     findings.push({ level: "act", where, what, next });
   }
-  const clocks = checks.flatMap(({ clockMs }) => clockMs ?? []);
+  const clocks = checks.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []);
   const skewMs = clocks.length === 0 ? 0 : Math.max(...clocks) - Math.min(...clocks);
   if (skewMs > CLOCK_SKEW_MAX_MS) {
     const what = `the nodes' clocks are ${Math.round(skewMs / 1_000)} s apart`;
@@ -108,8 +108,10 @@ function renderFindings(findings: readonly Finding[]): string {
   );
   const width = Math.max(...sorted.map(({ where }) => where.length));
   const lines = sorted.map(({ level, where, what, next }) => {
-    const line = `${MARKS[level]}  ${where.padEnd(width)}  ${visible(what)}\n`;
-    return next === undefined ? line : `${line}${" ".repeat(width + 8)}next: ${visible(next)}\n`;
+    const line = `${MARKS[level]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
+    return next === undefined
+      ? line
+      : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
   });
   const problems = findings.filter(({ level }) => level !== "fine").length;
   const end =

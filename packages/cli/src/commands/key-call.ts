@@ -1,6 +1,6 @@
 /** HTTP client for the access key API (`/access/…`), which any node serves. */
 import { isErrorCode, KQueueyError } from "@kqueuey/contract";
-import { type ClusterOptions, Finished, identityFor } from "../cluster-command.ts";
+import { authHeadersFor, type ClusterOptions, CommandExit } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { targetOf } from "../contexts/target.ts";
 import { renderError } from "../errors.ts";
@@ -12,13 +12,13 @@ const TIMEOUT_MS = 15_000;
 const RETRY_DELAY_MS = 250;
 
 /** A JSON object sent to or returned by the access key API. */
-export type Answer = Readonly<Record<string, unknown>>;
+export type AccessResponse = Readonly<Record<string, unknown>>;
 
 interface AccessRequest {
   readonly method: "GET" | "POST" | "DELETE";
   /** The path below `/access/`. */
   readonly path: string;
-  readonly body?: Answer;
+  readonly body?: AccessResponse;
   /**
    * For requests that create a secret: the advice to print if the response is lost. Such a request is not retried,
    * because the retry would find authentication enabled or the key already there, and report a misleading rejection.
@@ -30,13 +30,13 @@ interface AccessRequest {
  * Tries the endpoints in turn until one responds or the timeout expires. A request with `lostResponseAdvice` is retried
  * only while it is certain that no node has executed it.
  */
-export async function askAccess(
+export async function callAccessApi(
   context: CliContext,
   options: ClusterOptions,
   request: AccessRequest,
-): Promise<Answer> {
+): Promise<AccessResponse> {
   const { endpoints } = targetOf(context, options);
-  const headers = { "content-type": "application/json", ...identityFor(context, options) };
+  const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
   const timeout = AbortSignal.timeout(options.timeout ?? TIMEOUT_MS);
   const signal = AbortSignal.any([context.signal, timeout]);
   const { method, path, body, ifLost } = request;
@@ -57,7 +57,7 @@ export async function askAccess(
           const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${ifLost}`);
           if (!context.signal.aborted) throw lost;
           context.err(options.json === true ? renderJson(errorToJson(lost)) : renderError(lost));
-          throw new Finished(EXIT_CODE.interrupted);
+          throw new CommandExit(EXIT_CODE.interrupted);
         }
         context.signal.throwIfAborted();
         // Keep the last real error instead of replacing it with the timeout.
@@ -73,7 +73,7 @@ function withScheme(endpoint: string): string {
   return /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`;
 }
 
-async function sendRequest(url: URL, init: RequestInit): Promise<Answer> {
+async function sendRequest(url: URL, init: RequestInit): Promise<AccessResponse> {
   const response = await fetch(url, init).catch((error: unknown) => {
     const cause = causeOf(error);
     const mayHaveHappened = !isUnsent(cause);
@@ -124,7 +124,7 @@ function codeOf(code: unknown, status: number): KQueueyError["code"] {
   return status === 401 ? "UNAUTHENTICATED" : status === 403 ? "ACCESS_DENIED" : "UNAVAILABLE";
 }
 
-function parse(text: string): Answer | undefined {
+function parse(text: string): AccessResponse | undefined {
   try {
     const value: unknown = JSON.parse(text);
     return typeof value === "object" && value !== null ? { ...value } : undefined;

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { countParser, parseSize } from "../values.ts";
-import { askAccess } from "./key-call.ts";
+import { callAccessApi } from "./key-call.ts";
 import { renderNewKey } from "./key-text.ts";
 
 interface Options extends ClusterOptions {
@@ -54,7 +54,7 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
     const body = { id, allow, ...(given.length > 0 ? { limits: Object.fromEntries(given) } : {}) };
     const ifLost = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
     const request = { method: "POST", path: "keys", body, ifLost } as const;
-    const key = await askAccess(context, options, request);
+    const key = await callAccessApi(context, options, request);
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { renderTable } from "../render/table.ts";
-import { type Answer, askAccess } from "./key-call.ts";
+import { type AccessResponse, callAccessApi } from "./key-call.ts";
 import { limitsOf, rightsOf } from "./key-text.ts";
 
 export function addKeyList(parent: Command, context: CliContext): void {
@@ -17,8 +17,8 @@ export function addKeyList(parent: Command, context: CliContext): void {
     "kqueuey key list",
     "kqueuey key list --json | jq -r '.keys[].id'",
   ]).action(async (options: ClusterOptions) => {
-    const response = await askAccess(context, options, { method: "GET", path: "keys" });
-    const keys: readonly Answer[] = Array.isArray(response["keys"]) ? response["keys"] : [];
+    const response = await callAccessApi(context, options, { method: "GET", path: "keys" });
+    const keys: readonly AccessResponse[] = Array.isArray(response["keys"]) ? response["keys"] : [];
     print(context, options, { json: response, text: renderKeys(keys) });
   });
 }
@@ -34,13 +34,13 @@ export function addKeyShow(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey key show shop"]).action(
     async (id: string, options: ClusterOptions) => {
       const path = `keys/${encodeURIComponent(id)}`;
-      const key = await askAccess(context, options, { method: "GET", path });
+      const key = await callAccessApi(context, options, { method: "GET", path });
       print(context, options, { json: key, text: renderKeys([key]) });
     },
   );
 }
 
-function renderKeys(keys: readonly Answer[]): string {
+function renderKeys(keys: readonly AccessResponse[]): string {
   if (keys.length === 0) return "no access keys\n";
   return renderTable(
     [

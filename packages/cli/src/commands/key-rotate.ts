@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { parseDuration } from "../values.ts";
-import { askAccess } from "./key-call.ts";
+import { callAccessApi } from "./key-call.ts";
 import { renderNewKey } from "./key-text.ts";
 
 interface RotateOptions extends ClusterOptions {
@@ -35,7 +35,7 @@ export function addKeyRotate(parent: Command, context: CliContext): void {
       "rotate the key again within a minute: the secret that clients use then stays valid, and the " +
       `lost one is dropped. After that minute, if \`kqueuey key show ${id}\` shows a new secret, ` +
       "rotating again revokes the clients' secret: move them to another access key first";
-    const key = await askAccess(context, options, { method: "POST", path, body, ifLost });
+    const key = await callAccessApi(context, options, { method: "POST", path, body, ifLost });
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }
@@ -51,7 +51,7 @@ export function addKeyRevoke(parent: Command, context: CliContext): void {
   addClusterOptions(command, ["kqueuey key revoke shop"]).action(
     async (id: string, options: ClusterOptions) => {
       const path = `keys/${encodeURIComponent(id)}`;
-      const response = await askAccess(context, options, { method: "DELETE", path });
+      const response = await callAccessApi(context, options, { method: "DELETE", path });
       print(context, options, { json: response, text: `${id} is revoked\n` });
     },
   );
@@ -65,7 +65,7 @@ export function addKeyReseal(parent: Command, context: CliContext): void {
       "Re-encrypts the secrets of all access keys with the encryption key on the first line of the node's sealingKeyFile. The other lines can then be removed. Clients are not affected.",
     );
   addClusterOptions(command, ["kqueuey key reseal"]).action(async (options: ClusterOptions) => {
-    const response = await askAccess(context, options, {
+    const response = await callAccessApi(context, options, {
       method: "POST",
       path: "reseal",
       body: {},

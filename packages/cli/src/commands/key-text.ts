@@ -1,8 +1,8 @@
 /** Formats access keys, their rights and their limits for output. */
-import type { Answer } from "./key-call.ts";
+import type { AccessResponse } from "./key-call.ts";
 
 /** Renders a newly created secret, which is shown only this once, with usage instructions. */
-export function renderNewKey(key: Answer): string {
+export function renderNewKey(key: AccessResponse): string {
   const { id, secret, oldSecretUntil, sealed, auth } = key;
   const lines = [
     `access key  ${id}`,
@@ -34,12 +34,12 @@ export function renderNewKey(key: Answer): string {
 }
 
 /** Returns the rights of an access key. */
-export function rightsOf({ allow }: Answer): readonly string[] {
+export function rightsOf({ allow }: AccessResponse): readonly string[] {
   return Array.isArray(allow) ? allow.map(String) : [];
 }
 
 /** Formats the limits of an access key, such as "50 calls/s, 20 queues". */
-export function limitsOf({ limits }: Answer): string {
+export function limitsOf({ limits }: AccessResponse): string {
   const known = Object.entries(Object(limits)).map(
     ([name, limit]) => `${String(limit)} ${LIMIT_UNITS[name] ?? name}`,
   );

@@ -3,7 +3,7 @@ import type { Client, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/clie
 import { type Command, Option } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
-import { formatRemaining } from "../render/progress.ts";
+import { formatShortDuration } from "../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../render/table.ts";
 import { countParser, parseSize } from "../values.ts";
 
@@ -117,9 +117,9 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
     messages.map((message) => [
       message.id,
       stateText(message),
-      `${formatRemaining(Date.now() - message.sentAtMs)} ago`,
+      `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
       formatCount(message.receiveCount),
-      bodyLine(message),
+      bodyPreview(message),
     ]),
   );
   // The state "next" has no paging, so its result ends after one response.
@@ -137,11 +137,11 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
 
 function stateText({ state, remainingMs }: PeekedMessage): string {
   const name = state === "in_flight" ? "in flight" : state;
-  return remainingMs === undefined ? name : `${name}, ${formatRemaining(remainingMs)} left`;
+  return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
 }
 
 /** Returns the beginning of the body for a table cell. */
-export function bodyLine({ isLost, text, body, bodyLength }: PeekedMessage): string {
+export function bodyPreview({ isLost, text, body, bodyLength }: PeekedMessage): string {
   if (isLost) return "(lost: see `kqueuey cluster lost`)";
   const shown = text ?? `${Buffer.from(body).toString("base64")} (base64)`;
   const isComplete = shown.length <= SHOWN_LENGTH && body.length === bodyLength;

@@ -5,13 +5,13 @@ import type { Command } from "commander";
 import {
   addClusterOptions,
   type ClusterOptions,
-  Finished,
+  CommandExit,
   withClient,
 } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { bodyText, messageToJson, renderJsonLine } from "../render/json.ts";
-import { formatMessages, renderPairs, visible } from "../render/table.ts";
+import { escapeControls, formatMessages, renderPairs } from "../render/table.ts";
 import { countParser, parseDuration } from "../values.ts";
 
 interface Options extends ClusterOptions {
@@ -26,7 +26,7 @@ interface Options extends ClusterOptions {
 /** The default wait time of `--follow`, which is the longest that a long poll allows. */
 const FOLLOW_WAIT_MS = 20_000;
 
-export function addPoll(parent: Command, context: CliContext): void {
+export function addReceive(parent: Command, context: CliContext): void {
   const command = parent
     .command("receive")
     .alias("poll")
@@ -68,11 +68,11 @@ async function receiveAndPrint(
       if (messages.length > 0) isEmpty = false;
       for (const message of messages) printMessage(context, options, message);
       // Flush the output before acknowledging: afterwards it holds the only copy of the messages.
-      if ((await context.outTaken?.()) === false) throw new Finished(EXIT_CODE.interrupted);
+      if ((await context.outTaken?.()) === false) throw new CommandExit(EXIT_CODE.interrupted);
       if (options.ack === true) await acknowledge(context, client, { queue, messages });
       if (messages.length === 0 && !follow && options.json !== true) context.err("no messages\n");
     } while (follow && !context.signal.aborted);
-    if (isEmpty && options.failIfEmpty === true) throw new Finished(EXIT_CODE.empty);
+    if (isEmpty && options.failIfEmpty === true) throw new CommandExit(EXIT_CODE.empty);
   });
 }
 
@@ -112,7 +112,7 @@ function printMessage(context: CliContext, options: Options, message: Message): 
   const body = text ?? `${Buffer.from(message.body).toString("base64")} (base64)`;
   const head = `message ${message.id}, received ${times}, ${seconds} s left\n`;
   context.out(
-    `${head}${renderPairs([...optionalFields(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${visible(body)}\n\n`,
+    `${head}${renderPairs([...optionalFields(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${escapeControls(body)}\n\n`,
   );
 }
 
@@ -139,5 +139,5 @@ async function acknowledge(
   const failed = outcomes.filter((outcome) => outcome.outcome !== "effective").length;
   if (failed === 0) return;
   context.err(`kqueuey: ${formatMessages(failed)} not acknowledged: the lease expired\n`);
-  throw new Finished(EXIT_CODE.refused);
+  throw new CommandExit(EXIT_CODE.refused);
 }

@@ -1,6 +1,6 @@
 /** Prints the per-receipt outcomes of `ack`, `extend` and `release`. */
 import type { ReceiptOutcome } from "@kqueuey/client";
-import { type ClusterOptions, Finished, print } from "../cluster-command.ts";
+import { type ClusterOptions, CommandExit, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { formatMessages, renderTable } from "../render/table.ts";
@@ -39,7 +39,7 @@ export function printOutcomes(
           ]),
         );
   print(context, options, { json, text });
-  if (effective < outcomes.length) throw new Finished(EXIT_CODE.refused);
+  if (effective < outcomes.length) throw new CommandExit(EXIT_CODE.refused);
 }
 
 function shorten(receipt: string): string {

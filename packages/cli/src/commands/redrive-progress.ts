@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
-import { Finished, print } from "../cluster-command.ts";
+import { CommandExit, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { Progress } from "../render/progress.ts";
@@ -36,14 +36,14 @@ export async function followTask(
         text: `moved ${formatMessages(moved)}${how}\n`,
       },
     );
-    if (status !== "completed") throw new Finished(EXIT_CODE.refused);
+    if (status !== "completed") throw new CommandExit(EXIT_CODE.refused);
   } catch (error) {
     progress.end();
     if (!context.signal.aborted) throw error;
     context.err(
       `the task is still running: \`kqueuey queue redrive ${queue} --list\` shows it, \`--cancel ${taskId}\` cancels it\n`,
     );
-    throw new Finished(EXIT_CODE.interrupted);
+    throw new CommandExit(EXIT_CODE.interrupted);
   }
 }
 
@@ -60,8 +60,8 @@ async function untilEnded(
       throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);
     }
     if (task.status !== "running") return task;
-    const part = task.toMove === 0 ? undefined : Math.min(1, task.moved / task.toMove);
-    call.progress.show({ done: task.moved, part });
+    const fraction = task.toMove === 0 ? undefined : Math.min(1, task.moved / task.toMove);
+    call.progress.show({ done: task.moved, fraction });
     await sleep(POLL_INTERVAL_MS, undefined, { signal });
   }
 }

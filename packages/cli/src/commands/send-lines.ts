@@ -4,7 +4,7 @@
  */
 import type { Client, NewMessage, SendFailure } from "@kqueuey/client";
 import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
-import { type ClusterOptions, Finished, print } from "../cluster-command.ts";
+import { type ClusterOptions, CommandExit, print } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE, exitCodeOf } from "../exit-code.ts";
 import { Progress } from "../render/progress.ts";
@@ -58,7 +58,7 @@ export async function sendLines(
     sent += part.sent;
     failures.push(...part.failures);
     stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
-    progress.show({ done: sent, part: context.inputPart?.() });
+    progress.show({ done: sent, fraction: context.inputPart?.() });
   }
   progress.end();
   print(context, call.options, {
@@ -90,10 +90,10 @@ async function sendBatch(
     result = { sent, failures: [{ index: firstFailed, error: ended }] };
   }
   const failed = result.failures.map(({ index, error }) => ({
-    ...(reader.places[index] ?? { line: reader.line + 1, index: reader.index }),
+    ...(reader.positions[index] ?? { line: reader.line + 1, index: reader.index }),
     error,
   }));
-  const failures = [...failed, ...reader.takeRefused()].sort((a, b) => a.line - b.line);
+  const failures = [...failed, ...reader.takeRejected()].sort((a, b) => a.line - b.line);
   return { sent: result.sent, failures };
 }
 
@@ -104,11 +104,11 @@ function reportFailures(
     readonly stop: LineFailure | undefined;
     readonly reader: LineBatchReader;
   },
-): Finished {
+): CommandExit {
   const { failures, stop, reader } = found;
   if (stop?.error.code === "CANCELLED") {
     context.err(`kqueuey: interrupted\n${resumeHint(stop.line)}`);
-    return new Finished(EXIT_CODE.interrupted);
+    return new CommandExit(EXIT_CODE.interrupted);
   }
   const invalid = failures.filter(({ error }) => PER_MESSAGE_ERRORS.has(error.code));
   for (const { line, error } of invalid.slice(0, FAILURES_SHOWN_MAX)) {
@@ -118,13 +118,13 @@ function reportFailures(
   context.err(`kqueuey: ${formatMessages(failures.length)} ${were} not sent\n`);
   if (stop === undefined) {
     if (!reader.hasEnded) context.err(resumeHint(reader.line + 1));
-    return new Finished(EXIT_CODE.refused);
+    return new CommandExit(EXIT_CODE.refused);
   }
   const { line, error } = stop;
   context.err(
     `kqueuey: stopped at line ${line}: ${error.code}: ${error.message}\n  ${ERRORS[error.code].doc}\n${resumeHint(line)}`,
   );
-  return new Finished(exitCodeOf(error.code));
+  return new CommandExit(exitCodeOf(error.code));
 }
 
 function resumeHint(line: number): string {
@@ -142,7 +142,7 @@ class LineBatchReader {
   readonly #input: AsyncIterator<string | Uint8Array>;
   #rejected: LineFailure[] = [];
   /** The position of each message of the current batch. */
-  places: { readonly line: number; readonly index: number }[] = [];
+  positions: { readonly line: number; readonly index: number }[] = [];
   /** The number of the last line read, counting from 1. */
   line = 0;
   /** The number of messages read so far, including invalid ones. */
@@ -157,8 +157,8 @@ class LineBatchReader {
 
   async *part(): AsyncGenerator<NewMessage> {
     const untilMs = this.#nowMs() + BATCH_MS;
-    this.places = [];
-    while (this.places.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {
+    this.positions = [];
+    while (this.positions.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {
       const next = await this.#input.next();
       if (next.done === true) {
         this.hasEnded = true;
@@ -170,13 +170,13 @@ class LineBatchReader {
       this.index += 1;
       const message = this.#read(next.value, position);
       if (message === undefined) continue;
-      this.places.push(position);
+      this.positions.push(position);
       yield message;
       if (this.#nowMs() >= untilMs) return;
     }
   }
 
-  takeRefused(): readonly LineFailure[] {
+  takeRejected(): readonly LineFailure[] {
     const rejected = this.#rejected;
     this.#rejected = [];
     return rejected;

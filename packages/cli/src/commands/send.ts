@@ -4,7 +4,7 @@ import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
-import { messageOfJson } from "../input/json-message.ts";
+import { parseJsonMessage } from "../input/json-message.ts";
 import { UsageError } from "../usage-error.ts";
 import { collectPair, countParser, parseDuration } from "../values.ts";
 import { sendLines } from "./send-lines.ts";
@@ -80,7 +80,7 @@ async function send(
     }
     const read = (line: string | Uint8Array): NewMessage =>
       options.jsonl === true
-        ? withDefaults(messageOfJson(line), options)
+        ? withDefaults(parseJsonMessage(line), options)
         : withOptions(line, options);
     const fromLine = options.fromLine ?? 1;
     await withClient(context, options, (client) =>
@@ -122,7 +122,7 @@ async function readAll(input: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
 }
 
 /** Applies the options as defaults. The fields of a JSON line take precedence. */
-function withDefaults(message: ReturnType<typeof messageOfJson>, options: Options): NewMessage {
+function withDefaults(message: ReturnType<typeof parseJsonMessage>, options: Options): NewMessage {
   const { delay, attribute, group, dedupId } = options;
   return {
     ...message,

@@ -11,7 +11,7 @@ import {
   startServer,
 } from "@kqueuey/server";
 import { type Command, Option } from "commander";
-import { exampleText, Finished } from "../cluster-command.ts";
+import { CommandExit, exampleText } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { readText } from "../input/text-file.ts";
@@ -95,7 +95,7 @@ async function serve(
       await server.stop();
     } else if (reason !== undefined) {
       context.err(`kqueuey: the node stopped after a fatal error: ${reason}\n`);
-      throw new Finished(EXIT_CODE.fault);
+      throw new CommandExit(EXIT_CODE.fault);
     }
   } finally {
     await logger.flush();

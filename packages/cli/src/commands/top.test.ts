@@ -38,8 +38,8 @@ describe("top", () => {
   });
 
   it("fits into the terminal, however many queues there are", () => {
-    const figures = pageOf(...Array.from({ length: 50 }, (_, i) => ({ name: `q${i}` })));
-    const text = renderTop({ status: STATUS, figures, sort: "name" }, { rows: 20, columns: 40 });
+    const stats = pageOf(...Array.from({ length: 50 }, (_, i) => ({ name: `q${i}` })));
+    const text = renderTop({ status: STATUS, stats, sort: "name" }, { rows: 20, columns: 40 });
     const lines = text.split("\n");
     expect(lines.length).toBeLessThanOrEqual(20);
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(40);

@@ -6,7 +6,7 @@ import { type Command, Option } from "commander";
 import { addClusterOptions, type ClusterOptions, print, withClient } from "../cluster-command.ts";
 import type { CliContext } from "../context.ts";
 import { renderTop, SORT_KEYS, type TopView } from "../render/top.ts";
-import { parsePause } from "../values.ts";
+import { parseInterval } from "../values.ts";
 
 interface Options extends ClusterOptions {
   readonly sort: string;
@@ -45,7 +45,7 @@ export function addTop(parent: Command, context: CliContext): void {
       new Option("--sort <order>", "sort order of the queues").choices(names).default("available"),
     )
     .option("--search <text>", "show only queues whose names contain this text")
-    .option("--interval <time>", "refresh interval: at least 200ms", parsePause, INTERVAL_MS);
+    .option("--interval <time>", "refresh interval: at least 200ms", parseInterval, INTERVAL_MS);
   addClusterOptions(command, ["kqueuey top", "kqueuey top --sort oldest --json"]).action(
     (options: Options) => top(context, options),
   );
@@ -78,7 +78,7 @@ interface ViewQuery {
 }
 
 async function fetchView(client: Client, { sort, search, signal }: ViewQuery): Promise<TopView> {
-  const [status, figures] = await Promise.all([
+  const [status, stats] = await Promise.all([
     client.clusterStatus({ signal }),
     client.listQueueFigures({
       sort,
@@ -88,12 +88,12 @@ async function fetchView(client: Client, { sort, search, signal }: ViewQuery): P
       signal,
     }),
   ]);
-  return { status, figures, sort };
+  return { status, stats, sort };
 }
 
-function viewToJson({ status, figures }: TopView): Record<string, unknown> {
+function viewToJson({ status, stats }: TopView): Record<string, unknown> {
   const { leader, ...rest } = status;
-  return { ...rest, leader: leader ?? null, ...figures };
+  return { ...rest, leader: leader ?? null, ...stats };
 }
 
 interface LiveOptions {

@@ -3,7 +3,7 @@
  * determines its kind: for example, `<queue>` completes to the name of an existing queue.
  */
 import type { Command, Option } from "commander";
-import { optionsByFlag, orderWords } from "../word-order.ts";
+import { optionsByFlag, reorderArguments } from "../word-order.ts";
 
 /** One entry of the completion menu. */
 export interface Candidate {
@@ -19,7 +19,7 @@ export interface Completion {
   /** The text to put before each name: `--to=` in `--to=ord`. */
   readonly before: string;
   /** The part of the name that is already typed. */
-  readonly begin: string;
+  readonly typedPrefix: string;
 }
 
 /** Completes the last of `words`, which are the words up to the cursor without `kqueuey`. */
@@ -27,7 +27,7 @@ export function complete(program: Command, words: readonly string[]): Completion
   const current = words.at(-1) ?? "";
   const typed = words.slice(0, -1);
   const ended = typed.includes("--");
-  const { path, words: ordered } = orderWords(program, typed);
+  const { path, words: ordered } = reorderArguments(program, typed);
   const command = commandOf(program, path);
   const options = new Map([...optionsByFlag(program), ...optionsByFlag(command)]);
   const open = ended ? undefined : options.get(typed.at(-1) ?? "");
@@ -75,19 +75,19 @@ function valuesOf(option: Option, before: string, begin: string): Completion {
 function completeValue(
   slot: { readonly name: string; readonly choices: readonly string[] | undefined },
   before: string,
-  begin: string,
+  typedPrefix: string,
 ): Completion {
   const { name, choices } = slot;
   if (choices !== undefined) {
     const candidates = choices.map((value) => ({ value: `${before}${value}`, description: "" }));
-    return listed(candidates.filter(startsWith(`${before}${begin}`)));
+    return listed(candidates.filter(startsWith(`${before}${typedPrefix}`)));
   }
   const isName = name === "queue" || name === "context" || name === "path";
-  return { candidates: [], names: isName ? name : undefined, before, begin };
+  return { candidates: [], names: isName ? name : undefined, before, typedPrefix };
 }
 
 function listed(candidates: readonly Candidate[]): Completion {
-  return { candidates, names: undefined, before: "", begin: "" };
+  return { candidates, names: undefined, before: "", typedPrefix: "" };
 }
 
 function startsWith(text: string): (candidate: Candidate) => boolean {

@@ -8,12 +8,12 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
 import { findUser } from "@kqueuey/server";
-import { Finished } from "../cluster-command.ts";
+import { CommandExit } from "../cluster-command.ts";
 import { whenAborted } from "../commands/serve.ts";
 import type { CliContext } from "../context.ts";
 import { EXIT_CODE } from "../exit-code.ts";
 import { renderJson } from "../render/json.ts";
-import { lastWords, logTail } from "./log-tail.ts";
+import { lastErrorLine, logTail } from "./log-tail.ts";
 import { joinedNodes } from "./members.ts";
 import { type NodeProcess, startNode } from "./node-process.ts";
 import type { DevPlan } from "./plan.ts";
@@ -86,7 +86,7 @@ export async function runDev(
     } else if (first === "late") throw notReady(plan);
     if (!context.signal.aborted) {
       context.err("kqueuey: all nodes have exited\n");
-      throw new Finished(EXIT_CODE.fault);
+      throw new CommandExit(EXIT_CODE.fault);
     }
     context.err("\nstopping\n");
   } finally {
@@ -169,7 +169,7 @@ function hasConfigError(child: NodeProcess): boolean {
 
 /** Builds an error from the node's last message. For a membership mismatch it adds the `dev` flags that resolve it. */
 function startupErrorOf({ node }: NodeProcess): KQueueyError {
-  const why = lastWords(node.logFile).replace(/^CONFIG_INVALID: /, "");
+  const why = lastErrorLine(node.logFile).replace(/^CONFIG_INVALID: /, "");
   const [, members] = why.match(/ belongs to a cluster of nodes? ([\d, ]*\d)/) ?? [];
   const count = members?.split(",").length;
   const next =

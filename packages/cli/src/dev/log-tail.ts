@@ -15,7 +15,7 @@ export function logTail(path: string, lines: number): string {
 }
 
 /** Returns the last error that the process printed, without the `kqueuey: ` prefix, or else its last log line. */
-export function lastWords(path: string): string {
+export function lastErrorLine(path: string): string {
   const lines = readEnd(path)
     .split("\n")
     .filter((line) => line !== "");

@@ -5,7 +5,7 @@ import { isMarkedRemoved, readPlace } from "@kqueuey/server";
 import type { DevPlan, PlannedNode } from "./plan.ts";
 
 /** Returns the plan with joined nodes added and removed nodes left out. */
-export function withChanges(plan: DevPlan, logLevel: string): DevPlan {
+export function withMembershipChanges(plan: DevPlan, logLevel: string): DevPlan {
   const nodes = [...plan.nodes, ...joinedNodes(plan, logLevel)];
   return { ...plan, nodes: nodes.filter((node) => !isMarkedRemoved(node.dataDirectory)) };
 }

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync } from "node:fs";
 import type { PlannedNode } from "./plan.ts";
 
 /** How a child process exited: "exit code 1" or "signal SIGKILL". */
-export type EndText = string;
+export type ExitDescription = string;
 
 /** A handle to a node's process. */
 export interface NodeProcess {
@@ -14,7 +14,7 @@ export interface NodeProcess {
   /** Undefined if the process could not be started. */
   readonly pid: number | undefined;
   /** Resolves when the process has exited. Never rejects. */
-  readonly ended: Promise<EndText>;
+  readonly ended: Promise<ExitDescription>;
   readonly running: boolean;
   /** Undefined while the process runs, and if a signal ended it. */
   readonly exitCode: number | undefined;
@@ -53,7 +53,7 @@ function childEnvironment(): NodeJS.ProcessEnv {
 function watch(child: ChildProcess, node: PlannedNode, command: readonly string[]): NodeProcess {
   let running = true;
   let exitCode: number | undefined;
-  const ended = new Promise<EndText>((resolve) => {
+  const ended = new Promise<ExitDescription>((resolve) => {
     child.once("error", (error) => {
       running = false;
       resolve(`it could not be started: ${error.message}`);

@@ -1,13 +1,13 @@
 /** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
-import { formatRemaining } from "../render/progress.ts";
+import { formatShortDuration } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
-import { memoryOf, readingOf, roundTripsOf, type Values } from "./readings.ts";
+import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./readings.ts";
 
 /** The result of checking one node. */
 export interface NodeCheck {
   readonly findings: readonly Finding[];
   /** How far the node's clock is ahead of ours, accurate to a second. Undefined if the node is unreachable. */
-  readonly clockMs: number | undefined;
+  readonly clockOffsetMs: number | undefined;
   readonly version: string | undefined;
 }
 
@@ -16,7 +16,7 @@ export interface NodeToCheck {
   readonly id: number;
   readonly clientUrl: string;
   readonly conditions: readonly string[];
-  readonly identity: Readonly<Record<string, string>>;
+  readonly authHeaders: Readonly<Record<string, string>>;
   readonly signal: AbortSignal;
 }
 
@@ -31,7 +31,7 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
   const conditionFindings = node.conditions.map((condition) => findingOf(condition, where));
   try {
-    const { tookMs, clockMs } = await measureLatency(node);
+    const { tookMs, clockMs: clockOffsetMs } = await measureLatency(node);
     const latencyText = `responds in ${tookMs.toFixed(0)} ms`;
     const speed: Finding =
       tookMs <= SLOW_RESPONSE_MS
@@ -43,13 +43,17 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
             next: "check whether it is overloaded or far from this machine",
           };
     const { findings, version } = await readMetrics(node, where);
-    return { findings: [...conditionFindings, speed, ...findings], clockMs, version };
+    return { findings: [...conditionFindings, speed, ...findings], clockOffsetMs, version };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const next = "check that the node is running and that no firewall blocks it";
     const finding: Finding = { level: "act", where, what, next };
-    return { findings: [...conditionFindings, finding], clockMs: undefined, version: undefined };
+    return {
+      findings: [...conditionFindings, finding],
+      clockOffsetMs: undefined,
+      version: undefined,
+    };
   }
 }
 
@@ -73,30 +77,30 @@ async function measureLatency({
 }
 
 async function readMetrics(
-  { clientUrl, identity, signal }: NodeToCheck,
+  { clientUrl, authHeaders, signal }: NodeToCheck,
   where: string,
 ): Promise<{ readonly findings: readonly Finding[]; readonly version: string | undefined }> {
   const url = new URL("/metrics?queues=0", clientUrl);
-  const response = await fetch(url, { headers: identity, signal });
+  const response = await fetch(url, { headers: authHeaders, signal });
   const text = await response.text();
   if (!response.ok) {
     const what = `its metrics cannot be read (HTTP ${response.status}): disk and memory were not checked`;
     const next = "use an access key that has the watch right";
     return { findings: [{ level: "look", where, what, next }], version: undefined };
   }
-  const value = readingOf(text);
+  const value = parseMetrics(text);
   const findings = [
     checkDiskSpace(value, where),
     checkFsyncLatency(value, where),
     checkEventLoop(value, where),
-    memoryOf(value, where),
-    roundTripsOf(text, where),
+    checkMemory(value, where),
+    checkRoundTrips(text, where),
   ];
   const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
   return { findings: findings.flatMap((finding) => finding ?? []), version };
 }
 
-function checkDiskSpace(value: Values, where: string): Finding | undefined {
+function checkDiskSpace(value: MetricLookup, where: string): Finding | undefined {
   const free = value("kqueuey_disk_free_bytes");
   if (free === undefined) return undefined;
   const what = `${(free / GIB).toFixed(1)} GiB of free disk space`;
@@ -109,7 +113,7 @@ function checkDiskSpace(value: Values, where: string): Finding | undefined {
   };
 }
 
-function checkFsyncLatency(value: Values, where: string): Finding | undefined {
+function checkFsyncLatency(value: MetricLookup, where: string): Finding | undefined {
   const count = value("kqueuey_log_sync_seconds_count") ?? 0;
   const seconds = value("kqueuey_log_sync_seconds_sum");
   if (count === 0 || seconds === undefined) return undefined;
@@ -120,10 +124,10 @@ function checkFsyncLatency(value: Values, where: string): Finding | undefined {
   return { level: "look", where, what, next };
 }
 
-function checkEventLoop(value: Values, where: string): Finding | undefined {
+function checkEventLoop(value: MetricLookup, where: string): Finding | undefined {
   const ms = (value("kqueuey_longest_turn_seconds") ?? 0) * 1_000;
   if (ms <= SLOW_ITERATION_MS) return undefined;
-  const what = `its event loop stalled for ${formatRemaining(ms)} within the last two minutes`;
+  const what = `its event loop stalled for ${formatShortDuration(ms)} within the last two minutes`;
   const next = "give it more CPU and memory, and move competing workloads off its machine";
   return { level: "look", where, what, next };
 }

@@ -1,6 +1,6 @@
 /** Tests the memory and round-trip checks of `kqueuey doctor`. */
 import { expect, test } from "vitest";
-import { memoryOf, readingOf, roundTripsOf } from "./readings.ts";
+import { checkMemory, checkRoundTrips, parseMetrics } from "./readings.ts";
 
 const MIB = 1_048_576;
 
@@ -11,7 +11,7 @@ function memory(limit: number, { held = 100, budget = 768, heap = 500 } = {}) {
     `kqueuey_memory_budget_bytes ${budget * MIB}`,
     `kqueuey_heap_limit_bytes ${heap * MIB}`,
   ];
-  return memoryOf(readingOf(lines.join("\n")), "node 1");
+  return checkMemory(parseMetrics(lines.join("\n")), "node 1");
 }
 
 test("the memory limit is compared with the node's budget, the heap limit and the resident size", () => {
@@ -29,18 +29,18 @@ test("the memory limit is compared with the node's budget, the heap limit and th
     next: "remove --max-old-space-size from NODE_OPTIONS, or set it to 512",
   });
   expect(memory(1_024, { held: 1_000 })?.level).toBe("act");
-  expect(memoryOf(readingOf("process_resident_memory_bytes 5"), "node 1")).toBeUndefined();
+  expect(checkMemory(parseMetrics("process_resident_memory_bytes 5"), "node 1")).toBeUndefined();
 });
 
 test("the round-trip check considers the nearest quorum, not the farthest node", () => {
   const roundTrips = (...ms: number[]) =>
     ms.map((each, at) => `kqueuey_peer_round_trip_seconds{peer="${at + 2}"} ${each / 1_000}`);
-  expect(roundTripsOf(roundTrips(80, 0.5).join("\n"), "node 1")).toEqual({
+  expect(checkRoundTrips(roundTrips(80, 0.5).join("\n"), "node 1")).toEqual({
     level: "fine",
     where: "node 1",
     what: "round-trip times: node 3 0.5 ms, node 2 80.0 ms",
   });
-  expect(roundTripsOf(roundTrips(80, 35).join("\n"), "node 1")?.level).toBe("look");
-  expect(roundTripsOf(roundTrips(0.5, 80, 80, 0.5).join("\n"), "node 1")?.level).toBe("fine");
-  expect(roundTripsOf("", "node 1")).toBeUndefined();
+  expect(checkRoundTrips(roundTrips(80, 35).join("\n"), "node 1")?.level).toBe("look");
+  expect(checkRoundTrips(roundTrips(0.5, 80, 80, 0.5).join("\n"), "node 1")?.level).toBe("fine");
+  expect(checkRoundTrips("", "node 1")).toBeUndefined();
 });

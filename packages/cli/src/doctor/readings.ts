@@ -2,14 +2,14 @@
 import type { Finding } from "./finding.ts";
 
 /** Looks up the value of a metric that has no labels. */
-export type Values = (name: string) => number | undefined;
+export type MetricLookup = (name: string) => number | undefined;
 
 const MIB = 1_048_576;
 /** Above this round-trip time every send is slow, and the election timeouts need tuning. */
 const ROUND_TRIP_MAX_MS = 20;
 
 /** Returns a lookup function for metrics in the Prometheus text format. */
-export function readingOf(text: string): Values {
+export function parseMetrics(text: string): MetricLookup {
   return (name) => {
     const found = new RegExp(`^${name} (\\S+)$`, "m").exec(text)?.[1];
     return found === undefined ? undefined : Number(found);
@@ -17,7 +17,7 @@ export function readingOf(text: string): Values {
 }
 
 /** Compares memory use and budgets with the limit. Returns undefined for older nodes, which report no limit. */
-export function memoryOf(value: Values, where: string): Finding | undefined {
+export function checkMemory(value: MetricLookup, where: string): Finding | undefined {
   const limit = value("kqueuey_memory_limit_bytes");
   const resident = value("process_resident_memory_bytes");
   if (limit === undefined || resident === undefined) return undefined;
@@ -42,7 +42,7 @@ export function memoryOf(value: Values, where: string): Finding | undefined {
 }
 
 /** Checks the round-trip times to the followers. Only the leader reports them; other nodes yield undefined. */
-export function roundTripsOf(text: string, where: string): Finding | undefined {
+export function checkRoundTrips(text: string, where: string): Finding | undefined {
   const roundTrips = [...text.matchAll(/^kqueuey_peer_round_trip_seconds\{peer="(\d+)"\} (\S+)$/gm)]
     .map(([, peer = "", seconds]) => ({ peer, ms: Number(seconds) * 1_000 }))
     .sort((a, b) => a.ms - b.ms);

@@ -24,7 +24,7 @@ const FIELDS =
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
-export function messageOfJson(line: string | Uint8Array): MessageObject {
+export function parseJsonMessage(line: string | Uint8Array): MessageObject {
   const value = parse(line);
   const fields = new Map(Object.entries(value));
   const take = (name: string): unknown => {

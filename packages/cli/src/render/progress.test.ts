@@ -1,7 +1,7 @@
 /** Tests the terminal progress line. */
 import { describe, expect, it } from "vitest";
 import { cliContext } from "../testing/command-line.ts";
-import { CLEAR_LINE, formatRemaining, Progress } from "./progress.ts";
+import { CLEAR_LINE, formatShortDuration, Progress } from "./progress.ts";
 
 function setUp(
   errIsTerminal: boolean,
@@ -24,9 +24,9 @@ function setUp(
     return text;
   };
   return {
-    at: (ms, done, part) => {
+    at: (ms, done, fraction) => {
       nowMs = ms;
-      progress.show({ done, part });
+      progress.show({ done, fraction });
       return take();
     },
     end: () => {
@@ -68,7 +68,11 @@ describe("progress", () => {
   });
 
   it("durations are formatted in at most two units", () => {
-    expect([40_000, 200_000, 7_500_000].map(formatRemaining)).toEqual(["40s", "3m 20s", "2h 5m"]);
-    expect(formatRemaining(-5_000)).toBe("0s");
+    expect([40_000, 200_000, 7_500_000].map(formatShortDuration)).toEqual([
+      "40s",
+      "3m 20s",
+      "2h 5m",
+    ]);
+    expect(formatShortDuration(-5_000)).toBe("0s");
   });
 });

@@ -7,7 +7,7 @@ export interface Step {
   /** The number of items processed. */
   readonly done: number;
   /** The completed fraction, from 0 to 1. Undefined if the total is unknown. */
-  readonly part: number | undefined;
+  readonly fraction: number | undefined;
 }
 
 interface Sample extends Step {
@@ -24,7 +24,7 @@ const RECENT_MS = 10_000;
 export const CLEAR_LINE = "\r\u001b[K";
 
 /** Truncates text to the terminal's width, because CLEAR_LINE cannot erase a line that has wrapped. */
-export function cutToScreen({ screen }: CliContext, text: string): string {
+export function truncateToScreen({ screen }: CliContext, text: string): string {
   return screen === undefined ? text : text.slice(0, Math.max(0, screen().columns - 1));
 }
 
@@ -43,7 +43,7 @@ export class Progress {
     this.#unit = unit;
     this.#verb = verb;
     this.#beganMs = context.nowMs();
-    this.#samples = [{ atMs: this.#beganMs, done: 0, part: 0 }];
+    this.#samples = [{ atMs: this.#beganMs, done: 0, fraction: 0 }];
   }
 
   /** Updates the line. Calls are throttled, so this may be called at any rate. */
@@ -58,7 +58,7 @@ export class Progress {
     }
     if (atMs - this.#beganMs < SILENT_MS) return;
     const text = `${this.#verb} ${this.#text(step, atMs)}`;
-    this.#context.err(`${CLEAR_LINE}${cutToScreen(this.#context, text)}`);
+    this.#context.err(`${CLEAR_LINE}${truncateToScreen(this.#context, text)}`);
     this.#isShown = true;
   }
 
@@ -68,21 +68,21 @@ export class Progress {
     this.#isShown = false;
   }
 
-  #text({ done, part }: Step, atMs: number): string {
-    const first = this.#samples[0] ?? { atMs: this.#beganMs, done: 0, part: 0 };
+  #text({ done, fraction }: Step, atMs: number): string {
+    const first = this.#samples[0] ?? { atMs: this.#beganMs, done: 0, fraction: 0 };
     const tookMs = atMs - first.atMs;
     const rate = formatCount(((done - first.done) * 1_000) / tookMs);
     const head = `${formatCount(done)} ${this.#unit}, ${rate} per second`;
-    if (part === undefined) return head;
-    const grown = part - (first.part ?? 0);
-    const percent = `${Math.floor(part * 100)}%`;
+    if (fraction === undefined) return head;
+    const grown = fraction - (first.fraction ?? 0);
+    const percent = `${Math.floor(fraction * 100)}%`;
     if (grown <= 0) return `${head}, ${percent}`;
-    return `${head}, ${percent}, ${formatRemaining(((1 - part) * tookMs) / grown)} left`;
+    return `${head}, ${percent}, ${formatShortDuration(((1 - fraction) * tookMs) / grown)} left`;
   }
 }
 
 /** Formats a duration in at most two units: 40s, 3m 20s, 2h 5m. Negative values, caused by clock skew, become 0s. */
-export function formatRemaining(ms: number): string {
+export function formatShortDuration(ms: number): string {
   const seconds = Math.max(0, Math.ceil(ms / 1_000));
   if (seconds < 60) return `${seconds}s`;
   const minutes = Math.floor(seconds / 60);

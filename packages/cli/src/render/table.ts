@@ -11,7 +11,7 @@ export function renderTable(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
 ): string {
-  const cells = rows.map((row) => row.map(visible));
+  const cells = rows.map((row) => row.map(escapeControls));
   const widths = columns.map((column, index) =>
     Math.max(column.title.length, ...cells.map((row) => row[index]?.length ?? 0)),
   );
@@ -31,11 +31,11 @@ export function renderTable(
 /** Renders aligned names and values, one pair per line. */
 export function renderPairs(pairs: readonly (readonly [name: string, value: string])[]): string {
   const width = Math.max(...pairs.map(([name]) => name.length));
-  return pairs.map(([name, value]) => `${name.padEnd(width)}  ${visible(value)}\n`).join("");
+  return pairs.map(([name, value]) => `${name.padEnd(width)}  ${escapeControls(value)}\n`).join("");
 }
 
 /** Escapes control characters, so that untrusted text cannot inject terminal escape sequences. */
-export function visible(text: string): string {
+export function escapeControls(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matching control characters is the purpose.
   return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (character) => {
     const named = JSON.stringify(character).slice(1, -1);

@@ -1,12 +1,12 @@
 /** Renders one frame of `kqueuey top`. */
 import type { ClusterStatus, QueueFigureSort, QueueFiguresPage } from "@kqueuey/client";
-import { formatRemaining } from "./progress.ts";
+import { formatShortDuration } from "./progress.ts";
 import { formatCount, renderTable } from "./table.ts";
 
 /** The data of one frame. */
 export interface TopView {
   readonly status: ClusterStatus;
-  readonly figures: QueueFiguresPage;
+  readonly stats: QueueFiguresPage;
   readonly sort: QueueFigureSort;
   /** Set if the last refresh failed: the age of the data and the error. */
   readonly stale?: { readonly forMs: number; readonly why: string } | undefined;
@@ -34,16 +34,16 @@ const OTHER_LINES = 9;
 
 /** Renders the view. With a `size`, the output is cut to fit the terminal. */
 export function renderTop(view: TopView, size: ScreenSize | undefined): string {
-  const { status, figures, sort } = view;
+  const { status, stats, sort } = view;
   const queueRows = size === undefined ? undefined : size.rows - OTHER_LINES - status.nodes.length;
-  const queues = figures.queues.slice(
+  const queues = stats.queues.slice(
     0,
     queueRows === undefined ? undefined : Math.max(1, queueRows),
   );
-  const hidden = figures.found - queues.length;
+  const hidden = stats.found - queues.length;
   const lines = [
     headOf(status),
-    ...totalsOf(figures),
+    ...totalsOf(stats),
     "",
     ...linesOf(renderNodes(status)),
     "",
@@ -56,7 +56,7 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
 
   function footOf({ stale }: TopView, of: ScreenSize | undefined): readonly string[] {
     if (stale !== undefined) {
-      return ["", `no update for ${formatRemaining(stale.forMs)}: ${stale.why}; trying again`];
+      return ["", `no update for ${formatShortDuration(stale.forMs)}: ${stale.why}; trying again`];
     }
     if (of === undefined) return [];
     const keys = Object.entries(SORT_KEYS).map(([key, name]) => `${key} ${name.replace("_", " ")}`);
@@ -74,7 +74,7 @@ function totalsOf({ total, queueCount }: QueueFiguresPage): readonly string[] {
   const { available, inFlight, delayed, oldestMs, receivesWaiting } = total;
   const rates = [total.sentPerSecond, total.receivedPerSecond, total.deletedPerSecond];
   const [sent = "", received = "", deleted = ""] = rates.map(formatRate);
-  const oldest = oldestMs === 0 ? "" : `, the oldest ${formatRemaining(oldestMs)} old`;
+  const oldest = oldestMs === 0 ? "" : `, the oldest ${formatShortDuration(oldestMs)} old`;
   return [
     `${formatCount(queueCount)} ${queueCount === 1 ? "queue" : "queues"}: ${formatCount(available)} messages available, ${formatCount(inFlight)} in flight, ${formatCount(delayed)} delayed${oldest}`,
     `per second: ${sent} sent, ${received} received, ${deleted} deleted; ${formatCount(receivesWaiting)} receives waiting`,
@@ -114,7 +114,7 @@ function renderQueues(queues: QueueFiguresPage["queues"]): string {
       formatCount(queue.available),
       formatCount(queue.inFlight),
       formatCount(queue.delayed),
-      queue.oldestMs === 0 ? "" : formatRemaining(queue.oldestMs),
+      queue.oldestMs === 0 ? "" : formatShortDuration(queue.oldestMs),
       formatRate(queue.sentPerSecond),
       formatRate(queue.receivedPerSecond),
       queue.isPaused ? "paused" : "",
