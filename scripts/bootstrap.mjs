@@ -6,7 +6,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { hasNpmExited } from "./starter.mjs";
+import { hasNpmExited } from "./parent-watch.mjs";
 
 /** The folder of the root package.json. */
 export const ROOT = fileURLToPath(new URL("..", import.meta.url));

@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { noticesOf } from "../notices.mjs";
-import { bundleLibrary } from "./joining.ts";
+import { bundleLibrary } from "./bundle-library.ts";
 import { type Manifest, publicManifest } from "./manifest.ts";
 import { bundleTypes } from "./types.ts";
 

@@ -1,8 +1,8 @@
 /** Tests the conventions that every command must follow, and the lazily loaded server commands. */
 import { describe, expect, it } from "vitest";
+import { pathOf } from "./args/reorder.ts";
 import { buildFullProgram } from "./program.ts";
 import { cliContext, setUp } from "./testing/command-line.ts";
-import { pathOf } from "./word-order.ts";
 
 const program = await buildFullProgram(cliContext());
 const commands = [program, ...program.commands.flatMap((each) => [each, ...each.commands])];

@@ -8,13 +8,13 @@ import type { Writable } from "node:stream";
 import { isatty } from "node:tty";
 import { fileURLToPath } from "node:url";
 import { createClient, linesOf } from "@kqueuey/client";
-import type { CliContext } from "./context.ts";
 import { DEV_FOLDER, DEV_STATE, runningEndpoints } from "./dev/state-file.ts";
-import { EXIT_CODE } from "./exit-code.ts";
-import { fileOutput, outputFlushed } from "./output.ts";
+import type { CliContext } from "./environment.ts";
+import { EXIT_CODE } from "./errors/exit-code.ts";
+import { isInteractive } from "./process/interactive.ts";
+import { fileOutput, outputFlushed } from "./process/output.ts";
+import { ParentWatch } from "./process/parent-watch.ts";
 import { runCli } from "./program.ts";
-import { ParentWatch } from "./starter.ts";
-import { isInteractive } from "./typed.ts";
 
 /** Reloads the configuration files. Set only once the command has become a service. */
 let reload: (() => void) | undefined;

@@ -1,9 +1,9 @@
 /** Generates the command and exit code tables of docs/api/cli.md from the command definitions. */
 import type { Command } from "commander";
-import type { CliContext } from "./context.ts";
-import { EXIT_CODES } from "./exit-code.ts";
+import { pathOf } from "./args/reorder.ts";
+import type { CliContext } from "./environment.ts";
+import { EXIT_CODES } from "./errors/exit-code.ts";
 import { buildFullProgram } from "./program.ts";
-import { pathOf } from "./word-order.ts";
 
 /** Returns the page with its generated tables updated. The text around them is unchanged. */
 export async function regenerateManual(page: string): Promise<string> {

@@ -1,7 +1,7 @@
 import type { MoveTask } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
-import type { CliContext } from "./context.ts";
+import type { CliContext } from "./environment.ts";
 import { setUp } from "./testing/command-line.ts";
 import { deliveredMessage, describedQueue } from "./testing/fake-client.ts";
 

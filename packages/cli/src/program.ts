@@ -1,10 +1,8 @@
 /** Builds the command tree and runs one command line. */
 import { Command } from "commander";
-import { exampleText } from "./cluster-command.ts";
-import { addAck } from "./commands/ack.ts";
-import { addBench } from "./commands/bench.ts";
-import { addCerts } from "./commands/certs.ts";
-import { addClusterLost } from "./commands/cluster-lost.ts";
+import { type ReorderedArguments, reorderArguments } from "./args/reorder.ts";
+import { exampleText } from "./cluster/cluster-command.ts";
+import { addClusterLost } from "./commands/cluster/lost.ts";
 import {
   addClusterDrain,
   addClusterInvite,
@@ -12,39 +10,41 @@ import {
   addClusterReplace,
   addClusterTransfer,
   addClusterUpgrade,
-} from "./commands/cluster-members.ts";
-import { addClusterNodes } from "./commands/cluster-nodes.ts";
-import { addClusterSecure } from "./commands/cluster-secure.ts";
-import { addClusterStatus } from "./commands/cluster-status.ts";
-import { addCompletion } from "./commands/completion.ts";
-import { addContext } from "./commands/context.ts";
-import { addDlqList } from "./commands/dlq-list.ts";
-import { addDlqRedrive } from "./commands/dlq-redrive.ts";
-import { addDoctor } from "./commands/doctor.ts";
-import { addExtend } from "./commands/extend.ts";
-import { addKeyCreate } from "./commands/key-create.ts";
-import { addKeyList, addKeyShow } from "./commands/key-list.ts";
-import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key-rotate.ts";
-import { addMessageExplain } from "./commands/message-explain.ts";
-import { addMessagePeek } from "./commands/message-peek.ts";
-import { addReceive } from "./commands/poll.ts";
-import { addQueueCreate } from "./commands/queue-create.ts";
-import { addQueueDelete } from "./commands/queue-delete.ts";
-import { addQueueList } from "./commands/queue-list.ts";
-import { addQueuePause, addQueueResume } from "./commands/queue-pause.ts";
-import { addQueuePurge } from "./commands/queue-purge.ts";
-import { addQueueRedrive } from "./commands/queue-redrive.ts";
-import { addQueueSet } from "./commands/queue-set.ts";
-import { addQueueShow } from "./commands/queue-show.ts";
-import { addRelease } from "./commands/release.ts";
-import { addSend } from "./commands/send.ts";
-import { addTop } from "./commands/top.ts";
-import { addVersion } from "./commands/version.ts";
-import type { CliContext } from "./context.ts";
-import { type Invocation, reportFailure } from "./ending.ts";
-import { EXIT_CODE, EXIT_CODE_HELP } from "./exit-code.ts";
+} from "./commands/cluster/members.ts";
+import { addClusterNodes } from "./commands/cluster/nodes.ts";
+import { addClusterSecure } from "./commands/cluster/secure.ts";
+import { addClusterStatus } from "./commands/cluster/status.ts";
+import { addDlqList } from "./commands/dlq/list.ts";
+import { addDlqRedrive } from "./commands/dlq/redrive.ts";
+import { addKeyCreate } from "./commands/key/create.ts";
+import { addKeyList, addKeyShow } from "./commands/key/list.ts";
+import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
+import { addAck } from "./commands/message/ack.ts";
+import { addMessageExplain } from "./commands/message/explain.ts";
+import { addExtend } from "./commands/message/extend.ts";
+import { addMessagePeek } from "./commands/message/peek.ts";
+import { addReceive } from "./commands/message/receive.ts";
+import { addRelease } from "./commands/message/release.ts";
+import { addSend } from "./commands/message/send.ts";
+import { addQueueCreate } from "./commands/queue/create.ts";
+import { addQueueDelete } from "./commands/queue/delete.ts";
+import { addQueueList } from "./commands/queue/list.ts";
+import { addQueuePause, addQueueResume } from "./commands/queue/pause.ts";
+import { addQueuePurge } from "./commands/queue/purge.ts";
+import { addQueueRedrive } from "./commands/queue/redrive.ts";
+import { addQueueSet } from "./commands/queue/set.ts";
+import { addQueueShow } from "./commands/queue/show.ts";
+import { addBench } from "./commands/tools/bench.ts";
+import { addCerts } from "./commands/tools/certs.ts";
+import { addCompletion } from "./commands/tools/completion.ts";
+import { addContext } from "./commands/tools/context.ts";
+import { addDoctor } from "./commands/tools/doctor.ts";
+import { addTop } from "./commands/tools/top.ts";
+import { addVersion } from "./commands/tools/version.ts";
+import type { CliContext } from "./environment.ts";
+import { EXIT_CODE, EXIT_CODE_HELP } from "./errors/exit-code.ts";
+import { type Invocation, reportFailure } from "./errors/report-failure.ts";
 import { packageVersion } from "./version.ts";
-import { type ReorderedArguments, reorderArguments } from "./word-order.ts";
 
 /** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
@@ -99,13 +99,13 @@ const SERVER_COMMANDS = {
 /** Builds the complete command tree, including the lazily loaded server commands. */
 export async function buildFullProgram(context: CliContext): Promise<Command> {
   const [serve, dev, backup, backups, verify, restore, recover] = await Promise.all([
-    import("./commands/serve.ts"),
-    import("./commands/dev.ts"),
-    import("./commands/backup.ts"),
-    import("./commands/backup-list.ts"),
-    import("./commands/backup-verify.ts"),
-    import("./commands/backup-restore.ts"),
-    import("./commands/backup-recover.ts"),
+    import("./commands/node/serve.ts"),
+    import("./commands/node/dev.ts"),
+    import("./commands/backup/backup.ts"),
+    import("./commands/backup/list.ts"),
+    import("./commands/backup/verify.ts"),
+    import("./commands/backup/restore.ts"),
+    import("./commands/backup/recover.ts"),
   ]);
   return buildProgram(context, [
     serve.addServe,

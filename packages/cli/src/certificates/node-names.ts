@@ -1,6 +1,6 @@
 /** Parses the node arguments of `kqueuey certs`: `1`, or `1=10.0.0.1,kq1.example.org`. */
 import { isIP } from "node:net";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../args/usage-error.ts";
 
 /** A node and the names that its certificate must cover. */
 export interface NodeNames {

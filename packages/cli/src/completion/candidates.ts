@@ -3,7 +3,7 @@
  * determines its kind: for example, `<queue>` completes to the name of an existing queue.
  */
 import type { Command, Option } from "commander";
-import { optionsByFlag, reorderArguments } from "../word-order.ts";
+import { optionsByFlag, reorderArguments } from "../args/reorder.ts";
 
 /** One entry of the completion menu. */
 export interface Candidate {

@@ -5,8 +5,8 @@ import {
   isAccessKeyId,
   isAccessKeySecret,
 } from "@kqueuey/contract";
-import type { CliContext } from "../context.ts";
-import { UsageError } from "../usage-error.ts";
+import { UsageError } from "../args/usage-error.ts";
+import type { CliContext } from "../environment.ts";
 import { readContexts } from "./contexts-file.ts";
 import type { Target } from "./target.ts";
 

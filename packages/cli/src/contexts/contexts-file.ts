@@ -8,9 +8,9 @@ import { mkdirSync, realpathSync, renameSync, rmSync, writeFileSync } from "node
 import { dirname, join } from "node:path";
 import { type AccessKey, isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
 import { InvalidArgumentError } from "commander";
-import type { CliContext } from "../context.ts";
-import { readText } from "../input/text-file.ts";
-import { parseEndpoints } from "../values.ts";
+import { readText } from "../args/input/text-file.ts";
+import { parseEndpoints } from "../args/values.ts";
+import type { CliContext } from "../environment.ts";
 
 /** The contents of the contexts file. */
 export interface SavedContexts {

@@ -1,8 +1,8 @@
 /** Resolves which cluster a command targets, and which setting selected it. */
 import { InvalidArgumentError } from "commander";
-import type { CliContext } from "../context.ts";
-import { UsageError } from "../usage-error.ts";
-import { DEFAULT_ENDPOINTS, parseEndpoints } from "../values.ts";
+import { UsageError } from "../args/usage-error.ts";
+import { DEFAULT_ENDPOINTS, parseEndpoints } from "../args/values.ts";
+import type { CliContext } from "../environment.ts";
 import { readContexts, type SavedContexts } from "./contexts-file.ts";
 
 /** The flags that select a cluster. */

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { CliContext } from "../context.ts";
+import type { CliContext } from "../environment.ts";
 import { runCli } from "../program.ts";
 import { FakeCluster, fakeClient } from "../testing/fake-client.ts";
 import { logTail } from "./log-tail.ts";

@@ -8,10 +8,10 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
 import { findUser } from "@kqueuey/server";
-import { CommandExit } from "../cluster-command.ts";
-import { whenAborted } from "../commands/serve.ts";
-import type { CliContext } from "../context.ts";
-import { EXIT_CODE } from "../exit-code.ts";
+import { CommandExit } from "../cluster/cluster-command.ts";
+import { whenAborted } from "../commands/node/serve.ts";
+import type { CliContext } from "../environment.ts";
+import { EXIT_CODE } from "../errors/exit-code.ts";
 import { renderJson } from "../render/json.ts";
 import { lastErrorLine, logTail } from "./log-tail.ts";
 import { joinedNodes } from "./members.ts";

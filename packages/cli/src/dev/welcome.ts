@@ -1,6 +1,6 @@
 /** The text that `kqueuey dev` prints once the cluster is ready: addresses, leader and examples to copy. */
 
-import { DEFAULT_ENDPOINTS } from "../values.ts";
+import { DEFAULT_ENDPOINTS } from "../args/values.ts";
 import type { DevPlan } from "./plan.ts";
 import { DEV_HOST } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 /** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
 import { formatShortDuration } from "../render/progress.ts";
 import { type Finding, findingOf } from "./finding.ts";
-import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./readings.ts";
+import { checkMemory, checkRoundTrips, type MetricLookup, parseMetrics } from "./metric-checks.ts";
 
 /** The result of checking one node. */
 export interface NodeCheck {

@@ -1,5 +1,5 @@
 /** A terminal progress line with the count, rate and estimated remaining time of a long operation. */
-import type { CliContext } from "../context.ts";
+import type { CliContext } from "../environment.ts";
 import { formatCount } from "./table.ts";
 
 /** The progress so far. */

@@ -1,6 +1,6 @@
 /** Runs command lines on a cluster in memory, for tests. */
 import type { AccessKey } from "@kqueuey/client";
-import type { CliContext } from "../context.ts";
+import type { CliContext } from "../environment.ts";
 import { runCli } from "../program.ts";
 import { FakeCluster, fakeClient } from "./fake-client.ts";
 

@@ -1,0 +1,91 @@
+/** Reads, writes and verifies a backup that is stored as a single file. */
+import { createReadStream, existsSync } from "node:fs";
+import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { KQueueyError } from "@kqueuey/contract";
+import { type BackupHead, BackupReader } from "@kqueuey/server";
+import { syncFolder } from "./folder-store.ts";
+import type { TransferProgress } from "./transfer-progress.ts";
+
+/** Opens a backup file as a byte stream. */
+export function openBackupFile(path: string): AsyncIterable<Uint8Array> {
+  if (existsSync(path)) return createReadStream(path);
+  throw new KQueueyError("INVALID_ARGUMENT", `${path} does not exist`);
+}
+
+/** Writes and verifies a backup. An existing file is replaced only after the new backup is complete. */
+export async function saveBackupFile(
+  source: AsyncIterable<Uint8Array>,
+  file: string,
+  progress: TransferProgress,
+): Promise<BackupHead> {
+  const temporaryPath = `${file}.part`;
+  // Remove what a killed backup left behind. A backup that is still writing there detects the replacement at its end.
+  await rm(temporaryPath, { force: true });
+  const target = await open(temporaryPath, "wx", 0o600);
+  try {
+    const head = await verifyBackupStream(teeTo(source, target), progress);
+    await target.sync();
+    if (!(await isSameFile(target, temporaryPath))) {
+      const text = `another backup to ${file} was started concurrently: use a separate file for each backup`;
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
+    await target.close();
+    await rename(temporaryPath, file);
+    await syncFolder(dirname(file));
+    return head;
+  } catch (error) {
+    const isOwn = await isSameFile(target, temporaryPath).catch(() => false);
+    await target.close().catch(() => undefined);
+    if (isOwn) await rm(temporaryPath, { force: true });
+    throw error;
+  }
+}
+
+/** Whether `name` still refers to the open file. */
+async function isSameFile(file: FileHandle, name: string): Promise<boolean> {
+  const [own, there] = await Promise.all([file.stat(), stat(name).catch(() => undefined)]);
+  return own.ino === there?.ino;
+}
+
+/** Passes a stream through and writes every byte to `target`. */
+export async function* teeTo(
+  source: AsyncIterable<Uint8Array>,
+  target: {
+    write(bytes: Uint8Array, from: number): Promise<{ readonly bytesWritten: number }>;
+  },
+): AsyncGenerator<Uint8Array, void> {
+  for await (const chunk of source) {
+    // A disk that is filling up accepts a partial write and fails only the next one.
+    for (let at = 0; at < chunk.length; ) at += (await target.write(chunk, at)).bytesWritten;
+    yield chunk;
+  }
+}
+
+/** Reads a backup to its end, which verifies its checksums, and returns its header. */
+export async function verifyBackupStream(
+  source: AsyncIterable<Uint8Array>,
+  progress: TransferProgress,
+): Promise<BackupHead> {
+  const reader = new BackupReader(source);
+  const head = await reader.head();
+  let bytes = 0;
+  for await (const chunk of reader.pieces(head)) {
+    bytes += chunk.bytes.length;
+    progress.show(bytes, head.bytes);
+  }
+  const keys = reader.keys();
+  while ((await keys.next()).done !== true);
+  return head;
+}
+
+/** Passes a stream through and throws CANCELLED once `signal` is aborted. */
+export async function* abortable(
+  source: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void> {
+  for await (const chunk of source) {
+    if (signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
+    yield chunk;
+  }
+}

@@ -1,0 +1,174 @@
+/** Streams a backup of a running cluster from one of its nodes, and fails over to another node if the stream breaks. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ClusterStatus } from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
+import { authHeadersFor, type ClusterOptions, withClient } from "../cluster/cluster-command.ts";
+import type { CliContext } from "../environment.ts";
+
+/** How many streams are started before the backup fails. */
+const ATTEMPTS_MAX = 6;
+const RETRY_DELAY_MS = 2_000;
+/** How long to wait while the nodes are busy serving other backups. */
+const BUSY_MS_MAX = 3_600_000;
+/** The HTTP status of a node that is already serving a backup. */
+const BUSY_STATUS = 429;
+/** Timeout for recording a finished backup. A cluster that misses this one records the next. */
+const RECORD_TIMEOUT_MS = 10_000;
+
+/** A backup stream and the node that serves it. */
+export interface BackupStream {
+  readonly node: number;
+  readonly source: AsyncIterable<Uint8Array>;
+}
+
+/** The cluster as a source of backup streams. */
+export class BackupSource {
+  readonly #context: CliContext;
+  readonly #options: ClusterOptions;
+  /** The number of failures so far, by node id. */
+  readonly #failures = new Map<number, number>();
+
+  constructor(context: CliContext, options: ClusterOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** Returns the cluster id. */
+  async clusterId(): Promise<string> {
+    return (await this.#status()).clusterId;
+  }
+
+  /**
+   * Calls `run` with a backup stream that includes every write acknowledged before the call, and retries with a new
+   * stream if the node breaks it off. Followers are tried before the leader, and `preferred` before other followers.
+   */
+  async withStream<T>(
+    run: (withStream: BackupStream) => Promise<T>,
+    preferred?: number,
+  ): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      let failure: KQueueyError | undefined;
+      const reading = new AbortController();
+      try {
+        const { node, body } = await this.#open(preferred, reading.signal);
+        const source = reportingFailure(body, (error) => {
+          this.#failures.set(node, (this.#failures.get(node) ?? 0) + 1);
+          failure = unavailable(`node ${node} aborted the backup stream: ${reasonOf(error)}`);
+        });
+        return await run({ node, source });
+      } catch (error) {
+        this.#throwIfCancelled();
+        const why = failure ?? error;
+        // Close the stream: a node waits for minutes on an unread stream and serves no other backup meanwhile.
+        reading.abort();
+        const isFatal = failure === undefined && !isUnavailable(error);
+        if (isFatal || attempt === ATTEMPTS_MAX) throw why;
+        this.#warn(`${reasonOf(why)}; trying again`);
+        await this.#pause();
+      }
+    }
+  }
+
+  /** Records a completed backup in the cluster. Failures are ignored, because the backup is valid regardless. */
+  async recordBackup(place: string, madeAtMs: number): Promise<void> {
+    const headers = authHeadersFor(this.#context, this.#options);
+    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(RECORD_TIMEOUT_MS)]);
+    try {
+      const [node] = this.#candidates(await this.#status(), undefined);
+      const query = new URLSearchParams({ place, madeAtMs: String(madeAtMs) });
+      const url = new URL(`/backup?${query}`, node?.clientUrl);
+      await (await fetch(url, { method: "POST", headers, signal })).arrayBuffer();
+    } catch {
+      this.#throwIfCancelled();
+    }
+  }
+
+  #status(): Promise<ClusterStatus> {
+    return withClient(this.#context, this.#options, (client) =>
+      client.clusterStatus({ signal: this.#context.signal }),
+    );
+  }
+
+  async #open(
+    preferred: number | undefined,
+    reading: AbortSignal,
+  ): Promise<{ readonly node: number; readonly body: AsyncIterable<Uint8Array> }> {
+    const signal = AbortSignal.any([this.#context.signal, reading]);
+    for (let waitedMs = 0; ; waitedMs += RETRY_DELAY_MS) {
+      const status = await this.#status();
+      const from = Math.max(...status.nodes.map(({ appliedIndex }) => appliedIndex));
+      for (const { id, clientUrl } of this.#candidates(status, preferred)) {
+        const url = new URL(`/backup?from=${from}&keys=1`, clientUrl);
+        const headers = authHeadersFor(this.#context, this.#options);
+        const response = await fetch(url, { headers, signal }).catch((error: unknown) => {
+          this.#throwIfCancelled();
+          this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
+          throw unavailable(`${url.origin} is unreachable: ${reasonOf(error)}`);
+        });
+        if (response.ok && response.body !== null) return { node: id, body: response.body };
+        const why = (await response.text()).trim();
+        if (response.status === BUSY_STATUS) continue;
+        this.#failures.set(id, (this.#failures.get(id) ?? 0) + 1);
+        const code = response.status === 401 ? "UNAUTHENTICATED" : "UNAVAILABLE";
+        throw new KQueueyError(code, `${url.origin} returned HTTP ${response.status}: ${why}`);
+      }
+      if (waitedMs >= BUSY_MS_MAX)
+        throw unavailable("timed out waiting for other backups to finish");
+      if (waitedMs === 0) this.#warn("another backup is in progress: waiting for it to finish");
+      await this.#pause();
+    }
+  }
+
+  /** Returns the nodes to try, best first. */
+  #candidates(
+    { nodes, leader }: ClusterStatus,
+    preferred: number | undefined,
+  ): ClusterStatus["nodes"] {
+    const healthy = nodes.filter((node) => node.healthy);
+    if (healthy.length === 0) throw unavailable("no node is reachable");
+    const followers = healthy.filter(({ id }) => id !== leader);
+    const rank = (id: number): number =>
+      (this.#failures.get(id) ?? 0) * 2 - (id === preferred ? 1 : 0);
+    return (followers.length === 0 ? healthy : followers).sort((a, b) => rank(a.id) - rank(b.id));
+  }
+
+  #throwIfCancelled(): void {
+    if (this.#context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
+  }
+
+  #warn(text: string): void {
+    // With --json, standard error must hold at most one JSON document.
+    if (this.#options.json !== true) this.#context.err(`kqueuey: ${text}\n`);
+  }
+
+  async #pause(): Promise<void> {
+    const { signal } = this.#context;
+    await sleep(RETRY_DELAY_MS, undefined, { signal }).catch(() => this.#throwIfCancelled());
+  }
+}
+
+/** Passes a stream through and reports its failure, which the reader could otherwise mistake for corruption. */
+async function* reportingFailure(
+  source: AsyncIterable<Uint8Array>,
+  failed: (error: unknown) => void,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* source;
+  } catch (error) {
+    failed(error);
+    throw error;
+  }
+}
+
+function isUnavailable(error: unknown): boolean {
+  return KQueueyError.is(error) && error.code === "UNAVAILABLE";
+}
+
+function unavailable(text: string): KQueueyError {
+  return new KQueueyError("UNAVAILABLE", text);
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  return error.cause instanceof Error ? error.cause.message : error.message;
+}

@@ -1,0 +1,88 @@
+/** Reads and verifies the data directory of a stopped node, for `kqueuey verify` and `kqueuey recover`. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { KQueueyError } from "@kqueuey/contract";
+import { checkDirectory, type InspectedQueue, refusalText } from "@kqueuey/server";
+import { CommandExit, print } from "../cluster/cluster-command.ts";
+import { whenAborted } from "../commands/node/serve.ts";
+import type { CliContext } from "../environment.ts";
+import { EXIT_CODE } from "../errors/exit-code.ts";
+import { Progress } from "../render/progress.ts";
+import { formatCount, formatMessages } from "../render/table.ts";
+import { pluralize } from "./format.ts";
+
+/** Whether `path` looks like a node's data directory. */
+export function isDataDirectory(path: string): boolean {
+  return ["node.meta", "wal", "groups"].some((name) => existsSync(join(path, name)));
+}
+
+/** Reads a whole data directory and reports progress. Ctrl-C rejects with CANCELLED. */
+export async function readDataDirectory(
+  context: CliContext,
+  path: string,
+  verb: string,
+): ReturnType<typeof checkDirectory> {
+  const { signal } = context;
+  const progress = new Progress(context, verb, "%");
+  const result = checkDirectory(path, (fraction) => {
+    // The check cannot be cancelled. After Ctrl-C it keeps reading until the process exits, which is soon.
+    if (!signal.aborted) progress.show({ done: fraction * 100, fraction });
+  });
+  const interrupted = whenAborted(signal).then(() => {
+    throw new KQueueyError("CANCELLED", "interrupted");
+  });
+  return Promise.race([result, interrupted]).finally(() => progress.end());
+}
+
+/** Prints the result of verifying a data directory, and exits with code 2 if it is corrupt or unusable. */
+export async function verifyDataDirectory(
+  context: CliContext,
+  path: string,
+  options: { readonly json: boolean | undefined },
+): Promise<void> {
+  const result = await readDataDirectory(context, path, "checked");
+  if (result.kind === "read") {
+    const damaged = result.queues.filter((queue) => queue.damaged > 0);
+    const lines =
+      damaged.length === 0 ? [intactLine(path, result)] : corruptionLines(path, damaged);
+    const { node, queues } = result;
+    const json = { directory: path, node, isWhole: damaged.length === 0, queues };
+    print(context, options, { json, text: `${lines.join("\n")}\n` });
+    if (damaged.length === 0) return;
+  } else {
+    const problem =
+      result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
+    const isNewer = result.kind === "failed" && result.failure.code === "newer-format";
+    const advice = result.kind === "refused" || isNewer ? [] : LOST_STATE_ADVICE;
+    const lines = [`${path} cannot be used: ${problem}`, ...advice];
+    const json = { directory: path, isWhole: false, problem };
+    print(context, options, { json, text: `${lines.join("\n")}\n` });
+  }
+  throw new CommandExit(EXIT_CODE.usage);
+}
+
+function intactLine(
+  path: string,
+  { node, queues }: { readonly node: number; readonly queues: readonly InspectedQueue[] },
+): string {
+  const messages = queues.reduce((sum, queue) => sum + queue.messages, 0);
+  const contents = `${formatMessages(messages)} in ${pluralize(queues.length, "queue")}`;
+  return `${path} is intact: node ${node} has ${contents} as of its last log entry`;
+}
+
+function corruptionLines(path: string, queues: readonly InspectedQueue[]): readonly string[] {
+  return [
+    `${path} has corrupt message bodies:`,
+    ...queues.map(
+      ({ name, messages, damaged }) =>
+        `  queue ${name}: ${formatCount(damaged)} of ${formatMessages(messages)}`,
+    ),
+    "Start the node while the others are running: it repairs the bodies from its peers. `kqueuey cluster lost` then",
+    "lists the messages that no node has. Without other nodes, these messages can only be restored from a backup.",
+  ];
+}
+
+const LOST_STATE_ADVICE = [
+  "Leave the directory as it is and start the node while a quorum of the others is running: it reports that it lost",
+  "its state and copies all data from them. If there is no quorum any more, restore the latest backup.",
+];

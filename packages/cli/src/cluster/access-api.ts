@@ -1,0 +1,134 @@
+/** HTTP client for the access key API (`/access/…`), which any node serves. */
+import { isErrorCode, KQueueyError } from "@kqueuey/contract";
+import { targetOf } from "../contexts/target.ts";
+import type { CliContext } from "../environment.ts";
+import { EXIT_CODE } from "../errors/exit-code.ts";
+import { renderError } from "../errors/render-error.ts";
+import { errorToJson, renderJson } from "../render/json.ts";
+import { authHeadersFor, type ClusterOptions, CommandExit } from "./cluster-command.ts";
+import { causeOf } from "./fetch-failure.ts";
+
+const TIMEOUT_MS = 15_000;
+const RETRY_DELAY_MS = 250;
+
+/** A JSON object sent to or returned by the access key API. */
+export type AccessResponse = Readonly<Record<string, unknown>>;
+
+interface AccessRequest {
+  readonly method: "GET" | "POST" | "DELETE";
+  /** The path below `/access/`. */
+  readonly path: string;
+  readonly body?: AccessResponse;
+  /**
+   * For requests that create a secret: the advice to print if the response is lost. Such a request is not retried,
+   * because the retry would find authentication enabled or the key already there, and report a misleading rejection.
+   */
+  readonly ifLost?: string;
+}
+
+/**
+ * Tries the endpoints in turn until one responds or the timeout expires. A request with `lostResponseAdvice` is retried
+ * only while it is certain that no node has executed it.
+ */
+export async function callAccessApi(
+  context: CliContext,
+  options: ClusterOptions,
+  request: AccessRequest,
+): Promise<AccessResponse> {
+  const { endpoints } = targetOf(context, options);
+  const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
+  const timeout = AbortSignal.timeout(options.timeout ?? TIMEOUT_MS);
+  const signal = AbortSignal.any([context.signal, timeout]);
+  const { method, path, body, ifLost } = request;
+  const init = { method, headers, signal, ...(body && { body: JSON.stringify(body) }) };
+  let lastError: unknown;
+  for (;;) {
+    for (const endpoint of endpoints) {
+      // Another attempt would only fail with a timeout, which says less than the last error.
+      if (timeout.aborted && lastError !== undefined) throw lastError;
+      context.signal.throwIfAborted();
+      const url = new URL(`/access/${path}`, withScheme(endpoint));
+      try {
+        return await sendRequest(url, init);
+      } catch (error) {
+        if (KQueueyError.is(error) && !error.retryable) throw error;
+        if (ifLost !== undefined && mayHaveHappened(error)) {
+          const text = error instanceof Error ? error.message : String(error);
+          const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${ifLost}`);
+          if (!context.signal.aborted) throw lost;
+          context.err(options.json === true ? renderJson(errorToJson(lost)) : renderError(lost));
+          throw new CommandExit(EXIT_CODE.interrupted);
+        }
+        context.signal.throwIfAborted();
+        // Keep the last real error instead of replacing it with the timeout.
+        if (!timeout.aborted || lastError === undefined) lastError = error;
+      }
+    }
+    if (timeout.aborted) throw lastError;
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
+  }
+}
+
+function withScheme(endpoint: string): string {
+  return /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`;
+}
+
+async function sendRequest(url: URL, init: RequestInit): Promise<AccessResponse> {
+  const response = await fetch(url, init).catch((error: unknown) => {
+    const cause = causeOf(error);
+    const mayHaveHappened = !isUnsent(cause);
+    const what = mayHaveHappened ? "did not respond" : "is unreachable";
+    const text = `${url.origin} ${what}: ${String(cause)}`;
+    throw new KQueueyError("UNAVAILABLE", text, { details: { mayHaveHappened } });
+  });
+  const text = await response.text();
+  const json = parse(text);
+  if (response.ok && json !== undefined) return json;
+  if (response.status === 404) {
+    const why = "the node is older than this command: upgrade all nodes first";
+    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
+  }
+  const { code, message = text.trim() } = json ?? {};
+  const details =
+    code === undefined && isProxyStatus(response.status) ? { mayHaveHappened: true } : {};
+  throw new KQueueyError(codeOf(code, response.status), String(message), { details });
+}
+
+/**
+ * Whether the status may come from a proxy that lost the node's response. A node itself rejects a request with 4xx or
+ * 503.
+ */
+function isProxyStatus(status: number): boolean {
+  return status < 400 || (status >= 500 && status !== 503);
+}
+
+function mayHaveHappened(error: unknown): boolean {
+  if (!KQueueyError.is(error)) return true;
+  const { code, details } = error;
+  if (code === "OUTCOME_UNKNOWN" || code === "DEADLINE_EXCEEDED") return true;
+  return details["mayHaveHappened"] === true;
+}
+
+/** Whether the request was certainly not sent, because the connection or the TLS handshake failed. */
+function isUnsent(cause: unknown): boolean {
+  // Connecting to a host with several addresses fails with one error per address.
+  if (cause instanceof AggregateError) return true;
+  if (!(cause instanceof Error)) return false;
+  const { code = "", syscall }: NodeJS.ErrnoException = cause;
+  if (syscall === "connect" || syscall === "getaddrinfo") return true;
+  return /^UND_ERR_CONNECT|CERT|_SSL_|_TLS_|LEAF_SIGNATURE/.test(code);
+}
+
+function codeOf(code: unknown, status: number): KQueueyError["code"] {
+  if (typeof code === "string" && isErrorCode(code)) return code;
+  return status === 401 ? "UNAUTHENTICATED" : status === 403 ? "ACCESS_DENIED" : "UNAVAILABLE";
+}
+
+function parse(text: string): AccessResponse | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null ? { ...value } : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,93 @@
+/** Shared by all commands that call a cluster: their options, client life cycle and result output. */
+import type { Client } from "@kqueuey/client";
+import { authorizationOf } from "@kqueuey/contract";
+import type { Command } from "commander";
+import { Option } from "commander";
+import { DEFAULT_ENDPOINTS, parseEndpoints, parseTimeout } from "../args/values.ts";
+import { accessKeyOf } from "../contexts/access-key.ts";
+import { type TargetOptions, targetOf } from "../contexts/target.ts";
+import type { CliContext } from "../environment.ts";
+import { withSimilarQueue } from "../errors/similar-queue.ts";
+import { renderJson } from "../render/json.ts";
+import { CLEAR_LINE } from "../render/progress.ts";
+
+/** The options of every command that calls a cluster. */
+export interface ClusterOptions extends TargetOptions {
+  readonly json: boolean | undefined;
+  readonly timeout: number | undefined;
+}
+
+/** Adds `--endpoint`, `--context`, `--timeout` and `--json`, and appends examples to the help. */
+export function addClusterOptions(command: Command, examples: readonly string[]): Command {
+  return command
+    .addOption(
+      new Option(
+        "-e, --endpoint <addresses>",
+        `comma-separated client addresses of the cluster (KQUEUEY_ENDPOINT; default: ${DEFAULT_ENDPOINTS})`,
+      ).argParser(parseEndpoints),
+    )
+    .option("--context <context>", "a cluster saved with `kqueuey context add` (KQUEUEY_CONTEXT)")
+    .option("--timeout <time>", "time limit for the call, including retries", parseTimeout)
+    .option("--json", "print JSON")
+    .addHelpText("after", exampleText(examples));
+}
+
+/** Formats the examples that follow a command's help. */
+export function exampleText(examples: readonly string[]): string {
+  return `\nExamples:\n${examples.map((example) => `  $ ${example}`).join("\n")}`;
+}
+
+/** Thrown by a command that has already printed its outcome, to exit with the given code. */
+export class CommandExit extends Error {
+  override readonly name = "CommandExit";
+  readonly exitCode: number;
+
+  constructor(exitCode: number) {
+    super(`exit code ${exitCode}`);
+    this.exitCode = exitCode;
+  }
+}
+
+/** Calls `run` with a client and always closes the client afterwards. */
+export async function withClient<T>(
+  context: CliContext,
+  options: ClusterOptions,
+  run: (client: Client) => Promise<T>,
+): Promise<T> {
+  const target = targetOf(context, options);
+  const client = context.connect(target.endpoints, {
+    accessKey: accessKeyOf(context, target),
+    timeoutMs: options.timeout,
+    onWaiting: (why) => {
+      // With --json, redirected standard error must hold at most one JSON document.
+      if (options.json === true && context.errIsTerminal !== true) return;
+      const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
+      context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
+    },
+  });
+  try {
+    return await run(client);
+  } catch (error) {
+    throw await withSimilarQueue(client, error);
+  } finally {
+    await client.close();
+  }
+}
+
+/** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */
+export function authHeadersFor(
+  context: CliContext,
+  options: TargetOptions,
+): Readonly<Record<string, string>> {
+  const accessKey = accessKeyOf(context, targetOf(context, options));
+  return accessKey === undefined ? {} : { authorization: authorizationOf(accessKey) };
+}
+
+/** Prints a result as JSON if `--json` is set, otherwise as text. */
+export function print(
+  context: CliContext,
+  options: { readonly json: boolean | undefined },
+  result: { readonly json: unknown; readonly text: string },
+): void {
+  context.out(options.json === true ? renderJson(result.json) : result.text);
+}

@@ -1,0 +1,56 @@
+/** Tests timeouts and unreachable leaders in the membership commands. */
+import type { RequestListener } from "node:http";
+import { expect, onTestFinished, test } from "vitest";
+import { setUp } from "../testing/command-line.ts";
+import { startHttpNode } from "../testing/http-node.ts";
+
+test.each<[string, RequestListener]>([
+  ["never responds", () => undefined],
+  ["stalls in the middle of its response", (_, response) => void response.write("{")],
+])("cluster nodes times out when the leader %s", async (_, handler) => {
+  const { url: clientUrl, close } = await startHttpNode(handler);
+  onTestFinished(close);
+  const t = setUp();
+  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
+  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
+  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  const { code, err } = await t.run("cluster", "nodes", "--timeout", "300ms");
+  expect(code).toBe(4);
+  expect(err).toContain(`DEADLINE_EXCEEDED: ${clientUrl} did not respond in time\n`);
+});
+
+test("the error for an unreachable leader names its address and the cause", async () => {
+  const { url: clientUrl, close } = await startHttpNode(() => undefined);
+  close();
+  // Warm up fetch, whose first call in a process is slow.
+  await fetch(clientUrl).catch(() => undefined);
+  const t = setUp();
+  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
+  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
+  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  const { code, err } = await t.run("cluster", "nodes", "--timeout", "1s");
+  expect(code).toBe(4);
+  expect(err).toContain(`the leader ${clientUrl} is unreachable from this machine: Error: connect`);
+});
+
+test("cluster invite --follow exits with 5 when the invitation expires", async () => {
+  const { url: clientUrl, close } = await startHttpNode((request, response) => {
+    const invitation = { token: "kqj_x", nodeId: 4, endsMs: 1_800_000_000_000 };
+    response.end(JSON.stringify(request.method === "POST" ? invitation : { nodes: [] }));
+  });
+  onTestFinished(close);
+  let nowMs = 0;
+  const t = setUp({
+    nowMs: () => {
+      nowMs += 40_000;
+      return nowMs;
+    },
+  });
+  const about = { role: "leader", peerAddress: "", appliedIndex: 1, healthy: true } as const;
+  const nodes = [{ ...about, id: 1, clientUrl, conditions: [] }];
+  t.cluster.status = { ...t.cluster.status, leader: 1, nodes };
+  const { code, err } = await t.run("cluster", "invite", "--follow", "--expires", "1m");
+  expect(code).toBe(5);
+  expect(err).toContain("waiting for node 4 to join\n");
+  expect(err).toContain("the invitation expired before node 4 joined");
+});

@@ -1,0 +1,173 @@
+/** HTTP client for the membership API (`/members`), which only the leader serves. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { CliContext } from "../environment.ts";
+import { authHeadersFor, type ClusterOptions, withClient } from "./cluster-command.ts";
+import { causeOf } from "./fetch-failure.ts";
+
+/** The default timeout. A membership change may have to wait for another change or for an election. */
+const TIMEOUT_MS = 30_000;
+const RETRY_DELAY_MS = 200;
+
+/** A cluster member as the leader sees it. */
+export interface ClusterNode {
+  readonly id: number;
+  readonly role: string;
+  readonly peerAddress: string;
+  readonly clientUrl: string;
+  readonly healthy: boolean;
+  readonly drained: boolean;
+  /** Undefined if the leader runs an older version; "" if the node has no zone. */
+  readonly zone?: string;
+  readonly behind: number;
+}
+
+/** Fetches the members and the feature level from the leader. */
+export async function listNodes(
+  context: CliContext,
+  options: ClusterOptions,
+): Promise<{
+  readonly nodes: readonly ClusterNode[];
+  /** The cluster's feature level. `next` is the next level, if all nodes support it. */
+  readonly level: number;
+  readonly next: number | undefined;
+  /** A warning if the loss of one zone would cost the cluster its quorum. */
+  readonly risk: string | undefined;
+}> {
+  const { level, next, nodes, risk } = await callMembersApi(context, options, undefined);
+  return {
+    nodes: Array.isArray(nodes) ? nodes.filter(isNode) : [],
+    level: typeof level === "number" ? level : 1,
+    next: typeof next === "number" ? next : undefined,
+    risk: typeof risk === "string" ? risk : undefined,
+  };
+}
+
+/**
+ * Sends a request to the current leader, following leader changes until the timeout. Without a request it lists the
+ * members.
+ */
+export async function callMembersApi(
+  context: CliContext,
+  options: ClusterOptions,
+  request: Readonly<Record<string, unknown>> | undefined,
+): Promise<Readonly<Record<string, unknown>>> {
+  const untilMs = performance.now() + (options.timeout ?? TIMEOUT_MS);
+  let within = options;
+  const failure: Failure = { why: undefined };
+  for (;;) {
+    const { leader, nodes } = await withClient(context, within, (client) =>
+      client.clusterStatus({ signal: context.signal }),
+    );
+    const url = nodes.find(({ id }) => id === leader)?.clientUrl;
+    if (url === undefined) failure.why = undefined;
+    const json =
+      url === undefined
+        ? undefined
+        : await sendRequest(url, { context, options, request, untilMs, failure });
+    if (json !== undefined) return json;
+    if (performance.now() + RETRY_DELAY_MS > untilMs) throw unavailable(failure);
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY_MS));
+    within = { ...options, timeout: leftMs(untilMs) };
+  }
+}
+
+/** Why the most recent leader could not be reached. */
+interface Failure {
+  why: string | undefined;
+}
+
+function unavailable({ why }: Failure): KQueueyError {
+  const text = why ?? "the cluster has no leader: see kqueuey cluster status";
+  return new KQueueyError("UNAVAILABLE", text);
+}
+
+/** The remaining time as a positive integer, which the client and timers require. */
+function leftMs(untilMs: number): number {
+  return Math.max(1, Math.ceil(untilMs - performance.now()));
+}
+
+/** Sends one request. Returns undefined if the node is unreachable, unavailable or no longer the leader. */
+async function sendRequest(
+  clientUrl: string,
+  call: {
+    readonly context: CliContext;
+    readonly options: ClusterOptions;
+    readonly request: Readonly<Record<string, unknown>> | undefined;
+    readonly untilMs: number;
+    readonly failure: Failure;
+  },
+): Promise<Readonly<Record<string, unknown>> | undefined> {
+  const { context, options, request, untilMs, failure } = call;
+  const url = new URL("/members", clientUrl);
+  const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
+  const init = request && { method: "POST", body: JSON.stringify(request) };
+  const timeout = AbortSignal.timeout(leftMs(untilMs));
+  const signal = AbortSignal.any([context.signal, timeout]);
+  const result = await exchange(url, { headers, signal, ...init });
+  if (typeof result === "string") {
+    // For a read, the earlier error is more useful than the timeout. For a change, the timeout matters, because it may
+    // have taken effect.
+    if (timeout.aborted && request === undefined && failure.why !== undefined)
+      throw unavailable(failure);
+    if (timeout.aborted) {
+      throw new KQueueyError("DEADLINE_EXCEEDED", `${url.origin} did not respond in time`);
+    }
+    failure.why = `the leader ${url.origin} is unreachable from this machine: ${result}`;
+    return undefined;
+  }
+  failure.why = undefined;
+  if (result.response.status === 421) return undefined;
+  const { response, text } = result;
+  const json = parse(text);
+  if (response.ok && json !== undefined) return json;
+  // A plain-text 503 comes from the HTTP layer of a node that has just started or cannot serve now.
+  if (response.status === 503 && json === undefined) return undefined;
+  const { code, message = text.trim() } = json ?? {};
+  if (response.status === 404) {
+    const why = "the node is older than this command: upgrade all nodes first";
+    throw new KQueueyError("UNSUPPORTED", `${url.origin} does not support ${url.pathname}: ${why}`);
+  }
+  throw new KQueueyError(codeOf(code, response.status), String(message));
+}
+
+/** Returns the response with its body, or the reason if no complete response arrived. */
+async function exchange(
+  url: URL,
+  init: RequestInit,
+): Promise<{ readonly response: Response; readonly text: string } | string> {
+  try {
+    const response = await fetch(url, init);
+    return { response, text: await response.text() };
+  } catch (error) {
+    return String(causeOf(error));
+  }
+}
+
+function codeOf(code: unknown, status: number): KQueueyError["code"] {
+  switch (code) {
+    case "INVALID_ARGUMENT":
+    case "ACCESS_DENIED":
+    case "OUTCOME_UNKNOWN":
+    case "UNSAFE":
+      return code;
+    default:
+      return status === 401 ? "UNAUTHENTICATED" : "UNAVAILABLE";
+  }
+}
+
+function parse(text: string): Readonly<Record<string, unknown>> | undefined {
+  try {
+    const value: unknown = JSON.parse(text);
+    return isRecord(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null;
+}
+
+function isNode(value: unknown): value is ClusterNode {
+  return isRecord(value) && typeof value["id"] === "number" && typeof value["role"] === "string";
+}

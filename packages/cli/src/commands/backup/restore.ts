@@ -1,0 +1,88 @@
+/** `kqueuey restore`: initialises the data directory of a new cluster's node from a backup. */
+import { KQueueyError } from "@kqueuey/contract";
+import { findBackup, loadConfig, readBackup, restoreBackup } from "@kqueuey/server";
+import { type Command, Option } from "commander";
+import { readText } from "../../args/input/text-file.ts";
+import { abortable, openBackupFile } from "../../backups/backup-file.ts";
+import { describeHead, headToJson } from "../../backups/format.ts";
+import {
+  addRepositoryOptions,
+  openRepository,
+  type RepositoryOptions,
+} from "../../backups/repository.ts";
+import { TransferProgress } from "../../backups/transfer-progress.ts";
+import { exampleText, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+
+interface RestoreOptions extends RepositoryOptions {
+  readonly json: boolean | undefined;
+  readonly at?: string;
+  readonly config?: string;
+  readonly clusterId?: string;
+  readonly nodeId?: string;
+  readonly peers?: string;
+  readonly storageDirectory?: string;
+}
+
+export function addRestore(program: Command, context: CliContext): void {
+  const command = program
+    .command("restore")
+    .summary("restore a backup into a node of a new cluster")
+    .description(
+      "Restores a backup into one node's empty data directory. Run it for every node of the new " +
+        "cluster, with the same backup and that node's configuration, then start all nodes. The new " +
+        "cluster may have a different number of nodes than the original. Fencing tokens continue " +
+        "above those issued before.",
+    )
+    .argument("<location>", "a backup file, or a repository: a folder or s3://bucket/prefix")
+    .option("--at <id>", "the backup to restore, by a prefix of its id (default: the latest)")
+    .addOption(
+      new Option("-c, --config <path>", "the node's YAML configuration file (KQUEUEY_CONFIG)"),
+    )
+    .option("--cluster-id <text>", "id of the new cluster")
+    .option("--node-id <number>", "id of this node")
+    .option("--peers <list>", "all nodes of the new cluster")
+    .option("--storage-directory <path>", "the node's data directory")
+    .option("--json", "print JSON")
+    .addHelpText(
+      "after",
+      exampleText([
+        "kqueuey restore /mnt/backups/ --config /etc/kqueuey.yaml",
+        "kqueuey restore /mnt/backups/ --at 2026-01-31T12 --config /etc/kqueuey.yaml",
+        "kqueuey restore today.kq --storage-directory ./data",
+      ]),
+    );
+  addRepositoryOptions(command).action(async (path: string, options: RestoreOptions) => {
+    const { json, at, s3Endpoint: _, ...flags } = options;
+    const { config } = loadConfig({ flags, env: context.env, readFile: readText });
+    const { source, id } = await openBackup(context, path, options);
+    const progress = new TransferProgress(context, "restored", json);
+    const stream = abortable(source, context.signal);
+    const head = await restoreBackup(stream, config, (bytes, { bytes: all }) =>
+      progress.show(bytes, all),
+    ).finally(() => progress.end());
+    const where = config.storageDirectory;
+    const from = id === undefined ? "" : `backup ${id}, `;
+    const text = `restored ${where} for node ${config.nodeId}: ${from}${describeHead(head)}\n`;
+    const about = { ...headToJson(head), directory: where, ...(id === undefined ? {} : { id }) };
+    print(context, { json }, { json: about, text });
+  });
+}
+
+async function openBackup(
+  context: CliContext,
+  path: string,
+  options: RestoreOptions,
+): Promise<{ readonly source: AsyncIterable<Uint8Array>; readonly id?: string }> {
+  const { at } = options;
+  const repository = await openRepository(context, path, options);
+  if (repository !== undefined) {
+    const { id } = await findBackup(repository, at);
+    return { source: readBackup(repository, id), id };
+  }
+  if (at === undefined) return { source: openBackupFile(path) };
+  throw new KQueueyError(
+    "INVALID_ARGUMENT",
+    `${path} is a single backup file: --at requires a backup repository`,
+  );
+}

@@ -1,0 +1,288 @@
+/**
+ * `kqueuey cluster invite|replace|remove|drain|transfer|upgrade`: online changes to a cluster's membership, leadership
+ * and feature level.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { Command } from "commander";
+import { Option } from "commander";
+import { countParser, parseDuration } from "../../args/values.ts";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { type ClusterNode, callMembersApi, listNodes } from "../../cluster/members-api.ts";
+import type { CliContext } from "../../environment.ts";
+import { CLEAR_LINE, truncateToScreen } from "../../render/progress.ts";
+import { formatCount, formatTime } from "../../render/table.ts";
+
+const node = countParser(1, 65_535);
+
+interface InviteOptions extends ClusterOptions {
+  readonly expires: number;
+  readonly follow?: boolean;
+}
+
+const POLL_INTERVAL_MS = 500;
+/** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
+const JOIN_GRACE_MS = 10_000;
+
+export function addClusterInvite(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("invite")
+    .summary("add a node: prints the command to run on its machine")
+    .description(
+      "Creates a token that lets one new node join. The node copies the data and is then promoted " +
+        "to a voter automatically. No restart is needed, and clients are not interrupted.",
+    )
+    .addOption(expiry())
+    .option("--follow", "wait until the new node is a voter, and show its progress");
+  addClusterOptions(command, [
+    "kqueuey cluster invite",
+    "kqueuey cluster invite --expires 1d",
+  ]).action((options: InviteOptions) => invite(context, options, undefined));
+}
+
+export function addClusterReplace(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("replace")
+    .summary("replace a failed or retiring node")
+    .description(
+      "Prints the command to run on the new machine. When the new node joins, the old node is " +
+        "removed permanently; until then nothing changes. The old node may already be down.",
+    )
+    .argument("<node>", "id of the node to replace (see kqueuey cluster nodes)", node)
+    .addOption(expiry())
+    .option("--follow", "wait until the new node is a voter, and show its progress");
+  addClusterOptions(command, ["kqueuey cluster replace 3"]).action(
+    (replaced: number, options: InviteOptions) => invite(context, options, replaced),
+  );
+}
+
+export function addClusterRemove(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("remove")
+    .summary("remove a node from the cluster permanently")
+    .description(
+      "Removes a running or failed node. The request is rejected if the remaining reachable nodes " +
+        "would not form a quorum. The node shuts itself down, and its id is never reused.",
+    )
+    .argument("<node>", "node id (see kqueuey cluster nodes)", node)
+    .option("--dry-run", "show the effect without changing anything");
+  addClusterOptions(command, [
+    "kqueuey cluster remove 5 --dry-run",
+    "kqueuey cluster remove 5",
+  ]).action((removed: number, options: ClusterOptions & { readonly dryRun?: boolean }) =>
+    remove(context, options, removed),
+  );
+}
+
+export function addClusterDrain(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("drain")
+    .summary("move clients and leadership off a node before maintenance")
+    .description(
+      "Transfers leadership away from the node and makes its /readyz return 503, so that load " +
+        "balancers route clients elsewhere. The node keeps replicating and voting until it is " +
+        "stopped.",
+    )
+    .argument("<node>", "node id (see kqueuey cluster nodes)", node)
+    .option("--undo", "return the node to service");
+  addClusterOptions(command, ["kqueuey cluster drain 2", "kqueuey cluster drain 2 --undo"]).action(
+    async (drained: number, options: ClusterOptions & { readonly undo?: boolean }) => {
+      const undo = options.undo === true;
+      await callMembersApi(context, options, { action: "drain", node: drained, undo });
+      const next = undo
+        ? `node ${drained} is back in service`
+        : `node ${drained} is drained and can be stopped; --undo returns it to service`;
+      print(context, options, { json: { node: drained, drained: !undo }, text: `${next}\n` });
+    },
+  );
+}
+
+export function addClusterTransfer(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("transfer")
+    .summary("transfer leadership to another node")
+    .description(
+      "Transfers leadership to a voter that has caught up. Clients follow automatically.",
+    )
+    .argument("<node>", "id of the new leader (see kqueuey cluster nodes)", node);
+  addClusterOptions(command, ["kqueuey cluster transfer 2"]).action(
+    async (to: number, options: ClusterOptions) => {
+      await callMembersApi(context, options, { action: "transfer", node: to });
+      print(context, options, { json: { leader: to }, text: `node ${to} is the leader\n` });
+    },
+  );
+}
+
+export function addClusterUpgrade(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("upgrade")
+    .summary("raise the feature level after all nodes are upgraded")
+    .description(
+      "Raises the cluster's feature level, which completes a rolling upgrade. Until then, every " +
+        "node can be rolled back to the previous version. Afterwards, a version that does not support " +
+        "the level refuses to start.",
+    );
+  addClusterOptions(command, ["kqueuey cluster upgrade"]).action(
+    async (options: ClusterOptions) => {
+      const { level } = await callMembersApi(context, options, { action: "upgrade" });
+      print(context, options, {
+        json: { level },
+        text: `the cluster is at feature level ${String(level)}\n`,
+      });
+    },
+  );
+}
+
+function expiry(): Option {
+  return new Option("--expires <time>", "how long the token is valid")
+    .argParser(parseDuration)
+    .default(3_600_000, "1h");
+}
+
+async function invite(
+  context: CliContext,
+  options: InviteOptions,
+  replaces: number | undefined,
+): Promise<void> {
+  const { nodes } = await listNodes(context, options);
+  const request = { action: "invite", lastsMs: options.expires, ...(replaces && { replaces }) };
+  const { token, nodeId, endsMs } = await callMembersApi(context, options, request);
+  const ends = formatTime(Number(endsMs));
+  // In a clone of the repository the program is only available through npx.
+  const program = context.env["npm_command"] === "exec" ? "npx kqueuey" : "kqueuey";
+  const newcomer = { program, token: String(token), id: Number(nodeId), replaces };
+  const { command, notes } = joinCommand(nodes, newcomer);
+  const replacement = replaces === undefined ? "" : ` and replaces node ${replaces}`;
+  const first = `Run this on the new machine before ${ends}; it joins as node ${nodeId}${replacement}:`;
+  const last = `Then watch it catch up: ${program} cluster nodes`;
+  const text = `${[first, command, ...notes, last].join("\n\n")}\n`;
+  const json = {
+    node: nodeId,
+    token,
+    expires: ends,
+    command: command.replaceAll(/\s*\\\n\s*/g, " ").trim(),
+  };
+  print(context, options, { json, text });
+  if (options.follow !== true) return;
+  try {
+    await waitForVoter(context, options, Number(nodeId));
+  } catch (error) {
+    if (context.errIsTerminal === true) context.err(CLEAR_LINE);
+    throw error;
+  }
+}
+
+/** Reports a joining node's progress until it is a voter. Ctrl-C stops waiting but does not cancel the invitation. */
+async function waitForVoter(
+  context: CliContext,
+  options: InviteOptions,
+  id: number,
+): Promise<void> {
+  const isTerminal = context.errIsTerminal === true;
+  const deadlineMs = context.nowMs() + options.expires + JOIN_GRACE_MS;
+  let lastStep = "";
+  const report = (step: string, rest = ""): void => {
+    // A terminal gets one line that is updated on every poll; a log gets each step once.
+    if (isTerminal) context.err(`${CLEAR_LINE}${truncateToScreen(context, step + rest)}`);
+    else if (step !== lastStep) context.err(`${step}\n`);
+    lastStep = step;
+  };
+  for (;;) {
+    const { nodes } = await listNodes(context, options);
+    const node = nodes.find((each) => each.id === id);
+    if (node === undefined && context.nowMs() > deadlineMs) {
+      const next = "create another with kqueuey cluster invite";
+      const text = `the invitation expired before node ${id} joined: ${next}`;
+      throw new KQueueyError("ACCESS_DENIED", text);
+    }
+    if (node === undefined) report(`waiting for node ${id} to join`);
+    else if (node.role === "joining") {
+      report(`node ${id} is catching up`, `: ${formatCount(node.behind)} entries behind`);
+    } else {
+      report(`node ${id} is a voter`);
+      if (isTerminal) context.err("\n");
+      return;
+    }
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    context.signal.throwIfAborted();
+  }
+}
+
+/**
+ * Builds the `serve --join` command. It is complete if all nodes are on this machine, as with `kqueuey dev`; otherwise
+ * it has a HOST placeholder.
+ */
+function joinCommand(
+  nodes: readonly ClusterNode[],
+  newcomer: {
+    readonly program: string;
+    readonly token: string;
+    readonly id: number;
+    readonly replaces: number | undefined;
+  },
+): { readonly command: string; readonly notes: readonly string[] } {
+  const { program, token, id, replaces } = newcomer;
+  const leader =
+    nodes.find(({ role }) => role === "leader")?.clientUrl ?? nodes[0]?.clientUrl ?? "";
+  const ports = nodes.flatMap(({ clientUrl, peerAddress }) => [
+    Number(URL.canParse(clientUrl) ? new URL(clientUrl).port : 0),
+    Number(peerAddress.split(":").at(-1)),
+  ]);
+  const isLocal = nodes.every(({ peerAddress }) => /^(127\.|localhost:|\[::1\])/.test(peerAddress));
+  const first = isLocal ? nextPort(Math.max(...ports)) : 9_324;
+  const host = isLocal ? "127.0.0.1" : "HOST";
+  const lines = [
+    `${isLocal ? program : "kqueuey"} serve --join ${leader} --token ${token}`,
+    `--client-listen ${host}:${first} --peer-listen ${host}:${first + 1}`,
+    `--storage-directory ${isLocal ? `.kqueuey/node-${id}` : "/var/lib/kqueuey"}`,
+  ];
+  const notes = isLocal
+    ? []
+    : ["Replace HOST with the address at which peers and clients reach the new machine."];
+  const zone = emptiestZone(nodes, replaces);
+  if (zone !== undefined) {
+    lines.push(`--zone ${zone}`);
+    notes.push(
+      `Zone ${zone} has the fewest nodes. Change --zone if the machine is in another zone.`,
+    );
+  }
+  return { command: `  ${lines.join(" \\\n    ")}`, notes };
+}
+
+/** Returns the zone with the fewest nodes, or undefined if the nodes have no zones. */
+function emptiestZone(
+  nodes: readonly ClusterNode[],
+  replaced: number | undefined,
+): string | undefined {
+  const counts = new Map<string, number>();
+  for (const { id, zone = "" } of nodes) {
+    if (zone !== "") counts.set(zone, (counts.get(zone) ?? 0) + (id === replaced ? 0 : 1));
+  }
+  return [...counts].sort(([, one], [, other]) => one - other)[0]?.[0];
+}
+
+/** Returns the client port of the next local node. The ports of nodes on one machine are ten apart. */
+function nextPort(last: number): number {
+  return last - (last % 10) + 14;
+}
+
+async function remove(
+  context: CliContext,
+  options: ClusterOptions & { readonly dryRun?: boolean },
+  removed: number,
+): Promise<void> {
+  const dryRun = options.dryRun === true;
+  const response = await callMembersApi(context, options, {
+    action: "remove",
+    node: removed,
+    dryRun,
+  });
+  const { votersAfter, mayFailAfter, risk } = response;
+  const voters = votersAfter === 1 ? "one voter is" : `${String(votersAfter)} voters are`;
+  const tolerance =
+    mayFailAfter === 0 ? "none of them may fail" : `${String(mayFailAfter)} of them may fail`;
+  const verb = dryRun ? "would remove" : "removed";
+  const text = `${verb} node ${removed}: ${voters} left, and ${tolerance} without an interruption\n`;
+  const warning = typeof risk === "string" ? `${risk}\n` : "";
+  const json = { node: removed, dryRun, votersAfter, mayFailAfter, risk: risk ?? null };
+  print(context, options, { json, text: text + warning });
+}

@@ -1,0 +1,55 @@
+/** `kqueuey cluster nodes`: lists the cluster's members as the leader sees them. */
+import type { Command } from "commander";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { type ClusterNode, listNodes } from "../../cluster/members-api.ts";
+import type { CliContext } from "../../environment.ts";
+import { formatCount, renderTable } from "../../render/table.ts";
+
+export function addClusterNodes(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("nodes")
+    .summary("list the members with their roles and replication lag")
+    .description(
+      "Lists the members as the leader sees them: which ones vote, and how many log entries each is " +
+        "behind. A joining node is promoted to a voter automatically once it has caught up.",
+    );
+  addClusterOptions(command, [
+    "kqueuey cluster nodes",
+    "kqueuey cluster nodes --json | jq '.nodes[] | select(.healthy | not).id'",
+  ]).action(async (options: ClusterOptions) => {
+    const { nodes, level, next, risk } = await listNodes(context, options);
+    const advice = next === undefined ? "" : upgradeHint(level, next);
+    const warning = risk === undefined ? "" : `\n${risk}\n`;
+    const json = { nodes, level, nextLevel: next ?? null, risk: risk ?? null };
+    print(context, options, { json, text: renderNodes(nodes) + warning + advice });
+  });
+}
+
+/** The hint that all nodes support a higher feature level than the cluster uses. */
+export function upgradeHint(level: number, next: number): string {
+  return `\nfeature level ${level}; all nodes support level ${next}: run kqueuey cluster upgrade to enable it\n`;
+}
+
+/** Renders the members as a table. */
+export function renderNodes(nodes: readonly ClusterNode[]): string {
+  const hasZones = nodes.some(({ zone = "" }) => zone !== "");
+  const columns = [
+    { title: "node", align: "right" },
+    { title: "role" },
+    { title: "healthy" },
+    { title: "behind", align: "right" },
+    ...(hasZones ? [{ title: "zone" }] : []),
+    { title: "clients" },
+    { title: "peers" },
+  ] as const;
+  const rows = nodes.map((node) => [
+    String(node.id),
+    node.drained ? `${node.role}, drained` : node.role,
+    node.healthy ? "yes" : "NO",
+    formatCount(node.behind),
+    ...(hasZones ? [node.zone ?? ""] : []),
+    node.clientUrl,
+    node.peerAddress,
+  ]);
+  return renderTable(columns, rows);
+}

@@ -1,0 +1,55 @@
+/** `kqueuey cluster secure`: enables authentication on a running cluster and creates the administrator's access key. */
+import { randomBytes } from "node:crypto";
+import type { Command } from "commander";
+import { callAccessApi } from "../../cluster/access-api.ts";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import { targetOf } from "../../contexts/target.ts";
+import type { CliContext } from "../../environment.ts";
+import { renderNewKey } from "../key/format.ts";
+
+interface Options extends ClusterOptions {
+  readonly key: string;
+}
+
+export function addClusterSecure(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("secure")
+    .summary("enable authentication with access keys")
+    .description(
+      "Creates the administrator's access key, prints its secret once, and makes every node reject " +
+        "requests without a valid access key. No restart is needed. Roll out keys to clients first " +
+        "(`kqueuey key create`): credentials are ignored until authentication is enabled.",
+    )
+    .option("--key <name>", "name of the administrator's access key", "admin");
+  addClusterOptions(command, [
+    "kqueuey cluster secure",
+    "kqueuey cluster secure --key ops --json",
+  ]).action(async (options: Options) => {
+    // The secret is generated here, not by the server: if the response is lost, authentication is already enabled and
+    // the operator would be locked out.
+    const secret = randomBytes(SECRET_BYTES).toString("base64url");
+    const body = { id: options.key, secret };
+    const ifLost = lostResponseAdvice(options.key, secret);
+    const request = { method: "POST", path: "secure", body, ifLost } as const;
+    const key = await callAccessApi(context, options, request);
+    const isPlaintext = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
+    const text = `Authentication is now required on every node.\n\n${renderNewKey(key)}\n${NEXT_STEP}${isPlaintext ? PLAINTEXT_WARNING : ""}`;
+    print(context, options, { json: key, text });
+  });
+}
+
+const SECRET_BYTES = 30;
+
+function lostResponseAdvice(id: string, secret: string): string {
+  return (
+    "if authentication is now enabled, the administrator's access key is " +
+    `KQUEUEY_ACCESS_KEY=${id}:${secret}. If that key is rejected, the node is older than this ` +
+    "command: add a key to its accessKeysFile, set auth: all, and restart it"
+  );
+}
+
+const NEXT_STEP = `Give each application its own access key with limited rights:
+  kqueuey key create shop --allow "send:orders-*"
+`;
+const PLAINTEXT_WARNING = `Access keys are sent in plaintext unless the nodes use TLS: see \`kqueuey certs\`.
+`;

@@ -1,0 +1,104 @@
+/** `kqueuey cluster status`: shows the leader and each node's health. */
+import type { ClusterStatus } from "@kqueuey/client";
+import type { Command } from "commander";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  CommandExit,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import { listNodes } from "../../cluster/members-api.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { formatCount, renderTable } from "../../render/table.ts";
+import { upgradeHint } from "./nodes.ts";
+
+interface Options extends ClusterOptions {
+  readonly check?: boolean;
+}
+
+export function addClusterStatus(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("status")
+    .summary("show the leader and the health of each node")
+    .description(
+      "Shows the cluster's nodes, the leader and each node's applied index. Prints a table on a " +
+        "terminal, and JSON with --json or when the output is redirected.",
+    )
+    .option(
+      "--check",
+      `exit with ${EXIT_CODE.unavailable} unless there is a leader and all nodes are healthy`,
+    );
+  addClusterOptions(command, [
+    "kqueuey cluster status",
+    "kqueuey cluster status --json | jq .leader",
+    "until kqueuey cluster status --check > /dev/null; do sleep 1; done",
+  ]).action((options: Options) => clusterStatus(context, options));
+}
+
+async function clusterStatus(context: CliContext, options: Options): Promise<void> {
+  const status = await withClient(context, options, (client) =>
+    client.clusterStatus({ signal: context.signal }),
+  );
+  const json = options.json === true || !context.outIsTerminal;
+  const advice = json ? "" : await levelAdvice(context, options);
+  print(context, { json }, { json: statusToJson(status), text: renderStatus(status) + advice });
+  const isHealthy = status.leader !== undefined && status.nodes.every(({ healthy }) => healthy);
+  if (options.check === true && !isHealthy) throw new CommandExit(EXIT_CODE.unavailable);
+}
+
+/**
+ * Returns the upgrade hint if one applies. Errors are ignored, because the caller may lack the right to list members.
+ */
+async function levelAdvice(context: CliContext, options: Options): Promise<string> {
+  const members = await listNodes(context, { ...options, timeout: 1_000 }).catch(() => undefined);
+  return members?.next === undefined ? "" : upgradeHint(members.level, members.next);
+}
+
+function statusToJson(status: ClusterStatus): Record<string, unknown> {
+  const { clusterId, leader, term, nodes, pausedQueues } = status;
+  return {
+    clusterId,
+    leader: leader ?? null,
+    term,
+    pausedQueues,
+    nodes: nodes.map(({ id, role, clientUrl, peerAddress, appliedIndex, healthy, conditions }) => ({
+      id,
+      role,
+      clientUrl,
+      peerAddress,
+      appliedIndex,
+      healthy,
+      conditions,
+    })),
+  };
+}
+
+function renderStatus(status: ClusterStatus): string {
+  const leaderText =
+    status.leader === undefined ? "no leader" : `node ${status.leader} is the leader`;
+  const table = renderTable(
+    [
+      { title: "node", align: "right" },
+      { title: "role" },
+      { title: "clients" },
+      { title: "peers" },
+      { title: "applied", align: "right" },
+      { title: "healthy" },
+      { title: "conditions" },
+    ],
+    status.nodes.map((node) => [
+      String(node.id),
+      node.role,
+      node.clientUrl,
+      node.peerAddress,
+      formatCount(node.appliedIndex),
+      node.healthy ? "yes" : "NO",
+      node.conditions.join(" ") || "none",
+    ]),
+  );
+  const paused = status.pausedQueues.map((name) => `paused queue: ${name}\n`).join("");
+  const head = `cluster ${status.clusterId}, term ${status.term}, ${leaderText}`;
+  return `${head}\n\n${table}${paused === "" ? "" : `\n${paused}`}`;
+}

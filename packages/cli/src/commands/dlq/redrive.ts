@@ -1,0 +1,46 @@
+/** `kqueuey dlq redrive`: moves dead letters back to their source queues. */
+import type { Client } from "@kqueuey/client";
+import type { Command } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { addMoveOptions, type RedriveOptions, redrive } from "../queue/redrive.ts";
+import { listAllQueueStats } from "./list.ts";
+
+export function addDlqRedrive(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("redrive")
+    .summary("move dead letters back to their source queue")
+    .description(
+      "Moves a queue's dead letters back to their source queue in the background and shows the " +
+        "progress. Fix the cause of the failures first, because the messages are redelivered.",
+    )
+    .argument("<queue>", "the source queue or its dead-letter queue");
+  addClusterOptions(addMoveOptions(command), [
+    "kqueuey dlq redrive orders",
+    "kqueuey dlq redrive orders --rate 10 --follow",
+  ]).action(async (queue: string, options: RedriveOptions) => {
+    const source = await withClient(context, options, (client) =>
+      deadLetterQueueOf(client, queue, { ...options, signal: context.signal }),
+    );
+    await redrive(context, source, options);
+  });
+}
+
+/** Returns the dead-letter queue to move messages from. */
+async function deadLetterQueueOf(
+  client: Client,
+  queue: string,
+  { to, signal }: Pick<RedriveOptions, "to"> & { readonly signal: AbortSignal },
+): Promise<string> {
+  const { attributes } = await client.describeQueue(queue, { signal });
+  if (attributes.deadLetter !== undefined) return attributes.deadLetter.queue;
+  // Without --to only dead letters move. With --to every message moves, so the queue must be a dead-letter queue.
+  if (to === undefined) return queue;
+  const all = await listAllQueueStats(client, signal);
+  if (all.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return queue;
+  throw new UsageError(
+    `queue ${queue} neither has nor is a dead-letter queue; to move all its messages, run ` +
+      `\`kqueuey queue redrive ${queue} --to ${to}\``,
+  );
+}

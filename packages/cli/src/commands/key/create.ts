@@ -1,0 +1,65 @@
+/** `kqueuey key create`: creates an access key with rights and limits. */
+import type { Command } from "commander";
+import { countParser, parseSize } from "../../args/values.ts";
+import { callAccessApi } from "../../cluster/access-api.ts";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { renderNewKey } from "./format.ts";
+
+interface Options extends ClusterOptions {
+  readonly allow: readonly string[];
+  readonly callsPerSecond?: number;
+  readonly bytesPerSecond?: number;
+  readonly connections?: number;
+  readonly queues?: number;
+}
+
+export function addKeyCreate(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("create")
+    .summary("create an access key and print its secret once")
+    .description(
+      "Creates an access key that is valid on every node immediately. Each right is an action, " +
+        "optionally\nfollowed by a colon and a queue name or pattern:\n\n  send     send messages\n  " +
+        "receive  receive, acknowledge and extend messages\n  manage   create, change, purge, redrive " +
+        "and delete queues\n  watch    read queue attributes and statistics, but no messages; without " +
+        "a queue, also /metrics\n  admin    manage nodes, access keys, backups and lost messages\n  " +
+        "all      everything",
+    )
+    .argument("<name>", "3 to 128 letters, digits and _")
+    .requiredOption("--allow <rights>", "comma-separated rights", collectRights)
+    .option("--calls-per-second <number>", "rate limit on calls, per node", countParser(1, 1e9))
+    .option("--bytes-per-second <size>", "rate limit on sent message bytes, per node", parseSize)
+    .option(
+      "--connections <number>",
+      "maximum number of open connections, per node",
+      countParser(1, 1e6),
+    )
+    .option(
+      "--queues <number>",
+      "maximum number of queues, counting all that the key may manage",
+      countParser(1, 1e6),
+    );
+  addClusterOptions(command, [
+    'kqueuey key create shop --allow "send:orders-*"',
+    'kqueuey key create worker --allow "receive:orders-*,send:done"',
+    'kqueuey key create imports --allow "send:imports" --calls-per-second 50 --bytes-per-second 1MiB',
+    'kqueuey key create team --allow "manage:team-*" --queues 20 --connections 100',
+    "kqueuey key create prometheus --allow watch --json",
+  ]).action(async (id: string, options: Options) => {
+    const { allow, callsPerSecond, bytesPerSecond, connections, queues } = options;
+    const given = Object.entries({ callsPerSecond, bytesPerSecond, connections, queues }).filter(
+      ([, limit]) => limit !== undefined,
+    );
+    const body = { id, allow, ...(given.length > 0 ? { limits: Object.fromEntries(given) } : {}) };
+    const ifLost = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
+    const request = { method: "POST", path: "keys", body, ifLost } as const;
+    const key = await callAccessApi(context, options, request);
+    print(context, options, { json: key, text: renderNewKey(key) });
+  });
+}
+
+function collectRights(text: string, previous: readonly string[] = []): readonly string[] {
+  const rights = text.split(",").map((right) => right.trim());
+  return [...previous, ...rights.filter((right) => right !== "")];
+}

@@ -1,0 +1,76 @@
+/** `kqueuey key rotate`, `revoke` and `reseal`: replace, revoke and re-encrypt the secrets of access keys. */
+import type { Command } from "commander";
+import { parseDuration } from "../../args/values.ts";
+import { callAccessApi } from "../../cluster/access-api.ts";
+import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { renderNewKey } from "./format.ts";
+
+interface RotateOptions extends ClusterOptions {
+  readonly keepOld: number;
+}
+
+export function addKeyRotate(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("rotate")
+    .summary("rotate an access key's secret")
+    .description(
+      "Creates a new secret for an access key and prints it once. The old secret stays valid for a grace period, so that clients can be updated one at a time.",
+    )
+    .argument("<name>", "access key name")
+    .option(
+      "--keep-old <time>",
+      "how long the old secret stays valid; 0 revokes it immediately",
+      parseDuration,
+      DAY_MS,
+    );
+  addClusterOptions(command, [
+    "kqueuey key rotate shop",
+    "kqueuey key rotate shop --keep-old 7d",
+    "kqueuey key rotate shop --keep-old 0",
+  ]).action(async (id: string, options: RotateOptions) => {
+    const path = `keys/${encodeURIComponent(id)}/rotate`;
+    const body = { keepOldMs: options.keepOld };
+    const ifLost =
+      "rotate the key again within a minute: the secret that clients use then stays valid, and the " +
+      `lost one is dropped. After that minute, if \`kqueuey key show ${id}\` shows a new secret, ` +
+      "rotating again revokes the clients' secret: move them to another access key first";
+    const key = await callAccessApi(context, options, { method: "POST", path, body, ifLost });
+    print(context, options, { json: key, text: renderNewKey(key) });
+  });
+}
+
+const DAY_MS = 86_400_000;
+
+export function addKeyRevoke(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("revoke")
+    .summary("revoke an access key")
+    .description("Revokes an access key on all nodes immediately.")
+    .argument("<name>", "access key name");
+  addClusterOptions(command, ["kqueuey key revoke shop"]).action(
+    async (id: string, options: ClusterOptions) => {
+      const path = `keys/${encodeURIComponent(id)}`;
+      const response = await callAccessApi(context, options, { method: "DELETE", path });
+      print(context, options, { json: response, text: `${id} is revoked\n` });
+    },
+  );
+}
+
+export function addKeyReseal(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("reseal")
+    .summary("re-encrypt all secrets with the first key in sealingKeyFile")
+    .description(
+      "Re-encrypts the secrets of all access keys with the encryption key on the first line of the node's sealingKeyFile. The other lines can then be removed. Clients are not affected.",
+    );
+  addClusterOptions(command, ["kqueuey key reseal"]).action(async (options: ClusterOptions) => {
+    const response = await callAccessApi(context, options, {
+      method: "POST",
+      path: "reseal",
+      body: {},
+    });
+    const text = `re-encrypted the secrets of ${String(response["resealed"])} access keys\n`;
+    print(context, options, { json: response, text });
+  });
+}

@@ -1,0 +1,47 @@
+/** `kqueuey message explain`: explains why a message is not being delivered. */
+import type { Explanation } from "@kqueuey/client";
+import type { Command } from "commander";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+
+export function addMessageExplain(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("explain")
+    .summary("explain why a message is not being delivered")
+    .description(
+      "Explains in one sentence why a message is not being delivered, and suggests a next step if " +
+        "there is one. The message is not consumed.",
+    )
+    .argument("<queue>", "the queue that the message was sent to")
+    .argument("<id>", "the message id, as printed by send, receive and peek");
+  addClusterOptions(command, [
+    "kqueuey message explain orders 0b5d50be-f5df-84f0-97aa-bb784e8820a1",
+    "kqueuey message explain orders 0b5d50be-f5df-84f0-97aa-bb784e8820a1 --json | jq -r .reason",
+  ]).action(async (queue: string, id: string, options: ClusterOptions) => {
+    const explanation = await withClient(context, options, (client) =>
+      client.explainMessage(queue, id, { signal: context.signal }),
+    );
+    const next = nextStep(queue, explanation);
+    const text = `${explanation.text}\n${next === undefined ? "" : `next: ${next}\n`}`;
+    print(context, options, { json: { messageId: id, ...explanation, next }, text });
+  });
+}
+
+/** Returns the command that the user can run next, if any. */
+function nextStep(queue: string, explanation: Explanation): string | undefined {
+  switch (explanation.reason) {
+    case "paused":
+      return `kqueuey queue resume ${queue}`;
+    case "dead_letter":
+      return `kqueuey dlq redrive ${queue}`;
+    case "blocked":
+      return `kqueuey message explain ${queue} ${explanation.blockedBy ?? ""}`;
+    default:
+      return undefined;
+  }
+}

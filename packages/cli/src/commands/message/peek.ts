@@ -1,0 +1,169 @@
+/** `kqueuey message peek`: lists messages without receiving them. */
+import type { Client, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
+import { type Command, Option } from "commander";
+import { countParser, parseSize } from "../../args/values.ts";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { formatShortDuration } from "../../render/progress.ts";
+import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
+
+interface Options extends ClusterOptions {
+  readonly state: string;
+  readonly limit: number;
+  readonly after?: number;
+  readonly bytes?: number;
+}
+
+/** Maps the values of `--state` to the API's states. */
+const STATES: Readonly<Record<string, PeekState>> = {
+  next: "next",
+  ready: "ready",
+  delayed: "delayed",
+  "in-flight": "in_flight",
+  dead: "dead_letters",
+  all: "all",
+};
+const LIMIT_MAX = 1_000;
+/** The maximum number of messages in one response. */
+const PAGE_MAX = 100;
+/** How many characters of a body the table shows. */
+const SHOWN_LENGTH = 60;
+
+export function addMessagePeek(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("peek")
+    .summary("inspect messages without receiving them")
+    .description(
+      "Lists the messages that would be received next, or the messages in one state. No message is " +
+        "leased and no receive count changes. With --json, attributes and bodies of up to --bytes are " +
+        "included.",
+    )
+    .argument("<queue>", "the queue")
+    .addOption(
+      new Option("--state <state>", "which messages to list; dead lists the queue's dead letters")
+        .choices(Object.keys(STATES))
+        .default("next"),
+    )
+    .option(
+      "--limit <count>",
+      "maximum number of messages: 1 to 1000, or 100 with --state next",
+      countParser(1, LIMIT_MAX),
+      10,
+    )
+    .option(
+      "--after <sequence>",
+      "continue after this sequence number; not with --state next",
+      countParser(0, Number.MAX_SAFE_INTEGER),
+    )
+    .option("--bytes <bytes>", "bytes to read of each body: 0 to 1MiB (default: 1KiB)", parseSize);
+  addClusterOptions(command, [
+    "kqueuey message peek orders",
+    "kqueuey message peek orders --state in-flight --limit 100",
+    "kqueuey message peek orders --state dead --json | jq -r '.messages[].body'",
+  ]).action((queue: string, options: Options) => peek(context, queue, options));
+}
+
+async function peek(context: CliContext, queue: string, options: Options): Promise<void> {
+  const page = await withClient(context, options, (client) =>
+    peekMany(client, queue, {
+      state: STATES[options.state] ?? "next",
+      limit: options.limit,
+      after: options.after ?? 0,
+      bodyBytes: options.bytes,
+      signal: context.signal,
+    }),
+  );
+  const { messages, nextAfter, queue: peekedQueue } = page;
+  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter };
+  print(context, options, { json, text: renderPage(page, options) });
+}
+
+/** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */
+export async function peekMany(
+  client: Client,
+  queue: string,
+  query: {
+    readonly state: PeekState;
+    readonly limit: number;
+    readonly after: number;
+    readonly bodyBytes: number | undefined;
+    readonly signal: AbortSignal;
+  },
+): Promise<PeekedPage> {
+  const { state, limit, bodyBytes, signal } = query;
+  const messages: PeekedMessage[] = [];
+  const options = { state, signal, ...(bodyBytes === undefined ? {} : { bodyBytes }) };
+  let after = query.after;
+  for (;;) {
+    const left = Math.min(PAGE_MAX, limit - messages.length);
+    const page = await client.peekMessages(queue, { ...options, after, limit: left });
+    messages.push(...page.messages);
+    if (page.nextAfter === undefined || messages.length >= limit) return { ...page, messages };
+    after = page.nextAfter;
+  }
+}
+
+function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options): string {
+  const what = options.state === "next" || options.state === "all" ? "" : ` ${options.state}`;
+  if (messages.length === 0) return `no${what} messages in ${queue}\n`;
+  const table = renderTable(
+    [
+      { title: "message id" },
+      { title: "state" },
+      { title: "sent" },
+      { title: "received", align: "right" },
+      { title: "body" },
+    ],
+    messages.map((message) => [
+      message.id,
+      stateText(message),
+      `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
+      formatCount(message.receiveCount),
+      bodyPreview(message),
+    ]),
+  );
+  // The state "next" has no paging, so its result ends after one response.
+  const isTruncated =
+    options.state === "next" && messages.length === PAGE_MAX && options.limit > PAGE_MAX;
+  const last = isTruncated
+    ? "\n--state next shows at most 100 messages; --state ready shows up to 1000\n"
+    : "";
+  const more =
+    nextAfter === undefined
+      ? last
+      : `\nthere are more messages: continue with --after ${nextAfter}\n`;
+  return `${formatMessages(messages.length)} in ${queue}, none consumed\n\n${table}${more}`;
+}
+
+function stateText({ state, remainingMs }: PeekedMessage): string {
+  const name = state === "in_flight" ? "in flight" : state;
+  return remainingMs === undefined ? name : `${name}, ${formatShortDuration(remainingMs)} left`;
+}
+
+/** Returns the beginning of the body for a table cell. */
+export function bodyPreview({ isLost, text, body, bodyLength }: PeekedMessage): string {
+  if (isLost) return "(lost: see `kqueuey cluster lost`)";
+  const shown = text ?? `${Buffer.from(body).toString("base64")} (base64)`;
+  const isComplete = shown.length <= SHOWN_LENGTH && body.length === bodyLength;
+  return isComplete ? shown : `${shown.slice(0, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
+}
+
+/** Converts a peeked message to the JSON of `receive --json`, without the fields of a delivery. */
+export function messageToJson(message: PeekedMessage): Record<string, unknown> {
+  const { id, text, body, attributes, ...others } = message;
+  const values = Object.entries(attributes).map(([name, value]) => [
+    name,
+    typeof value === "string" ? value : { base64: Buffer.from(value).toString("base64") },
+  ]);
+  return {
+    messageId: id,
+    ...(text === undefined ? { bodyBase64: Buffer.from(body).toString("base64") } : { body: text }),
+    attributes: Object.fromEntries(values),
+    ...others,
+  };
+}

@@ -1,0 +1,196 @@
+/**
+ * Sends each line of standard input as a message. An invalid line is reported and the other lines are still sent. A
+ * cluster error stops the command, which then prints the line to resume from.
+ */
+import type { Client, NewMessage, SendFailure } from "@kqueuey/client";
+import { ERRORS, type ErrorCode, KQueueyError } from "@kqueuey/contract";
+import { type ClusterOptions, CommandExit, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE, exitCodeOf } from "../../errors/exit-code.ts";
+import { Progress } from "../../render/progress.ts";
+import { formatMessages } from "../../render/table.ts";
+
+/** The input and options of `sendLines`. */
+export interface LinesCall {
+  readonly queue: string;
+  readonly lines: AsyncIterable<string | Uint8Array>;
+  /** The first line to send, counting from 1. */
+  readonly fromLine: number;
+  readonly options: ClusterOptions;
+  /** Parses a line. Throws a KQueueyError if it is not a valid message. */
+  readonly read: (line: string | Uint8Array) => NewMessage;
+}
+
+interface LineFailure {
+  readonly line: number;
+  /** The zero-based index among the input's messages, which excludes empty lines. */
+  readonly index: number;
+  readonly error: KQueueyError;
+}
+
+/** A batch ends after this many lines or this much time; failures are checked and progress is shown between batches. */
+const BATCH_LINES = 50_000;
+const BATCH_MS = 1_000;
+/** How many failures are printed individually. */
+const FAILURES_SHOWN_MAX = 10;
+/** The command stops after this many failures, because the whole input is then probably wrong. */
+const FAILURES_MAX = 10_000;
+
+const PER_MESSAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  "INVALID_ARGUMENT",
+  "INVALID_MESSAGE",
+  "MESSAGE_TOO_LARGE",
+]);
+
+/** Sends the lines in batches, then prints the totals and any failures. */
+export async function sendLines(
+  context: CliContext,
+  client: Client,
+  call: LinesCall,
+): Promise<void> {
+  const reader = new LineBatchReader(context, call);
+  const progress = new Progress(context, "sent");
+  const failures: LineFailure[] = [];
+  let sent = 0;
+  let stop: LineFailure | undefined;
+  while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
+    const part = await sendBatch(context, client, { queue: call.queue, reader });
+    sent += part.sent;
+    failures.push(...part.failures);
+    stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
+    progress.show({ done: sent, fraction: context.inputPart?.() });
+  }
+  progress.end();
+  print(context, call.options, {
+    json: { sent, failed: failures.length, failures: failures.map(failureToJson) },
+    text: `sent ${formatMessages(sent)}\n`,
+  });
+  if (reader.index === 0) {
+    const what = reader.line === 0 ? "was empty" : "had no lines to send";
+    context.err(`kqueuey: standard input ${what}\n`);
+  }
+  if (failures.length > 0) throw reportFailures(context, { failures, stop, reader });
+}
+
+async function sendBatch(
+  context: CliContext,
+  client: Client,
+  call: { readonly queue: string; readonly reader: LineBatchReader },
+): Promise<{ readonly sent: number; readonly failures: readonly LineFailure[] }> {
+  const { reader } = call;
+  const messages = reader.part();
+  let result: { readonly sent: number; readonly failures: readonly SendFailure[] };
+  try {
+    const options = { failures: "return", signal: context.signal } as const;
+    result = await client.queue(call.queue).sendBatch(messages, options);
+  } catch (error) {
+    const ended = KQueueyError.from(error);
+    const { sent, firstFailed } = ended.details;
+    if (typeof sent !== "number" || typeof firstFailed !== "number") throw error;
+    result = { sent, failures: [{ index: firstFailed, error: ended }] };
+  }
+  const failed = result.failures.map(({ index, error }) => ({
+    ...(reader.positions[index] ?? { line: reader.line + 1, index: reader.index }),
+    error,
+  }));
+  const failures = [...failed, ...reader.takeRejected()].sort((a, b) => a.line - b.line);
+  return { sent: result.sent, failures };
+}
+
+function reportFailures(
+  context: CliContext,
+  found: {
+    readonly failures: readonly LineFailure[];
+    readonly stop: LineFailure | undefined;
+    readonly reader: LineBatchReader;
+  },
+): CommandExit {
+  const { failures, stop, reader } = found;
+  if (stop?.error.code === "CANCELLED") {
+    context.err(`kqueuey: interrupted\n${resumeHint(stop.line)}`);
+    return new CommandExit(EXIT_CODE.interrupted);
+  }
+  const invalid = failures.filter(({ error }) => PER_MESSAGE_ERRORS.has(error.code));
+  for (const { line, error } of invalid.slice(0, FAILURES_SHOWN_MAX)) {
+    context.err(`kqueuey: line ${line}: ${error.code}: ${error.message}\n`);
+  }
+  const were = failures.length === 1 ? "was" : "were";
+  context.err(`kqueuey: ${formatMessages(failures.length)} ${were} not sent\n`);
+  if (stop === undefined) {
+    if (!reader.hasEnded) context.err(resumeHint(reader.line + 1));
+    return new CommandExit(EXIT_CODE.refused);
+  }
+  const { line, error } = stop;
+  context.err(
+    `kqueuey: stopped at line ${line}: ${error.code}: ${error.message}\n  ${ERRORS[error.code].doc}\n${resumeHint(line)}`,
+  );
+  return new CommandExit(exitCodeOf(error.code));
+}
+
+function resumeHint(line: number): string {
+  return `  Resume with --from-line ${line}. Some later lines may already be stored.\n`;
+}
+
+function failureToJson({ line, index, error }: LineFailure): Record<string, unknown> {
+  return { line, index, code: error.code, message: error.message };
+}
+
+/** Reads the input one batch at a time and tracks the line number of each message. */
+class LineBatchReader {
+  readonly #call: LinesCall;
+  readonly #nowMs: () => number;
+  readonly #input: AsyncIterator<string | Uint8Array>;
+  #rejected: LineFailure[] = [];
+  /** The position of each message of the current batch. */
+  positions: { readonly line: number; readonly index: number }[] = [];
+  /** The number of the last line read, counting from 1. */
+  line = 0;
+  /** The number of messages read so far, including invalid ones. */
+  index = 0;
+  hasEnded = false;
+
+  constructor(context: CliContext, call: LinesCall) {
+    this.#call = call;
+    this.#nowMs = context.nowMs;
+    this.#input = call.lines[Symbol.asyncIterator]();
+  }
+
+  async *part(): AsyncGenerator<NewMessage> {
+    const untilMs = this.#nowMs() + BATCH_MS;
+    this.positions = [];
+    while (this.positions.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {
+      const next = await this.#input.next();
+      if (next.done === true) {
+        this.hasEnded = true;
+        return;
+      }
+      this.line += 1;
+      if (next.value.length === 0 || this.line < this.#call.fromLine) continue;
+      const position = { line: this.line, index: this.index };
+      this.index += 1;
+      const message = this.#read(next.value, position);
+      if (message === undefined) continue;
+      this.positions.push(position);
+      yield message;
+      if (this.#nowMs() >= untilMs) return;
+    }
+  }
+
+  takeRejected(): readonly LineFailure[] {
+    const rejected = this.#rejected;
+    this.#rejected = [];
+    return rejected;
+  }
+
+  #read(
+    line: string | Uint8Array,
+    position: { readonly line: number; readonly index: number },
+  ): NewMessage | undefined {
+    try {
+      return this.#call.read(line);
+    } catch (error) {
+      this.#rejected.push({ ...position, error: KQueueyError.from(error) });
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,112 @@
+/** `kqueuey serve`: runs one node of a cluster until it receives a signal to stop. */
+import {
+  CONFIG_FIELDS,
+  type ConfigField,
+  createLogger,
+  joinCluster,
+  loadConfig,
+  paceRuntime,
+  printConfig,
+  type RunningServer,
+  startServer,
+} from "@kqueuey/server";
+import { type Command, Option } from "commander";
+import { readText } from "../../args/input/text-file.ts";
+import { CommandExit, exampleText } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { renderJson } from "../../render/json.ts";
+import { packageVersion } from "../../version.ts";
+
+export function addServe(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("serve")
+    .summary("run one node of a cluster")
+    .description(
+      "Runs one node until SIGTERM or Ctrl-C. Every setting can be a flag, an environment variable " +
+        "(KQUEUEY_NODE_ID) or a key in a YAML file (nodeId), in that order of precedence.",
+    )
+    .addOption(new Option("-c, --config <path>", "YAML configuration file (KQUEUEY_CONFIG)"))
+    .option("--print-config", "print the effective configuration as YAML and exit");
+  command.option("--json", "with --print-config, print JSON");
+  for (const field of CONFIG_FIELDS) command.addOption(optionOf(field));
+  command
+    .addHelpText(
+      "after",
+      exampleText([
+        "kqueuey serve --storage-directory /var/lib/kqueuey",
+        "kqueuey serve --cluster-id prod --node-id 1 --client-listen 10.0.0.1:9324 --peer-listen 10.0.0.1:9325 \\\n" +
+          "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325",
+        "kqueuey serve --join http://10.0.0.1:9324 --token kqj_... --client-listen 10.0.0.4:9324 --peer-listen 10.0.0.4:9325",
+        "kqueuey serve --config /etc/kqueuey.yaml --print-config",
+      ]),
+    )
+    .action((flags: Readonly<Record<string, unknown>>) => serve(context, flags));
+}
+
+function optionOf(field: ConfigField): Option {
+  const fallback = field.fallback === undefined ? "" : `; ${field.fallback} by default`;
+  const flags = field.argument === undefined ? field.flag : `${field.flag} ${field.argument}`;
+  return new Option(flags, `${field.doc} (${field.variable}${fallback})`);
+}
+
+async function serve(
+  context: CliContext,
+  options: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  const { printConfig: printAndExit, json, ...flags } = options;
+  const loaded = loadConfig({
+    flags,
+    env: context.env,
+    readFile: readText,
+  });
+  if (printAndExit === true) {
+    const values = CONFIG_FIELDS.map(({ key }) => [key, loaded.config[key]] as const);
+    context.out(json === true ? renderJson(Object.fromEntries(values)) : printConfig(loaded));
+    return;
+  }
+  let server: RunningServer | undefined;
+  // Treat SIGHUP as "reload" from the start, because joining a cluster can take half a minute.
+  context.becomeService(() => server?.reload());
+  const stopRequested = whenAborted(context.signal);
+  // Joining retries an unreachable cluster for half a minute, but a stop signal must not wait for that.
+  const joinedConfig = await Promise.race([
+    joinCluster(loaded.config),
+    stopRequested.then(() => undefined),
+  ]);
+  if (context.signal.aborted) return;
+  const config = joinedConfig ?? loaded.config;
+  const logger = createLogger({
+    level: config.logLevel,
+    format: config.logFormat,
+    fields: { node: config.nodeId },
+  });
+  paceRuntime();
+  try {
+    server = await startServer({
+      config,
+      joins: joinedConfig !== undefined,
+      logger,
+      version: packageVersion(),
+    });
+    const reason = await Promise.race([server.ended, stopRequested]);
+    if (context.signal.aborted) {
+      logger.info("node.stopping", { reason });
+      await server.stop();
+    } else if (reason !== undefined) {
+      context.err(`kqueuey: the node stopped after a fatal error: ${reason}\n`);
+      throw new CommandExit(EXIT_CODE.fault);
+    }
+  } finally {
+    await logger.flush();
+  }
+}
+
+/** Resolves with the abort reason once the signal is aborted. */
+export function whenAborted(signal: AbortSignal): Promise<string> {
+  return new Promise((resolve) => {
+    const onAbort = (): void => resolve(String(signal.reason));
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort, { once: true });
+  });
+}

@@ -1,0 +1,45 @@
+/** The confirmation prompt before a destructive queue operation. Only interactive users are asked, never scripts. */
+import type { Client } from "@kqueuey/client";
+import type { Command } from "commander";
+import { type ClusterOptions, CommandExit } from "../../cluster/cluster-command.ts";
+import { targetOf } from "../../contexts/target.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { formatMessages } from "../../render/table.ts";
+
+/** The options of a command that asks for confirmation. */
+export interface ConfirmOptions extends ClusterOptions {
+  readonly yes?: boolean;
+}
+
+/** Adds `--yes` to a command. */
+export function addYesOption(command: Command): Command {
+  return command.option(
+    "-y, --yes",
+    "skip the confirmation prompt; scripts and pipes are never prompted",
+  );
+}
+
+/** Prompts an interactive user, and exits with code 130 unless the user answers yes. */
+export async function confirm(
+  context: CliContext,
+  client: Client,
+  call: {
+    /** The operation: "delete" or "purge". */
+    readonly verb: string;
+    readonly queue: string;
+    readonly options: ConfirmOptions;
+  },
+): Promise<void> {
+  const { ask, signal } = context;
+  const { verb, queue, options } = call;
+  if (ask === undefined || options.yes === true || context.isTyped?.() !== true) return;
+  const { available, inFlight, delayed } = await client.describeQueue(queue, { signal });
+  const messages = formatMessages(available + inFlight + delayed);
+  const { context: name, endpoints } = targetOf(context, options);
+  const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
+  const answer = await ask(`${verb} queue ${queue} (${messages}) on ${where}? [y/N] `);
+  if (/^\s*y(es)?\s*$/i.test(answer)) return;
+  context.err(`${answer === "\n" ? answer : ""}nothing was changed\n`);
+  throw new CommandExit(EXIT_CODE.interrupted);
+}

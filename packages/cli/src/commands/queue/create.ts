@@ -1,0 +1,73 @@
+/** `kqueuey queue create`: creates a standard or FIFO queue. */
+import type { FifoAttributes } from "@kqueuey/client";
+import { type Command, Option } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import { collectPair } from "../../args/values.ts";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { type AttributeOptions, addAttributeOptions, attributesOf } from "./attributes.ts";
+
+interface Options extends ClusterOptions, AttributeOptions {
+  readonly tag?: Readonly<Record<string, string>>;
+  readonly fifo?: boolean;
+  readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
+  readonly contentBasedDeduplication?: boolean;
+}
+
+const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
+
+export function addQueueCreate(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("create")
+    .summary("create a queue")
+    .description("Creates a queue. If it already exists with the same attributes, nothing changes.")
+    .argument(
+      "<name>",
+      "1 to 80 letters, digits, hyphens and underscores; the name of a FIFO queue ends with .fifo",
+    )
+    .option("--fifo", "create a FIFO queue: ordered within each message group, and deduplicated")
+    .addOption(
+      new Option(
+        "--deduplication-scope <scope>",
+        "deduplicate across the queue or per message group; requires --fifo",
+      ).choices(SCOPES),
+    )
+    .option("--content-based-deduplication", "deduplicate by message body; requires --fifo");
+  addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
+  addClusterOptions(command, [
+    "kqueuey queue create orders",
+    "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
+    "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
+    "kqueuey queue create orders --dead-letter-queue orders-failed --maximum-receives 5",
+  ]).action((name: string, options: Options) => createQueue(context, name, options));
+}
+
+async function createQueue(context: CliContext, name: string, options: Options): Promise<void> {
+  const attributes = { ...attributesOf(options), ...fifoOf(options) };
+  const { created } = await withClient(context, options, (client) =>
+    client.createQueue(name, { attributes, tags: options.tag ?? {}, signal: context.signal }),
+  );
+  print(context, options, {
+    json: { queue: name, created },
+    text: created ? `created queue ${name}\n` : `queue ${name} already exists\n`,
+  });
+}
+
+function fifoOf(options: Options): { readonly fifo?: FifoAttributes } {
+  const { fifo, deduplicationScope, contentBasedDeduplication } = options;
+  if (fifo !== true) {
+    if (deduplicationScope === undefined && contentBasedDeduplication !== true) return {};
+    throw new UsageError("the deduplication options require --fifo");
+  }
+  return {
+    fifo: {
+      deduplicationScope: deduplicationScope ?? "queue",
+      contentBasedDeduplication: contentBasedDeduplication === true,
+    },
+  };
+}

@@ -1,0 +1,23 @@
+/** `kqueuey queue delete`: deletes a queue after confirmation. */
+import type { Command } from "commander";
+import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
+
+export function addQueueDelete(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("delete")
+    .summary("delete a queue and its messages")
+    .description("Deletes a queue and all its messages, immediately and permanently.")
+    .argument("<queue>", "the queue");
+  addClusterOptions(addYesOption(command), [
+    "kqueuey queue delete orders",
+    "kqueuey queue delete orders --yes",
+  ]).action(async (name: string, options: ConfirmOptions) => {
+    await withClient(context, options, async (client) => {
+      await confirm(context, client, { verb: "delete", queue: name, options });
+      await client.deleteQueue(name, { signal: context.signal });
+    });
+    print(context, options, { json: { queue: name }, text: `deleted queue ${name}\n` });
+  });
+}

@@ -1,0 +1,67 @@
+/** Shows the progress of a move task. The task runs in the cluster, so it continues if this process stops. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Client, MoveTask } from "@kqueuey/client";
+import { KQueueyError } from "@kqueuey/contract";
+import { CommandExit, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { Progress } from "../../render/progress.ts";
+import { formatMessages } from "../../render/table.ts";
+
+const POLL_INTERVAL_MS = 500;
+
+/** Polls a task until it ends and prints the result. Exits with code 5 unless the task completed. */
+export async function followTask(
+  context: CliContext,
+  client: Client,
+  call: {
+    readonly queue: string;
+    readonly taskId: string;
+    readonly json: boolean | undefined;
+  },
+): Promise<void> {
+  const { queue, taskId, json } = call;
+  const progress = new Progress(context, "moved");
+  try {
+    const task = await untilEnded(context, client, { queue, taskId, progress });
+    progress.end();
+    const { status, failure, moved, toMove } = task;
+    const why = failure === undefined ? "" : ` (${failure})`;
+    const how = status === "completed" ? "" : `; the task is ${status}${why}`;
+    print(
+      context,
+      { json },
+      {
+        json: { queue, taskId, status, failure, moved, toMove },
+        text: `moved ${formatMessages(moved)}${how}\n`,
+      },
+    );
+    if (status !== "completed") throw new CommandExit(EXIT_CODE.refused);
+  } catch (error) {
+    progress.end();
+    if (!context.signal.aborted) throw error;
+    context.err(
+      `the task is still running: \`kqueuey queue redrive ${queue} --list\` shows it, \`--cancel ${taskId}\` cancels it\n`,
+    );
+    throw new CommandExit(EXIT_CODE.interrupted);
+  }
+}
+
+async function untilEnded(
+  context: CliContext,
+  client: Client,
+  call: { readonly queue: string; readonly taskId: string; readonly progress: Progress },
+): Promise<MoveTask> {
+  const { signal } = context;
+  while (true) {
+    const tasks = await client.listMoveTasks(call.queue, { signal });
+    const task = tasks.find(({ taskId }) => taskId === call.taskId);
+    if (task === undefined) {
+      throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);
+    }
+    if (task.status !== "running") return task;
+    const fraction = task.toMove === 0 ? undefined : Math.min(1, task.moved / task.toMove);
+    call.progress.show({ done: task.moved, fraction });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
+  }
+}

@@ -1,0 +1,112 @@
+/** `kqueuey certs`: creates a private CA and TLS certificates for a cluster's nodes. */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Command, InvalidArgumentError } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
+import type { KeyPair } from "../../certificates/authority.ts";
+import { parseNodeNames } from "../../certificates/node-names.ts";
+import { exampleText, print } from "../../cluster/cluster-command.ts";
+import type { CliContext } from "../../environment.ts";
+
+interface Options {
+  readonly out: string;
+  readonly days: number;
+  readonly json: boolean | undefined;
+}
+
+const DAYS_MAX = 3_650;
+const NO_PAIR =
+  "ca.crt and ca.key are not a matching pair from `kqueuey certs`: restore the original files, " +
+  "or choose an empty directory with --out";
+
+export function addCerts(program: Command, context: CliContext): void {
+  program
+    .command("certs")
+    .summary("create TLS certificates for a cluster's nodes")
+    .description(
+      "Creates one directory per node with the certificate that it presents to clients and peers. " +
+        "The first run also creates a private CA, ca.crt, which signs them. Later runs reuse that CA " +
+        "to renew certificates or to add nodes. Keep ca.key secret.",
+    )
+    .argument("[nodes...]", "node ids, each optionally with its host names and addresses", [
+      "1",
+      "2",
+      "3",
+    ])
+    .option("--out <path>", "output directory", "certs")
+    .option("--days <count>", "validity period in days", parseDays, 730)
+    .option("--json", "print JSON")
+    .addHelpText(
+      "after",
+      exampleText([
+        "kqueuey certs",
+        "kqueuey certs 1=10.0.0.1 2=10.0.0.2 3=10.0.0.3,kq3.example.org",
+        "kqueuey serve --client-tls-directory certs/node-1 --peer-tls-directory certs/node-1",
+        "NODE_EXTRA_CA_CERTS=certs/ca.crt kqueuey queue list --endpoint https://10.0.0.1:9324",
+      ]),
+    )
+    .action(async (texts: readonly string[], options: Options) => {
+      const nodes = parseNodeNames(texts);
+      const { issueCertificate, isAuthority, makeAuthority } = await import(
+        "../../certificates/authority.ts"
+      );
+      const nowMs = Date.now();
+      const { out, days } = options;
+      mkdirSync(out, { recursive: true, mode: 0o700 });
+      const authority = readAuthority(out) ?? (await makeAuthority("KQueuey", nowMs));
+      if (!isAuthority(authority)) throw new UsageError(`${out}: ${NO_PAIR}`);
+      writePair(out, { certificate: "ca.crt", key: "ca.key" }, authority);
+      const created: {
+        readonly node: number;
+        readonly directory: string;
+        readonly names: string[];
+      }[] = [];
+      for (const { id, hosts } of nodes) {
+        const names = [`node-${id}`, ...hosts, "localhost", "127.0.0.1", "::1"];
+        const directory = join(out, `node-${id}`);
+        mkdirSync(directory, { recursive: true, mode: 0o700 });
+        const pair = await issueCertificate(authority, names, { nowMs, days });
+        write(join(directory, "ca.crt"), authority.certificate);
+        writePair(directory, { certificate: "tls.crt", key: "tls.key" }, pair);
+        created.push({ node: id, directory, names });
+      }
+      const lines = created.map(
+        ({ directory, names }) => `created ${directory} for ${names.join(", ")}`,
+      );
+      print(context, options, { json: created, text: `${lines.join("\n")}\n` });
+    });
+}
+
+function parseDays(text: string): number {
+  const days = /^\d{1,4}$/.test(text) ? Number(text) : 0;
+  if (days >= 1 && days <= DAYS_MAX) return days;
+  throw new InvalidArgumentError(`It must be a whole number from 1 to ${DAYS_MAX}.`);
+}
+
+/** Reads the existing CA. If one of its two files is missing this throws, because no node would trust a new CA. */
+function readAuthority(out: string): KeyPair | undefined {
+  const [certificate, key] = [join(out, "ca.crt"), join(out, "ca.key")];
+  if (!existsSync(certificate) && !existsSync(key)) return undefined;
+  if (!existsSync(certificate) || !existsSync(key)) {
+    const missing = existsSync(key) ? certificate : key;
+    throw new UsageError(
+      `${missing} is missing: restore it, or choose an empty directory with --out`,
+    );
+  }
+  return { certificate: readFileSync(certificate, "utf8"), key: readFileSync(key, "utf8") };
+}
+
+function writePair(
+  directory: string,
+  names: { readonly certificate: string; readonly key: string },
+  pair: KeyPair,
+): void {
+  // A node that reloads between the two writes sees a mismatched pair, and loads both files a moment later.
+  write(join(directory, names.key), pair.key);
+  write(join(directory, names.certificate), pair.certificate);
+}
+
+function write(path: string, text: string): void {
+  writeFileSync(`${path}.new`, `${text.trimEnd()}\n`, { mode: 0o600 });
+  renameSync(`${path}.new`, path);
+}

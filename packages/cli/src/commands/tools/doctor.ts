@@ -1,0 +1,122 @@
+/** `kqueuey doctor`: runs health checks against every node and recommends a fix for each problem. */
+import type { ClusterStatus } from "@kqueuey/client";
+import type { Command } from "commander";
+import {
+  addClusterOptions,
+  authHeadersFor,
+  type ClusterOptions,
+  CommandExit,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
+import { type Finding, worstOf } from "../../doctor/finding.ts";
+import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
+import type { CliContext } from "../../environment.ts";
+import { EXIT_CODE } from "../../errors/exit-code.ts";
+import { escapeControls } from "../../render/table.ts";
+
+/** Timeout for fetching the cluster status, and again for checking the nodes. */
+const TIMEOUT_MS = 10_000;
+/** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
+const CLOCK_SKEW_MAX_MS = 2_500;
+
+export function addDoctor(parent: Command, context: CliContext): void {
+  const command = parent
+    .command("doctor")
+    .summary("diagnose cluster problems and suggest fixes")
+    .description(
+      "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
+        `and version. Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
+        `${EXIT_CODE.unavailable} if there are critical problems.`,
+    );
+  addClusterOptions(command, [
+    "kqueuey doctor",
+    "kqueuey doctor --json | jq '.findings[] | select(.level != \"fine\")'",
+  ]).action((options: ClusterOptions) => examine(context, options));
+}
+
+async function examine(context: CliContext, options: ClusterOptions): Promise<void> {
+  const status = await withClient(
+    context,
+    { ...options, timeout: options.timeout ?? TIMEOUT_MS },
+    (client) => client.clusterStatus({ signal: context.signal }),
+  );
+  const authHeaders = authHeadersFor(context, options);
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(TIMEOUT_MS)]);
+  const checks = await Promise.all(
+    status.nodes
+      .filter(({ clientUrl }) => clientUrl !== "")
+      .map(({ id, clientUrl, conditions }) =>
+        checkNode({ id, clientUrl, conditions, authHeaders, signal }),
+      ),
+  );
+  // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
+  context.signal.throwIfAborted();
+  const findings = [...checkCluster(status, checks), ...checks.flatMap((check) => check.findings)];
+  const worst = worstOf(findings);
+  print(context, options, { json: { worst, findings }, text: renderFindings(findings) });
+  if (worst === "act") throw new CommandExit(EXIT_CODE.unavailable);
+  if (worst === "look") throw new CommandExit(EXIT_CODE.refused);
+}
+
+function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
+  const { leader, nodes, pausedQueues } = status;
+  const where = "cluster";
+  const down = nodes.filter(({ healthy }) => !healthy).map(({ id }) => id);
+  const findings: Finding[] = [];
+  if (leader === undefined) {
+    const next = "start the nodes that are down: a quorum needs more than half of them";
+    findings.push({ level: "act", where, what: "no leader: writes are rejected", next });
+  } else findings.push({ level: "fine", where, what: `node ${leader} is the leader` });
+  if (down.length > 0) {
+    const what = `${down.length === 1 ? "node" : "nodes"} ${down.join(", ")} ${down.length === 1 ? "is" : "are"} unreachable`;
+    const next = "start it, or see `kqueuey cluster replace --help` if its disk is gone";
+    findings.push({ level: "act", where, what, next });
+  }
+  const clocks = checks.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []);
+  const skewMs = clocks.length === 0 ? 0 : Math.max(...clocks) - Math.min(...clocks);
+  if (skewMs > CLOCK_SKEW_MAX_MS) {
+    const what = `the nodes' clocks are ${Math.round(skewMs / 1_000)} s apart`;
+    const next =
+      "synchronise them with NTP (chrony, systemd-timesyncd): request signatures and timestamps depend on it";
+    findings.push({ level: "look", where, what, next });
+  }
+  const versions = [...new Set(checks.flatMap(({ version }) => version ?? []))].sort();
+  if (versions.length > 1) {
+    const what = `nodes run different versions: ${versions.join(", ")}`;
+    findings.push({
+      level: "look",
+      where,
+      what,
+      next: "finish the rolling upgrade, one node at a time",
+    });
+  }
+  if (pausedQueues.length > 0) {
+    const what = `paused queues deliver no messages: ${pausedQueues.join(", ")}`;
+    const next = `kqueuey queue resume ${pausedQueues[0] ?? ""}`;
+    findings.push({ level: "look", where, what, next });
+  }
+  return findings;
+}
+
+const MARKS = { fine: "ok  ", look: "LOOK", act: "ACT " } as const;
+
+/** Renders the findings, most severe first, followed by a summary line. */
+function renderFindings(findings: readonly Finding[]): string {
+  const sorted = (["act", "look", "fine"] as const).flatMap((level) =>
+    findings.filter((finding) => finding.level === level),
+  );
+  const width = Math.max(...sorted.map(({ where }) => where.length));
+  const lines = sorted.map(({ level, where, what, next }) => {
+    const line = `${MARKS[level]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
+    return next === undefined
+      ? line
+      : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
+  });
+  const problems = findings.filter(({ level }) => level !== "fine").length;
+  const end =
+    problems === 0
+      ? "no problems found"
+      : `${problems} ${problems === 1 ? "problem" : "problems"} found`;
+  return `${lines.join("")}\n${end}\n`;
+}
