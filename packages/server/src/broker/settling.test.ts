@@ -1,4 +1,7 @@
-/** Receipts of several kinds in one call: each has its own effect, and what is none of ours stops no other. */
+/**
+ * Tests tombstone, extend and release on mixed batches: each receipt has its own result, and an invalid one does not
+ * affect the others.
+ */
 import { crc32 } from "node:zlib";
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { requestIdBytes } from "@kqueuey/queue";
@@ -39,7 +42,7 @@ async function receive(broker: Broker, maxMessages: number): Promise<string[]> {
   return messages.map(({ receiptHandle }) => receiptHandle);
 }
 
-/** Of each message that is left: its text, state, seconds that are left of it, and reason. */
+/** Describes each remaining message: its body, state, remaining seconds and last failure. */
 async function left(broker: Broker): Promise<string[]> {
   const query = { state: "all", after: 0, limit: 10, bodyBytes: 9 } as const;
   const { messages } = await broker.peekMessages(call, "q", query);
@@ -149,7 +152,7 @@ test("a delete of packed receipts is known again by their bytes, also by nodes o
   const heard = new HeardEngine(cluster.node.engine);
   const named = { ...call, requestId: "r" };
   expect(show(await settling.tombstoneRuns(named, "q", runs))).toEqual(["done", "done"]);
-  // The first byte tells the kind of the id.
+  // The first byte is the kind of the id.
   const ids = heard
     .take()
     .map((asked) => "command" in asked && requestIdBytes(asked.command)?.subarray(1));

@@ -1,4 +1,7 @@
-/** Tombstones, extensions and releases: reads the handles, proposes the good ones, answers for all. */
+/**
+ * Implements tombstone, extend and release. It verifies the receipt handles, proposes one command for the valid ones
+ * and returns a result for every handle.
+ */
 
 import { ByteWriter, decodeUtf8, encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -34,18 +37,18 @@ import type { CommandOutcome, QueueCalls } from "./queue-calls.ts";
 import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfValues } from "./request-ids.ts";
 
-/** What is done with some receipts. */
+/** One action on a batch of receipts. */
 interface Settlement {
   readonly action: string;
   readonly handles: readonly string[];
-  /** All that makes two such calls differ, if it is more than the handles. */
+  /** The content that the request id covers. Defaults to the handles. */
   readonly asked?: unknown;
   readonly encode: Encode;
-  /** What is proposed when the leader refuses that as not the caller's to do. */
+  /** A fallback command, proposed if the leader rejects the first one with "wrong-state". */
   readonly otherwise?: Encode;
 }
 
-/** `positions`: which of the handles the leases are of. */
+/** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
 type Encode = (writer: ByteWriter, command: Settled, positions: readonly number[]) => void;
 
 interface Settled {
@@ -54,6 +57,7 @@ interface Settled {
   readonly leases: readonly LeaseReference[];
 }
 
+/** Serves the broker's calls that act on receipts. */
 export class Settling {
   readonly #calls: QueueCalls;
 
@@ -124,13 +128,16 @@ export class Settling {
         });
         encodeFail(writer, { ...command, leases });
       },
-      // While some node's program doesn't read reasons. The id stands for the other command.
+      // A plain release, used while some node runs a version without failure reasons. The request id belongs to the
+      // first command.
       otherwise: (writer, command, positions) =>
         release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
     });
   }
 
-  /** Releases what nobody has begun, uncounted; counted by an older leader that did not grant them. */
+  /**
+   * Releases unprocessed messages without counting the receive. An older leader that did not grant them does count it.
+   */
   giveBack(
     context: CallContext,
     queue: string,
@@ -141,7 +148,7 @@ export class Settling {
       handles: entries.map((entry) => entry.receiptHandle),
       encode: (writer, command) => encodeUndelivered(writer, command),
       otherwise: (writer, command) => {
-        // The id stands for the other command.
+        // The request id belongs to the first command.
         const leases = command.leases.map((lease) => ({ ms: 0, ...lease }));
         encodeRelease(writer, { ...command, requestId: NO_REQUEST_ID, leases });
       },
@@ -266,7 +273,7 @@ function written(encode: Encode, command: Settled, positions: readonly number[])
   return writer.view();
 }
 
-/** As much of a reason as the state keeps, without half a character at its end. */
+/** Truncates a failure reason to the stored maximum, at a UTF-8 character boundary. */
 function fitting(failure: string): string {
   const bytes = encodeUtf8(failure);
   if (bytes.length <= FAILURE_BYTES_MAX) return failure;

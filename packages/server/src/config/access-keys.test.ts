@@ -1,3 +1,4 @@
+/** Tests the parsing and validation of the access keys file. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { parseAccessKeys, readAccessKeys } from "./access-keys.ts";

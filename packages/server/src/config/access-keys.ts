@@ -1,7 +1,7 @@
 /**
- * The access keys of clients, from a file of their own: secrets in flags are seen by everybody on the machine,
- * and a printed configuration should be fit to be shown. The file is YAML, one key a line: `AKIDEXAMPLE: secret`. Such a
- * key may do everything; `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` is held to its rights.
+ * Parses the access keys file. Keys have their own file because secrets in flags are visible to every user of the
+ * machine, and a printed configuration should be safe to share. The file is YAML with one key per line. `AKIDEXAMPLE:
+ * secret` grants all permissions, and `AKIDEXAMPLE: { secret: …, allow: [send:orders-*] }` grants only the listed ones.
  */
 import { readFileSync } from "node:fs";
 import { isAccessKeyId, isAccessKeySecret, KQueueyError } from "@kqueuey/contract";
@@ -9,22 +9,23 @@ import { parse as parseYaml } from "yaml";
 import { checkRights } from "../auth/rights.ts";
 import type { Parsed } from "./parse.ts";
 
+/** An access key defined in the file. */
 export interface FileKey {
   readonly secret: string;
-  /** Its rights; undefined: all. */
+  /** The key's permissions. Undefined means all permissions. */
   readonly allow: readonly string[] | undefined;
 }
 
-/** By access key id. */
+/** The keys of the file by access key id. */
 export type AccessKeys = ReadonlyMap<string, FileKey>;
 
 const KEYS_MAX = 1_000;
 
-/** The keys in the text of such a file. */
+/** Parses the content of an access keys file. */
 export function parseAccessKeys(text: string): Parsed<AccessKeys> {
   let value: unknown;
   try {
-    // With this schema every value is a text: a secret of digits is no number.
+    // The failsafe schema reads every value as a string, so a secret of digits does not become a number.
     value = parseYaml(text, { schema: "failsafe" });
   } catch {
     return { ok: false, problem: "is not YAML" };
@@ -48,7 +49,7 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
   return { ok: true, value: keys };
 }
 
-/** What is wrong is named, but the secret itself is never shown, not even a wrong one. */
+/** Parses one entry. Error messages never include the secret, even an invalid one. */
 function parseKey(id: string, entry: unknown): Parsed<FileKey> {
   const { secret, allow, ...others } = isMembers(entry) ? entry : { secret: entry };
   if (!isAccessKeySecret(secret)) {

@@ -1,4 +1,4 @@
-/** What we ship for containers, charts and units names settings that there are. */
+/** Checks that the shipped Docker, Helm and systemd files use only existing configuration keys. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** What a node's configuration means for its engine. */
+/** Derives the engine's configuration from the server configuration. */
 import { createHash } from "node:crypto";
 import { nodeId } from "@kqueuey/base";
 import type { NodeConfig } from "@kqueuey/replica";
@@ -10,10 +10,11 @@ const MIB = 1_048_576;
 const CALLS_MAX = 100_000;
 const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
-/** What only the running node knows. */
+/** The part of the engine's configuration that is only known at run time. */
 type Known = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
   Required<Pick<NodeConfig, "conditions" | "joins" | "about">>;
 
+/** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, known: Known): NodeConfig {
   return {
     id: nodeId(config.nodeId),
@@ -33,7 +34,7 @@ export function engineConfig(config: ServerConfig, known: Known): NodeConfig {
     limits: {
       waitingPollsMax: config.waitingPollsMax,
       proposedBytesMax: config.proposedBytesMax,
-      // Nodes copy their state at different times, so that not all are busy with it at once.
+      // Staggers checkpoints by node id, so that the nodes do not all write one at the same time.
       checkpointEveryBytes: CHECKPOINT_EVERY_BYTES * (1 + (config.nodeId % 4) / 8),
       slowSyncMs: config.electionTimeoutMs,
     },
@@ -45,7 +46,7 @@ export function engineConfig(config: ServerConfig, known: Known): NodeConfig {
   };
 }
 
-/** As nodes tell it to each other. */
+/** Returns the 16-byte form of the cluster id that nodes exchange. */
 export function clusterIdBytes({ clusterId }: Pick<ServerConfig, "clusterId">): Uint8Array {
   return createHash("sha256").update(clusterId).digest().subarray(0, 16);
 }

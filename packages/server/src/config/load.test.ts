@@ -1,3 +1,4 @@
+/** Tests loading the configuration: precedence, defaults, validation errors and printing. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
 import { checkSharedHost, loadConfig } from "./load.ts";
@@ -155,7 +156,7 @@ it("takes no option of its own for a variable of Kubernetes", () => {
   for (const { variable } of CONFIG_FIELDS) {
     expect(() => load({ env: { [variable]: "\u0000" } }), variable).toThrow(variable);
   }
-  // A person's typing errors are still told.
+  // Typos are still reported.
   expect(() => load({ env: { KQUEUEY_CLIENT_PORT: "9324" } })).toThrow(
     "KQUEUEY_CLIENT_PORT is an unknown",
   );

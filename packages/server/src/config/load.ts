@@ -1,7 +1,7 @@
 /**
- * From flags, environment and file to one checked configuration. A flag wins over a variable, a variable
- * over the file, the file over the default. Everything that is wrong is said at once, by name, with what
- * would be right: a node that starts on a misread configuration is worse than one that does not start.
+ * Merges flags, environment variables and the YAML file into one validated configuration. A flag overrides a variable,
+ * a variable overrides the file, and the file overrides the default. All problems are reported together, each with its
+ * key and the expected value, because starting with a misread configuration is worse than not starting.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
@@ -11,12 +11,12 @@ import { formatAddress, isLoopback, isWildcard, parseClientUrl } from "./parse.t
 import type { ConfigField, ConfigKey, RawConfig, ServerConfig } from "./spec.ts";
 import { CONFIG_FIELDS, readFields } from "./spec.ts";
 
-/** Where values come from. */
+/** The sources of configuration values. */
 export interface ConfigSources {
   /** Flag values by key (`nodeId`), as the command line parser gives them; `config` is the YAML file's path. */
   readonly flags: Readonly<Record<string, unknown>>;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Reads a file as UTF-8; throws when it can't. */
+  /** Reads a file as UTF-8. Throws on failure. */
   readonly readFile: (path: string) => string;
 }
 
@@ -33,13 +33,14 @@ export interface LoadedConfig {
 const FILE_VARIABLE = "KQUEUEY_CONFIG";
 
 /**
- * What Kubernetes sets in every container near a Service whose name begins with kqueuey (`kqueuey-client`): its host, its
- * ports by number and by name, and the same as Docker's links did. No option of ours has such a name.
+ * Matches the variables that Kubernetes injects for a Service whose name starts with kqueuey (such as
+ * `kqueuey-client`): its host, its ports by number and name, and the Docker link equivalents. No configuration key has
+ * such a name.
  */
 const SERVICE_VARIABLE =
   /^KQUEUEY_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/;
 
-/** The command line's: whoever has set them starts nodes in the same shell. */
+/** Variables of the CLI. They are ignored, because users often start nodes from the same shell. */
 const CLIENT_VARIABLES = [
   "KQUEUEY_ENDPOINT",
   "KQUEUEY_ACCESS_KEY",
@@ -47,17 +48,18 @@ const CLIENT_VARIABLES = [
   "KQUEUEY_CONTEXTS",
 ];
 
-/** Variables with our prefix that are not configuration of a node. */
+/** Returns whether a variable with the KQUEUEY_ prefix is not meant as node configuration. */
 function isForeignVariable(name: string, value: string): boolean {
   if (CLIENT_VARIABLES.includes(name) || name === FILE_VARIABLE) return true;
-  // Kubernetes' KQUEUEY_CLIENT_PORT has a URL; a person's has a number, and means another option.
+  // Kubernetes sets KQUEUEY_CLIENT_PORT to a URL. A plain number was set by a user and is reported as an unknown
+  // variable.
   if (name.endsWith("_PORT") && /^(tcp|udp|sctp):/.test(value)) return true;
   return SERVICE_VARIABLE.test(name);
 }
 
 /**
- * The checked configuration.
- * @throws KQueueyError CONFIG_INVALID, naming every wrong key and what would be right.
+ * Loads and validates the configuration.
+ * @throws KQueueyError CONFIG_INVALID, naming every invalid key and its expected value.
  */
 export function loadConfig(sources: ConfigSources): LoadedConfig {
   const problems: string[] = [];
@@ -96,7 +98,7 @@ function completeOrigins(
 interface Layer {
   readonly origin: ConfigOrigin;
   readonly values: ReadonlyMap<string, unknown>;
-  /** How a person would find the value in this source. */
+  /** Returns the name under which the user finds the value in this source. */
   readonly nameOf: (field: ConfigField) => string;
 }
 
@@ -179,7 +181,7 @@ function unknownKey(key: string, kind: string, nameOf: (field: ConfigField) => s
   return `${key} is an unknown ${kind}; ${hint}`;
 }
 
-/** Levenshtein's distance; the inputs are names, so quadratic is fine. */
+/** Levenshtein distance. The inputs are short names, so quadratic time is fine. */
 function editDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
   for (let i = 1; i <= a.length; i++) {
@@ -212,10 +214,10 @@ function invalid(problems: readonly string[]): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", message, { details: { problems: problems.length } });
 }
 
-/** Kubernetes needs a second or two to send nobody to a pod any more. */
+/** Kubernetes takes a second or two to stop routing traffic to a pod. */
 const DRAIN_NOTICE_MS = 3_000;
 
-/** Fills in what follows from other keys. */
+/** Fills in the defaults that depend on other keys. */
 function complete(
   raw: RawConfig,
   origins: Partial<Record<ConfigKey, ConfigOrigin>>,
@@ -237,7 +239,7 @@ function complete(
   const own = peers.find((peer) => peer.id === raw.nodeId);
   const clientUrl = ownClientUrl(raw, peers, own, problems);
   const withUrl = peers.map((peer) => (peer === own ? { ...peer, clientUrl } : peer));
-  // Nothing that has to hear of it first is between a loopback address and its clients.
+  // A loopback address has no load balancer in front of it that needs to be notified.
   const noticeMs = isLoopback(raw.clientListen.host) ? 0 : DRAIN_NOTICE_MS;
   const drainNoticeMs = raw.drainNoticeMs ?? Math.min(noticeMs, raw.drainTimeoutMs);
   return { ...raw, clientUrl, peers: withUrl, drainNoticeMs };
@@ -273,7 +275,10 @@ function ownClientUrl(
   return undefined;
 }
 
-/** What all clients can use: some may not know the nodes' authority yet. */
+/**
+ * Returns the URL scheme that works for all clients. With `tlsOptional` it is http, because some may not trust the CA
+ * yet.
+ */
 export function clientSchemeOf({
   clientTlsDirectory,
   tlsOptional,
@@ -285,7 +290,7 @@ function dialable(address: Address): Address {
   return isWildcard(address.host) ? { host: "127.0.0.1", port: address.port } : address;
 }
 
-/** Voters beyond this cost every write and add little. */
+/** More voters would slow down every write and add little fault tolerance. */
 const PEERS_MAX = 15;
 
 function checkTogether(
@@ -338,7 +343,7 @@ function checkAccessKeys(
     if (auth !== "off") problems.push(`accessKeysFile must be given when auth is ${auth}`);
     return;
   }
-  // Keys that protect nothing: whoever gave them thinks otherwise.
+  // The keys would protect nothing, although the operator expects them to.
   if (auth === "off") {
     problems.push(
       "accessKeysFile is given but auth is off; set auth to keys or all, or drop the file",
@@ -384,9 +389,9 @@ function clash(a: Address, b: Address): boolean {
 }
 
 /**
- * Checks the configurations of nodes that share one machine: no id, address or storage directory may
- * stand twice. Directories are compared as given; pass absolute paths.
- * @throws KQueueyError CONFIG_INVALID, naming each clash.
+ * Checks that nodes on one machine do not share an id, address or storage directory. Directories are compared as
+ * strings, so pass absolute paths.
+ * @throws KQueueyError CONFIG_INVALID, naming each conflict.
  */
 export function checkSharedHost(configs: readonly ServerConfig[]): void {
   const problems: string[] = [];

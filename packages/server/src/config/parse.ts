@@ -1,17 +1,17 @@
 /**
- * Readers of single configuration values. Each takes what a flag, a variable or YAML gave (a text or a
- * YAML value) and answers the value, or says what would be right.
+ * Parsers for individual configuration values. Each takes a string from a flag or variable, or a YAML value, and
+ * returns either the parsed value or a description of what is expected.
  */
 import { isIP, isIPv6 } from "node:net";
 
-/** A listening or dialling address. `port` 0 asks the system for a free one (listening only). */
+/** An address to listen on or connect to. When listening, port 0 selects a free port. */
 export interface Address {
   /** A name, an IPv4 address, or an IPv6 address without brackets. */
   readonly host: string;
   readonly port: number;
 }
 
-/** Addresses that begin with the same `prefix` bits as `address`. */
+/** A CIDR range: the addresses whose first `prefix` bits equal those of `address`. */
 export interface AddressRange {
   readonly address: string;
   readonly prefix: number;
@@ -23,11 +23,11 @@ export interface PeerConfig {
   readonly id: number;
   /** Where the other nodes reach it. */
   readonly peerAddress: Address;
-  /** Where clients reach it; absent: the node says so itself once it is connected. */
+  /** Where clients reach it. If undefined, the node announces its URL once it is connected. */
   readonly clientUrl: string | undefined;
 }
 
-/** A value, or what would have been right ("must be …"). */
+/** A parsed value, or a description of the expected value ("must be …"). */
 export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: string };
@@ -54,21 +54,22 @@ const UNITS: Readonly<Record<string, number>> = {
 
 const DURATION_UNITS = "ms|s|m|h|d";
 const SIZE_UNITS = "B|KiB|MiB|GiB";
-/** A length of time for people and machines: 1500, 1500ms, 30s, 5m. */
+/** A duration with an optional unit: 1500, 1500ms, 30s, 5m. */
 const DURATION = new RegExp(`^(\\d+)(${DURATION_UNITS})?$`);
 const SIZE = new RegExp(`^(\\d+)(${SIZE_UNITS})?$`);
 const COUNT = /^(\d+)$/;
 
-/** What kind of number a key holds: it decides which unit suffixes a text may have. */
+/** The kind of a numeric value, which determines the allowed unit suffixes. */
 export type NumberKind = "count" | "ms" | "bytes";
 
+/** The kind and inclusive bounds of a numeric value. */
 export interface NumberRange {
   readonly kind: NumberKind;
   readonly min: number;
   readonly max: number;
 }
 
-/** "a whole number from 1 to 65535": the sentence of a range. */
+/** Describes a range for help and errors, for example "a whole number from 1 to 65535". */
 export function rangeText(range: NumberRange): string {
   const span = `from ${range.min} to ${range.max}`;
   switch (range.kind) {
@@ -112,7 +113,7 @@ export function parseAddress(value: unknown, minPort: 0 | 1): Parsed<Address> {
   const host = match[1] ?? match[2] ?? "";
   const port = Number(match[3]);
   if (port < minPort || port > PORT_MAX) return bad(problem);
-  // What stands in brackets and is no IPv6 address would only fail once the node listens or dials.
+  // Reject an invalid IPv6 address now, instead of failing when the node listens or connects.
   if (match[1] !== undefined && !isIPv6(host)) return bad(problem);
   return good({ host, port });
 }
@@ -123,19 +124,20 @@ export function formatAddress(address: Address): string {
   return `${host}:${address.port}`;
 }
 
-/** True for the addresses that mean "every interface": good to listen on, nothing to dial. */
+/** Returns whether `host` means all interfaces. Such an address can be listened on but not connected to. */
 export function isWildcard(host: string): boolean {
   return host === "0.0.0.0" || host === "::" || host === "*";
 }
 
-/** True for the addresses that only this machine reaches. */
+/** Returns whether `host` is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
+/** Describes the syntax of a list of address ranges. */
 export const RANGES_FORM = "none, or addresses and ranges with commas, such as 10.0.0.0/8,fd00::/8";
 
-/** A list of IP addresses and ranges: YAML texts, or one text with commas between. */
+/** Parses IP addresses and CIDR ranges from a YAML list or a comma-separated string. */
 export function parseRanges(value: unknown): Parsed<readonly AddressRange[]> {
   const parts: unknown = typeof value === "string" ? value.split(",") : value;
   const ranges: AddressRange[] = [];
@@ -151,7 +153,7 @@ export function parseRanges(value: unknown): Parsed<readonly AddressRange[]> {
   return good(ranges);
 }
 
-/** An http or https URL of a node, without path; the answer has no slash at its end. */
+/** Parses a node's http or https URL, which must have no path. The result has no trailing slash. */
 export function parseClientUrl(value: unknown): Parsed<string> {
   const problem = "must be a URL such as http://10.0.0.1:9324, with no path";
   if (typeof value !== "string" || !URL.canParse(value)) return bad(problem);
@@ -163,6 +165,7 @@ export function parseClientUrl(value: unknown): Parsed<string> {
   return good(url.origin);
 }
 
+/** Describes the syntax of one peer. */
 export const PEER_FORM = "id@host:peerPort, or id@host:peerPort=http://host:clientPort";
 const NODE_ID: NumberRange = { kind: "count", min: 1, max: PORT_MAX };
 
@@ -211,7 +214,7 @@ function makePeer(id: unknown, address: unknown, clientUrl: unknown): Parsed<Pee
   });
 }
 
-/** A list of peers: YAML texts or mappings, or one text with commas between. */
+/** Parses peers from a comma-separated string, or from a YAML list of strings or mappings. */
 export function parsePeers(value: unknown): Parsed<readonly PeerConfig[]> {
   const parts = typeof value === "string" ? value.split(",") : value;
   if (!Array.isArray(parts) || parts.length === 0) {

@@ -1,4 +1,4 @@
-/** The configuration as text: what is in force, and what each key means. */
+/** Formats the configuration: the effective values as YAML or flags, and the reference table of all keys. */
 import { parse as parseYaml } from "yaml";
 import type { LoadedConfig } from "./load.ts";
 import type { Address, AddressRange, PeerConfig } from "./parse.ts";
@@ -16,7 +16,7 @@ function formatRanges(ranges: readonly AddressRange[]): string {
   return ranges.map(({ address, prefix }) => `${address}/${prefix}`).join(",");
 }
 
-/** A key's value as its flag would take it; "" when it has none. */
+/** Formats a key's value as its flag accepts it. Returns "" if the key has no value. */
 export function formatConfigValue(config: ServerConfig, key: ConfigKey): string {
   const value = config[key];
   if (value === undefined) return "";
@@ -41,7 +41,7 @@ export function printConfig(loaded: LoadedConfig): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** A plain word stays as it is; what YAML would take for something else, such as a number, goes in quotes. */
+/** Quotes a string unless it is a plain word that YAML would also read as a string. */
 function quoted(text: string): string {
   const plain = /^[A-Za-z0-9_./][A-Za-z0-9_./-]*$/.test(text) && parseYaml(text) === text;
   return plain ? text : JSON.stringify(text);
@@ -65,7 +65,7 @@ function fieldRow(field: ConfigField): string {
   return `| ${[...cells, field.form, field.doc].join(" | ").replaceAll("||", "\\|\\|")} |`;
 }
 
-/** Every key as a table in Markdown: the reference page is this text. */
+/** Returns the Markdown table of all keys, from which the configuration reference is generated. */
 export function describeConfig(): string {
   const head = "| key | flag | variable | default | values | meaning |\n|---|---|---|---|---|---|";
   return `${head}\n${CONFIG_FIELDS.map(fieldRow).join("\n")}\n`;

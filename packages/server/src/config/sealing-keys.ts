@@ -1,9 +1,9 @@
-/** The file with the operator's sealing keys. */
+/** Reads the operator's encryption keys (`sealingKeyFile`), which encrypt the secrets of access keys at rest. */
 import { readFileSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
 import { parseSealingKeys, type SealingKey } from "../auth/sealing.ts";
 
-/** Those of a file; none without one. Throws CONFIG_INVALID. */
+/** Returns the keys in the file, or none if no path is configured. Throws CONFIG_INVALID. */
 export function readSealingKeys(path: string | undefined): readonly SealingKey[] {
   if (path === undefined) return [];
   let text: string;

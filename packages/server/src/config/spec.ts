@@ -1,7 +1,7 @@
 /**
- * The configuration, once: every key with its kind, range, default and explanation. Flags (`--node-id`),
- * variables (`KQUEUEY_NODE_ID`), YAML keys (`nodeId`), `--help` and the documentation all derive from
- * this schema; `load.ts` reads values through it and checks what needs more than one of them.
+ * The single definition of the configuration: each key with its type, range, default and description. Flags
+ * (`--node-id`), variables (`KQUEUEY_NODE_ID`), YAML keys (`nodeId`), `--help` and the documentation are all derived
+ * from this schema. `load.ts` parses values with it and validates combinations of keys.
  */
 import * as z from "zod";
 import type { Address, AddressRange, NumberRange, Parsed, PeerConfig } from "./parse.ts";
@@ -16,19 +16,19 @@ import {
   rangeText,
 } from "./parse.ts";
 
-/** Levels of the log, least to most. */
+/** The log levels, from least to most verbose. */
 export type LogLevel = "silent" | "error" | "warn" | "info" | "debug";
-/** `text` for people, `json` for collectors: one object a line. */
+/** `text` is human-readable. `json` writes one object per line, for log collectors. */
 export type LogFormat = "text" | "json";
-/** `aws`: SQS's limits as the service has them; `relaxed`: those that the engine bears. */
+/** `aws` enforces the limits of Amazon SQS. `relaxed` allows as much as the engine supports. */
 export type LimitsProfile = "aws" | "relaxed";
 /**
- * `off`: nobody is asked who he is; `keys`: SQS requests must be signed by one of the access keys; `all`: and whoever
- * asks for anything else but the node's health must show one.
+ * The authentication mode. `off`: no authentication. `keys`: SQS requests must be signed with an access key. `all`: in
+ * addition, every other request except health checks must present an access key.
  */
 export type AuthMode = "off" | "keys" | "all";
 
-/** A node's effective configuration: checked, complete, with units in its names. */
+/** A node's effective configuration, validated and with all defaults filled in. */
 export interface ServerConfig {
   /** 1 to 100 letters, digits, dots, hyphens, underscores; the same on every node, never changed. */
   readonly clusterId: string;
@@ -36,85 +36,88 @@ export interface ServerConfig {
   readonly nodeId: number;
   /** Where clients connect: every API, health and metrics. */
   readonly clientListen: Address;
-  /** What clients are told of this node; undefined: known once a free port was given (`clientListen` port 0). */
+  /**
+   * The URL advertised to clients. Undefined if `clientListen` has port 0, because it is then only known after
+   * listening.
+   */
   readonly clientUrl: string | undefined;
   /** Where the other nodes connect. */
   readonly peerListen: Address;
-  /** All members, this one included; just this one for a cluster of one. */
+  /** All members, including this node. */
   readonly peers: readonly PeerConfig[];
-  /** Where the other nodes reach this one when it joins; undefined: `peerListen`. */
+  /** The address that a joining node advertises to its peers. Defaults to `peerListen`. */
   readonly peerAddress: Address | undefined;
   /** Client addresses of a cluster that this node joins if its directory is empty. */
   readonly join: readonly string[] | undefined;
-  /** The invitation that `kqueuey cluster invite` made. */
+  /** The join token created by `kqueuey cluster invite`. */
   readonly token: string | undefined;
-  /** What fails as a whole with this node: a rack, a data centre. */
+  /** The node's failure domain, such as a rack or a data centre. */
   readonly zone: string | undefined;
   readonly storageDirectory: string;
-  /** Let an empty directory begin a new cluster without the word of every peer that it is empty too. */
+  /** Allows an empty directory to bootstrap a new cluster without confirmation from every peer that it is empty too. */
   readonly bootstrap: boolean;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
   readonly limits: LimitsProfile;
   readonly auth: AuthMode;
-  /** Where the access keys are, for `auth` keys. */
+  /** The file with the access keys, required unless `auth` is off. */
   readonly accessKeysFile: string | undefined;
-  /** Where the keys are that seal secrets of access keys; undefined: the cluster makes one. */
+  /** The file with the keys that encrypt access key secrets at rest. If undefined, the cluster generates one. */
   readonly sealingKeyFile: string | undefined;
-  /** Where records of what was done and refused are sent; undefined: they are in the log alone. */
+  /** The queue that receives audit records. If undefined, they appear only in the log output. */
   readonly auditQueue: string | undefined;
-  /** Where the certificate for clients is; undefined: clear text. */
+  /** The directory with the client-facing certificate. If undefined, clients use plaintext. */
   readonly clientTlsDirectory: string | undefined;
-  /** Where the certificates for the other nodes are; undefined: clear text. */
+  /** The directory with the certificates for mTLS between nodes. If undefined, peers use plaintext. */
   readonly peerTlsDirectory: string | undefined;
-  /** Clear text is taken, too, where there are certificates. */
+  /** Accepts plaintext connections as well on ports that have a certificate. */
   readonly tlsOptional: boolean;
   /** The region in ARNs. */
   readonly sqsRegion: string;
   /** The account in ARNs and queue URLs: twelve digits. */
   readonly sqsAccount: string;
-  /** Scheme and host of queue URLs; undefined: those of each request. */
+  /** Scheme and host of queue URLs. If undefined, they are taken from each request. */
   readonly sqsUrl: string | undefined;
-  /** Whose word on scheme and host of a request counts. */
+  /** The proxies whose forwarding headers are trusted. */
   readonly trustedProxies: readonly AddressRange[];
   /** Whether an SQS request that uses a queue creates it. */
   readonly createQueuesOnUse: boolean;
-  /** Client connections at once. */
+  /** Maximum number of concurrent client connections. */
   readonly connectionsMax: number;
-  /** Long polls waiting at once. */
+  /** Maximum number of concurrently waiting long polls. */
   readonly waitingPollsMax: number;
-  /** Bytes proposed and not yet durable; past it callers are throttled. */
+  /** Maximum bytes proposed but not yet durable. Beyond it, callers are throttled. */
   readonly proposedBytesMax: number;
   readonly requestBodyBytesMax: number;
-  /** How long a call waits for a leader or an answer before it is told "unavailable". */
+  /** How long a call waits for a leader or a response before it fails as unavailable. */
   readonly requestTimeoutMs: number;
-  /** How long a stopping node still takes connections, for those who have not heard of it. */
+  /** How long a stopping node keeps accepting connections from clients that have not yet noticed the shutdown. */
   readonly drainNoticeMs: number;
-  /** How long a stopping node takes at most, the notice included. */
+  /** The time limit of a graceful shutdown, including the notice period. */
   readonly drainTimeoutMs: number;
-  /** The least election timeout; each is drawn between this and twice as much. */
+  /** The minimum election timeout. Each timeout is chosen at random between this and twice this value. */
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly walSegmentBytes: number;
-  /** Memory for the bodies sent last, served without a disk read. */
+  /** The size of the cache of recently sent bodies, which are served without a disk read. */
   readonly recentBodiesBytesMax: number;
 }
 
-/** The name of a key, as YAML and error messages have it. */
+/** The name of a configuration key, as used in YAML and error messages. */
 export type ConfigKey = keyof ServerConfig;
 
-/** What help and documentation say of a key. */
+/** The description of a configuration key, for help and documentation. */
 export interface ConfigField {
   readonly key: ConfigKey;
   /** `--node-id` */
   readonly flag: string;
   /** `KQUEUEY_NODE_ID` */
   readonly variable: string;
-  /** `<number>`; undefined for a flag that stands alone. */
+  /** The placeholder in help, such as `<number>`. Undefined for a boolean flag. */
   readonly argument: string | undefined;
-  /** The default as a text that the key accepts; undefined when it follows from other keys. */
+  /** The default, in a form that the key accepts. Undefined if there is none or it depends on other keys. */
   readonly fallback: string | undefined;
-  /** The values that are right, as the end of "must be". */
+  /** Describes the valid values, as a phrase that completes "must be". */
   readonly form: string;
   readonly doc: string;
 }
@@ -128,7 +131,7 @@ interface Meta {
 
 const metas = z.registry<Meta>();
 
-/** A schema that reads with `parse` and carries what is said of its key. */
+/** Creates the schema of one key, which parses with `parse` and carries the key's documentation. */
 function key<T>(parse: (value: unknown) => Parsed<T>, meta: Meta): z.ZodType<T> {
   const schema = z.unknown().transform((value, context): T => {
     const parsed = parse(value);
@@ -165,7 +168,7 @@ function choiceKey<T extends string>(
   return key(parse, { argument: `<${choices.join("|")}>`, fallback, form, doc });
 }
 
-/** `parse` for a key that may be absent. */
+/** Wraps `parse` for a key that may be omitted. */
 function optional<T>(
   parse: (value: unknown) => Parsed<T>,
 ): (value: unknown) => Parsed<T | undefined> {
@@ -498,19 +501,19 @@ function fieldsOf(): readonly ConfigField[] {
 /** Every key, in the order of the documentation. */
 export const CONFIG_FIELDS: readonly ConfigField[] = fieldsOf();
 
-/** A value that could not be read. */
+/** A value that could not be parsed. */
 export interface FieldProblem {
   readonly key: string;
   readonly problem: string;
 }
 
-/** What the keys' values are before the checks that need several of them. */
+/** The parsed values, before defaults and checks that depend on several keys are applied. */
 export type RawConfig = Omit<ServerConfig, "peers" | "drainNoticeMs"> & {
   readonly peers: readonly PeerConfig[] | undefined;
   readonly drainNoticeMs: number | undefined;
 };
 
-/** Reads raw values (texts or YAML values by key; defaults filled in by the caller). */
+/** Parses raw strings or YAML values by key. The caller must fill in the defaults first. */
 export function readFields(
   raw: Readonly<Record<string, unknown>>,
 ):

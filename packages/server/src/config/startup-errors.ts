@@ -1,9 +1,10 @@
-/** Why a node does not start, in words that say what would be right. */
+/** Describes why a node cannot open its storage directory, with the next step for the operator. */
 import { describeNewer } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { OpenRefusal } from "@kqueuey/storage";
 import type { ServerConfig } from "./spec.ts";
 
+/** Converts the engine's reason for not opening the directory to a CONFIG_INVALID error. */
 export function refusalError(refusal: OpenRefusal, config: ServerConfig): KQueueyError {
   const where = `storage directory ${config.storageDirectory}`;
   switch (refusal.kind) {
@@ -40,6 +41,7 @@ function namesOf(members: readonly { readonly id: number }[]): string {
   return ids.length === 1 ? `node ${ids[0]} alone` : `nodes ${ids.join(", ")}`;
 }
 
+/** Creates a CONFIG_INVALID error. */
 export function invalid(message: string): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", message);
 }

@@ -1,3 +1,4 @@
+/** Tests the cache of static build output. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

@@ -1,14 +1,18 @@
-/** Files that a build left in a folder, each as it is or compressed, read when they are first asked for. */
+/**
+ * Reads static build output, such as the console's assets, in plain or precompressed form. Files are loaded on first
+ * use and cached.
+ */
 import { readdir, readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
 
-/** How a file's bytes are written: as they are, by gzip or by brotli. */
+/** The content encoding of a file: uncompressed, gzip or brotli. */
 export type Encoding = "identity" | "gzip" | "br";
 
+/** A read-only set of static files. */
 export interface BuiltFiles {
-  /** The file in the first of `encodings` that there is; undefined when there is no such file. */
+  /** Returns the file in the first available of `encodings`, or undefined if the file does not exist. */
   read(
     name: string,
     encodings: readonly Encoding[],
@@ -19,7 +23,10 @@ const ENDINGS: Readonly<Record<Encoding, string>> = { identity: "", gzip: ".gz",
 
 const unzip = promisify(gunzip);
 
-/** Files of the first of `folders` that is there, each relative to this module or the program that it is joined to. */
+/**
+ * Serves the first of `folders` that has files. Each path is relative to this module, or to the bundle that contains
+ * it.
+ */
 export function builtFiles(folders: readonly string[]): BuiltFiles {
   const cache = new Map<string, Promise<Uint8Array>>();
   let listed: Promise<{ folder: URL; names: ReadonlySet<string> }> | undefined;
@@ -27,14 +34,14 @@ export function builtFiles(folders: readonly string[]): BuiltFiles {
     async read(name, encodings) {
       listed ??= listFirst(folders);
       const { folder, names } = await listed;
-      // A build may come while the node runs.
+      // Do not cache an empty listing, because the build may appear while the node runs.
       if (names.size === 0) listed = undefined;
       const load = (path: string): Promise<Uint8Array> => {
         const known = cache.get(path);
         if (known !== undefined) return known;
         const bytes = readFile(new URL(path, folder));
         cache.set(path, bytes);
-        // For want of a descriptor, say: whoever asks next may have one.
+        // Do not cache a failure. It may be temporary, for example a shortage of file descriptors.
         bytes.catch(() => cache.delete(path));
         return bytes;
       };

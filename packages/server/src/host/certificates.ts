@@ -1,7 +1,7 @@
 /**
- * A folder with certificates as Kubernetes' cert-manager and `kqueuey certs` write them: `tls.crt` (this node's, with
- * those between it and the authority), `tls.key`, and `ca.crt`, the authority whose certificates are accepted. What is
- * put there later is taken without a restart; what can't be used is named, and changes nothing.
+ * Loads a certificate directory in the layout of Kubernetes' cert-manager and `kqueuey certs`: `tls.crt` (this node's
+ * certificate chain), `tls.key` and `ca.crt` (the trusted CA). Renewed files are picked up without a restart. Unusable
+ * files are reported, and the previous certificates stay in use.
  */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -9,30 +9,33 @@ import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { KQueueyError } from "@kqueuey/contract";
 
+/** The PEM contents of a certificate directory. */
 export interface Credentials {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Undefined where anybody may connect. */
+  /** Undefined if client certificates are not required. */
   readonly ca: Buffer | undefined;
-  /** When the first of them is over, ms. */
+  /** The wall-clock time in ms at which the certificate or the CA expires, whichever is first. */
   readonly endsAtMs: number;
 }
 
+/** The directory to load, and the callbacks for successful and failed reloads. */
 export interface CertificateFolderOptions {
   readonly directory: string;
-  /** Whether whoever connects shows a certificate, too. */
+  /** Whether the other side must present a certificate too (mTLS). */
   readonly isMutual: boolean;
   changed(credentials: Credentials): void;
   refused(error: Error): void;
 }
 
+/** Holds the current credentials of one directory. */
 export class CertificateFolder {
   readonly #options: CertificateFolderOptions;
   #credentials: Credentials;
-  /** What was refused last: said once. */
+  /** The last reload error, kept so that it is reported only once. */
   #refused = "";
 
-  /** Throws CONFIG_INVALID when the folder has nothing that can be used. */
+  /** Throws CONFIG_INVALID if the directory has no usable certificate. */
   constructor(options: CertificateFolderOptions) {
     this.#options = options;
     this.#credentials = readCredentials(options);
@@ -42,7 +45,7 @@ export class CertificateFolder {
     return this.#credentials;
   }
 
-  /** Takes what is there now, if it is something else. */
+  /** Reads the directory again and switches to its credentials if they have changed. */
   look(): void {
     try {
       const now = readCredentials(this.#options);

@@ -1,3 +1,4 @@
+/** Tests suspension compensation and wall-clock step detection. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -6,10 +7,10 @@ import { HostClock, nodeClock, readUptimeMs } from "./clock.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** A machine whose clocks a test moves. */
+/** A simulated machine whose clocks the test controls. */
 class Machine {
   readonly #times = { monotonicMs: 1_000, wallMs: 1_700_000_000_000, uptimeMs: 500_000 };
-  /** Whether the machine says since when it runs. */
+  /** Whether the uptime can be read. */
   isTold = true;
   readonly clock = new HostClock({
     monotonicMs: () => this.#times.monotonicMs,

@@ -1,48 +1,52 @@
 /**
- * The host's clocks: `Date`, which may be wrong and may jump, and a monotonic one that counts all time.
+ * The host's clocks: the wall clock, which may be wrong or jump, and a monotonic clock that also counts suspended time.
  *
- * Linux stops the monotonic clock while a machine is suspended; leases and delays would be late by a laptop's whole
- * night. The time since the machine was started goes on. So whenever the wall clock says that more passed than the
- * monotonic clock does, and once a second, that third clock is asked, and what it gained is added. To the engine a
- * suspended machine is then what a paused process is.
+ * Linux stops the monotonic clock while the machine is suspended, so leases and delays would be late by, say, a
+ * laptop's whole night. The system uptime keeps running. This clock therefore reads the uptime once a second, and
+ * whenever the wall clock has diverged from the monotonic clock, and adds the time that was missed. To the engine, a
+ * suspended machine then looks like a paused process.
  */
 import { readFileSync } from "node:fs";
 import { type Clock, type MonotonicMs, monotonic, type WallTimeMs, wallTime } from "@kqueuey/base";
 
-/** Where the host's times come from, ms. */
+/** The underlying time sources, in ms. */
 export interface ClockSources {
   /** Never goes back; may stop while the machine is suspended. */
   readonly monotonicMs: () => number;
   readonly wallMs: () => number;
   /**
-   * Since the machine was started, suspensions included, in steps of 10 ms; undefined while nobody can tell, absent
-   * where `monotonicMs` has them.
+   * The time since boot including suspensions, with 10 ms resolution, or undefined if it cannot be read at the moment.
+   * Omit it on platforms where `monotonicMs` includes suspensions.
    */
   readonly uptimeMs?: () => number | undefined;
 }
 
-/** What the clocks did since it was asked last. */
+/** The clock anomalies detected since the last query. */
 export interface ClockNews {
   /** How long the machine was suspended. */
   readonly suspendedMs: number;
-  /** By how much the wall clock was set: forward, or back (negative). */
+  /** How far the wall clock was stepped. A negative value means backwards. */
   readonly steppedMs: number;
 }
 
 const LOOK_EVERY_MS = 1_000;
-/** Clocks that differ by more than this since they were compared last did not merely drift. */
+/** A divergence of more than this between two comparisons is a step or a suspension, not drift. */
 const APART_MS = 250;
-/** Suspensions in sum; shorter ones are not told from the steps in which `uptimeMs` goes. */
+/**
+ * The minimum accumulated suspension that is counted. Shorter ones cannot be told apart from the resolution of
+ * `uptimeMs`.
+ */
 const SUSPENDED_MIN_MS = 500;
 /** Two clocks are compared only if both were read within this time. */
 const SAME_MOMENT_MS = 20;
 
+/** The `Clock` implementation that compensates for suspension and detects wall-clock steps. */
 export class HostClock implements Clock {
   readonly #sources: ClockSources;
-  /** What `uptimeMs` was ahead by when it was told first. */
+  /** The offset of `uptimeMs` from the monotonic clock at its first reading. */
   #uptimeAheadMs: number | undefined;
   #suspendedMs = 0;
-  /** Wall clock less monotonic clock when they were compared last. */
+  /** The offset of the wall clock from the monotonic clock at the last comparison. */
   #wallAheadMs: number;
   #nextLookMs = 0;
   #steppedMs = 0;
@@ -65,7 +69,7 @@ export class HostClock implements Clock {
     return monotonic(counted + this.#suspendedMs);
   }
 
-  /** What happened to the clocks since the last call. */
+  /** Returns the anomalies since the previous call. */
   takeNews(): ClockNews {
     const news = {
       suspendedMs: this.#suspendedMs - this.#toldSuspendedMs,
@@ -80,7 +84,8 @@ export class HostClock implements Clock {
     const { monotonicMs, wallMs } = this.#sources;
     const uptimeMs = this.#sources.uptimeMs?.();
     if (uptimeMs !== undefined) {
-      // Held between the two readings: what passed meanwhile is no gain. The next reading compares again.
+      // The process stalled between the two readings, so their difference is not a suspension. The next reading tries
+      // again.
       if (monotonicMs() - countedMs > SAME_MOMENT_MS) return;
       this.#uptimeAheadMs ??= uptimeMs - countedMs;
       const gainedMs = Math.round(uptimeMs - countedMs - this.#uptimeAheadMs);
@@ -95,20 +100,20 @@ export class HostClock implements Clock {
 }
 
 /**
- * By the file alone: where it can't be read for a moment, `os.uptime()` tells the host's time in the place of a
- * container's, which began later, and all leases would end as if the machine had slept for days.
+ * Reads the uptime from the file only. If the file is briefly unreadable, `os.uptime()` falls back to the host's uptime
+ * instead of the container's, and all leases would expire as if the machine had been suspended for days.
  */
 export function readUptimeMs(file: string = "/proc/uptime"): number | undefined {
   try {
     const seconds = Number.parseFloat(readFileSync(file, "latin1"));
-    // Some containers are told 0 while their host does not know.
+    // Some container runtimes report 0 while the value is unavailable.
     return seconds > 0 ? seconds * 1_000 : undefined;
   } catch {
     return undefined;
   }
 }
 
-/** This host's. */
+/** The clock of this process. */
 export const nodeClock: HostClock = new HostClock({
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),

@@ -1,3 +1,4 @@
+/** Tests the CRC-32 port against the standard check value. */
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "./crc32.ts";
 

@@ -1,5 +1,6 @@
+/** The `Crc32` port implemented with Node's zlib. */
 import { crc32 } from "node:zlib";
 import type { Crc32 } from "@kqueuey/base";
 
-/** CRC-32 by zlib: native, several GB a second. */
+/** Computes CRC-32 natively, at several GB per second. */
 export const nodeCrc32: Crc32 = (bytes, seed = 0) => crc32(bytes, seed);

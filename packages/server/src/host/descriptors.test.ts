@@ -1,3 +1,4 @@
+/** Tests the connection limit and the spare file descriptors. */
 import { describe, expect, it } from "vitest";
 import { connectionsFor, descriptorsMax, SpareDescriptors } from "./descriptors.ts";
 

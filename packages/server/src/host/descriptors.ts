@@ -1,18 +1,18 @@
 /**
- * File descriptors, which sockets and files share. When clients take them all the log could not open its next file; so
- * some are kept back for the disk, and connections are bounded by what the process may have.
+ * Budgets file descriptors, which sockets and files share. If clients used them all, the write-ahead log could not open
+ * its next segment. Some are therefore reserved for the disk, and the connection limit is bounded by the process limit.
  */
 import fs from "node:fs";
 
-/** For files, the other nodes, and what Node itself needs. */
+/** Descriptors reserved for files, peer connections and Node itself. */
 const KEPT_BACK = 128;
-/** Of a small allowance, so much at most is kept back. */
+/** The maximum share of a small descriptor limit that is reserved. */
 const KEPT_BACK_PART = 0.5;
 
-/** How many descriptors this process may have; undefined where the host does not tell. */
+/** Returns the process's file descriptor limit, or undefined if the platform does not expose it. */
 export function descriptorsMax(): number | undefined {
   try {
-    // Node has raised the soft limit to the hard one when it started.
+    // Node raises the soft limit to the hard limit at startup.
     const limits = fs.readFileSync("/proc/self/limits", "utf8");
     const found = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
     return found === undefined ? undefined : Number(found);
@@ -21,36 +21,36 @@ export function descriptorsMax(): number | undefined {
   }
 }
 
-/** Client connections that leave enough descriptors for all else. */
+/** Returns the client connection limit that leaves enough descriptors for everything else. */
 export function connectionsFor(wanted: number, descriptors: number | undefined): number {
   if (descriptors === undefined) return wanted;
   const keptBack = Math.min(KEPT_BACK, Math.floor(descriptors * KEPT_BACK_PART));
   return Math.max(1, Math.min(wanted, descriptors - keptBack));
 }
 
-/** Given up one by one; a checkpoint or a new segment of the log opens two files at most at a time. */
+/** The number of spare descriptors. A checkpoint or a new WAL segment opens at most two files at a time. */
 const SPARE = 8;
 const RETRY_MS = 50;
 
 type Answer<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
 /**
- * Descriptors that are open on nothing and given up when an opening finds none. If that does not help, it is tried
- * again until it does: a disk that can't be asked now is not a broken one.
+ * Holds descriptors open on /dev/null and releases one whenever opening a file fails with EMFILE or ENFILE. If none are
+ * left, the open is retried until it succeeds, because a descriptor shortage must not be treated as a disk failure.
  */
 export class SpareDescriptors {
   readonly #count: number;
   readonly #onShort: (code: string) => void;
   readonly #spare: number[] = [];
 
-  /** `onShort` is told each time that there was none to open a file with. */
+  /** `onShort` is called each time that opening a file fails for lack of descriptors. */
   constructor(onShort: (code: string) => void, count: number = SPARE) {
     this.#onShort = onShort;
     this.#count = count;
     this.#refill();
   }
 
-  /** Carries `attempt` out, and again as long as it lacks a descriptor; `done` hears of its last end. */
+  /** Runs `attempt`, and retries it while it fails for lack of descriptors. `done` receives the final result. */
   open<T>(attempt: (answer: Answer<T>) => void, done: Answer<T>): void {
     attempt((error, value) => {
       if (error?.code !== "EMFILE" && error?.code !== "ENFILE") {
@@ -65,7 +65,7 @@ export class SpareDescriptors {
     });
   }
 
-  /** Gives all back. */
+  /** Closes all spare descriptors. */
   close(): void {
     for (const fd of this.#spare.splice(0)) fs.closeSync(fd);
   }
@@ -74,7 +74,7 @@ export class SpareDescriptors {
     try {
       while (this.#spare.length < this.#count) this.#spare.push(fs.openSync("/dev/null", "r"));
     } catch {
-      // There will be more when somebody has closed one.
+      // No descriptor is free now. A later call refills the pool.
     }
   }
 }
