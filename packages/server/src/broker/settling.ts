@@ -38,7 +38,7 @@ import type { QueueLocation } from "./queue-directory.ts";
 import { contentOfValues } from "./request-ids.ts";
 
 /** One action on a batch of receipts. */
-interface Settlement {
+interface ReceiptAction {
   readonly action: string;
   readonly handles: readonly string[];
   /** The content that the request id covers. Defaults to the handles. */
@@ -49,9 +49,9 @@ interface Settlement {
 }
 
 /** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
-type Encode = (writer: ByteWriter, command: Settled, positions: readonly number[]) => void;
+type Encode = (writer: ByteWriter, command: ReceiptCommand, positions: readonly number[]) => void;
 
-interface Settled {
+interface ReceiptCommand {
   readonly requestId: RequestId;
   readonly queueId: QueueId;
   readonly leases: readonly LeaseReference[];
@@ -109,20 +109,20 @@ export class Settling {
       });
       encodeRelease(writer, { ...command, leases });
     };
-    const about = { handles: entries.map((entry) => entry.receiptHandle), asked: entries };
+    const common = { handles: entries.map((entry) => entry.receiptHandle), asked: entries };
     const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
     if (!isFailure) {
-      return this.#settle(context, queue, { action: "release", encode: release, ...about });
+      return this.#settle(context, queue, { action: "release", encode: release, ...common });
     }
     return this.#settle(context, queue, {
       action: "fail",
-      ...about,
+      ...common,
       encode: (writer, command, positions) => {
         const leases = command.leases.map((lease, i) => {
           const { delayMs = 0, failure = "", isFinal } = entries[positions[i] ?? 0] ?? {};
           return {
             ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
-            failure: fitting(failure),
+            failure: truncateFailure(failure),
             ...lease,
           };
         });
@@ -161,18 +161,21 @@ export class Settling {
     runs: readonly ReceiptRun[],
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
-    return this.#calls.onQueue(context, queue, async (place) => {
-      const read = runs.map((run) => receipts.readRun(run, place.queueId));
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const read = runs.map((run) => receipts.readRun(run, location.queueId));
       if (read.some((each) => typeof each !== "number")) {
-        await this.#calls.confirmLocation(context, queue, place);
+        await this.#calls.confirmLocation(context, queue, location);
       }
-      const good: LeaseRun[] = [];
+      const valid: LeaseRun[] = [];
       read.forEach((grantFirst, at) => {
         const parts = runs[at]?.parts;
-        if (typeof grantFirst === "number" && parts !== undefined) good.push({ grantFirst, parts });
+        if (typeof grantFirst === "number" && parts !== undefined)
+          valid.push({ grantFirst, parts });
       });
       const settled =
-        good.length === 0 ? undefined : await this.#tombstoneGood(context, queue, { place, good });
+        valid.length === 0
+          ? undefined
+          : await this.#tombstoneValidRuns(context, queue, { place: location, good: valid });
       const results: ReceiptResult[] = [];
       let ordinal = 0;
       read.forEach((grantFirst, at) => {
@@ -186,29 +189,32 @@ export class Settling {
     });
   }
 
-  async #tombstoneGood(
+  async #tombstoneValidRuns(
     context: CallContext,
     queue: string,
-    { place, good }: { readonly place: QueueLocation; readonly good: readonly LeaseRun[] },
+    {
+      place: location,
+      good: valid,
+    }: { readonly place: QueueLocation; readonly good: readonly LeaseRun[] },
   ): Promise<SettledOutcome> {
     const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
-      good.reduce((content, { parts }) => crc(parts, content), 0),
+      valid.reduce((content, { parts }) => crc(parts, content), 0),
     );
     let bytes = 64;
-    for (const { parts } of good) bytes += parts.length * 2;
+    for (const { parts } of valid) bytes += parts.length * 2;
     const writer = new ByteWriter(bytes);
-    encodePackedTombstone(writer, { requestId, queueId: place.queueId, runs: good });
-    return this.#propose(context, { group: place.group, queue }, writer.view());
+    encodePackedTombstone(writer, { requestId, queueId: location.queueId, runs: valid });
+    return this.#propose(context, { group: location.group, queue }, writer.view());
   }
 
   async #settle(
     context: CallContext,
     queue: string,
-    { action, handles, asked = handles, encode, otherwise }: Settlement,
+    { action, handles, asked: content = handles, encode, otherwise: fallback }: ReceiptAction,
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
-    return this.#calls.onQueue(context, queue, async (place) => {
-      const { group, queueId } = place;
+    return this.#calls.onQueue(context, queue, async (location) => {
+      const { group, queueId } = location;
       const results: ReceiptResult[] = [];
       const leases: Receipt[] = [];
       const positions: number[] = [];
@@ -221,20 +227,21 @@ export class Settling {
           positions.push(at);
         }
       });
-      if (leases.length < handles.length) await this.#calls.confirmLocation(context, queue, place);
+      if (leases.length < handles.length)
+        await this.#calls.confirmLocation(context, queue, location);
       if (leases.length === 0) return results;
       const requestId = this.#calls.ids.make(context, action, queue, (crc) =>
-        contentOfValues(asked, crc),
+        contentOfValues(content, crc),
       );
       const command = { requestId, queueId, leases };
-      const first = written(encode, command, positions);
+      const first = encodeCommand(encode, command, positions);
       const to = { group, queue };
       const outcome =
-        otherwise === undefined
+        fallback === undefined
           ? await this.#propose(context, to, first)
-          : await this.#proposeEither(context, to, [
+          : await this.#proposeWithFallback(context, to, [
               first,
-              () => written(otherwise, command, positions),
+              () => encodeCommand(fallback, command, positions),
             ]);
       positions.forEach((at, ordinal) => {
         results[at] = receiptResult(outcome, ordinal);
@@ -251,30 +258,34 @@ export class Settling {
     return settled(await this.#calls.command(context, to, command));
   }
 
-  async #proposeEither(
+  async #proposeWithFallback(
     context: CallContext,
     to: { readonly group: QueueLocation["group"]; readonly queue: string },
     [first, second]: readonly [Uint8Array, () => Uint8Array],
   ): Promise<SettledOutcome> {
-    const asked = { ...to, command: first };
-    const outcome = await this.#calls.commandUnless("wrong-state", context, asked);
+    const content = { ...to, command: first };
+    const outcome = await this.#calls.commandUnless("wrong-state", context, content);
     return outcome === undefined ? this.#propose(context, to, second()) : settled(outcome);
   }
 }
 
 function settled(outcome: CommandOutcome): SettledOutcome {
   if (outcome.kind === "settled") return outcome;
-  throw new KQueueyError("INTERNAL", "settling went wrong");
+  throw new KQueueyError("INTERNAL", "unexpected outcome of a receipt command");
 }
 
-function written(encode: Encode, command: Settled, positions: readonly number[]): Uint8Array {
+function encodeCommand(
+  encode: Encode,
+  command: ReceiptCommand,
+  positions: readonly number[],
+): Uint8Array {
   const writer = new ByteWriter(64 + command.leases.length * 16);
   encode(writer, command, positions);
   return writer.view();
 }
 
 /** Truncates a failure reason to the stored maximum, at a UTF-8 character boundary. */
-function fitting(failure: string): string {
+function truncateFailure(failure: string): string {
   const bytes = encodeUtf8(failure);
   if (bytes.length <= FAILURE_BYTES_MAX) return failure;
   let end = FAILURE_BYTES_MAX;
@@ -293,7 +304,7 @@ function receiptResult(outcome: SettledOutcome, ordinal: number): ReceiptResult 
         ok: false,
         error: new KQueueyError(
           "INVALID_ARGUMENT",
-          "the lease would last longer than 12 hours since the message was received",
+          "the lease would end more than 12 hours after the message was received",
         ),
       };
     default:

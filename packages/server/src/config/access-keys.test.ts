@@ -6,7 +6,7 @@ import { loadConfig } from "./load.ts";
 import { printConfig } from "./print.ts";
 
 describe("access keys", () => {
-  test("are one a line; a secret of digits is a text", () => {
+  test("keys are read one per line, and a secret of digits stays a string", () => {
     const parsed = parseAccessKeys("# ours\nAKIDEXAMPLE: wJal/K7+bPx\nAKID2: 007\n");
     expect(parsed).toEqual({
       ok: true,
@@ -17,7 +17,7 @@ describe("access keys", () => {
     });
   });
 
-  test("may be held to rights", () => {
+  test("a key can be restricted to a list of permissions", () => {
     const text =
       "worker:\n  secret: s\n  allow: [receive:orders-*, send:done]\nboss: { secret: t, allow: all }";
     expect(parseAccessKeys(text)).toEqual({
@@ -30,54 +30,60 @@ describe("access keys", () => {
   });
 
   test.each([
-    ["", "must hold keys"],
-    ["- a", "must hold keys"],
-    ["just words", "must hold keys"],
-    ["a: b: c", "is not YAML"],
-    ["AKID: x\nAKID: y", "is not YAML"],
+    ["", "must contain one access key per line"],
+    ["- a", "must contain one access key per line"],
+    ["just words", "must contain one access key per line"],
+    ["a: b: c", "is not valid YAML"],
+    ["AKID: x\nAKID: y", "is not valid YAML"],
     ["ab: secret", 'has the id "ab"'],
     [`${"x".repeat(129)}: secret`, "has the id"],
     ["AK ID: secret", 'has the id "AK ID"'],
-    ["AKID:", "lacks a secret of 1 to 256 visible characters for AKID"],
-    ["AKID: with space", "lacks a secret"],
-    [`AKID: ${"x".repeat(257)}`, "lacks a secret"],
-    ["AKID: [a]", "lacks a secret"],
-    ["AKID: { allow: all }", "lacks a secret"],
-    ["AKID: { secret: s, rights: all }", 'has "rights" for AKID; there are secret and allow'],
-    ["AKID: { secret: s, allow: [] }", "wrong rights for AKID: a key without rights is of no use"],
+    ["AKID:", "needs a secret of 1 to 256 visible characters for AKID"],
+    ["AKID: with space", "needs a secret"],
+    [`AKID: ${"x".repeat(257)}`, "needs a secret"],
+    ["AKID: [a]", "needs a secret"],
+    ["AKID: { allow: all }", "needs a secret"],
+    [
+      "AKID: { secret: s, rights: all }",
+      'has the unknown field "rights" for AKID; the valid fields are secret and allow',
+    ],
+    [
+      "AKID: { secret: s, allow: [] }",
+      "invalid permissions for AKID: a key without rights is of no use",
+    ],
     ["AKID: { secret: s, allow: [read:x] }", '"read:x" is no right; one is an action (send'],
-    ["AKID: { secret: s, allow: [[all]] }", "allow must be a list of rights"],
-  ])("%j %s", (text, problem) => {
+    ["AKID: { secret: s, allow: [[all]] }", "allow must be a list of permissions"],
+  ])("the keys file %j is rejected with: %s", (text, problem) => {
     expect(parseAccessKeys(text)).toEqual({
       ok: false,
       problem: expect.stringContaining(problem),
     });
   });
 
-  test("a wrong secret is not shown", () => {
+  test("an invalid secret does not appear in the error", () => {
     expect(JSON.stringify(parseAccessKeys("AKID: hush hush"))).not.toContain("hush");
   });
 
-  test("the ends of the ranges are fine", () => {
+  test("ids and secrets of the minimum and maximum length are accepted", () => {
     const text = `${"x".repeat(128)}: ${"y".repeat(256)}\nabc: z\n`;
     expect(parseAccessKeys(text)).toMatchObject({ ok: true });
   });
 
-  test("a thousand are the most", () => {
+  test("a file may have at most 1,000 keys", () => {
     const lines = (count: number): string =>
       Array.from({ length: count }, (_, at) => `AKID${at}: s`).join("\n");
     expect(parseAccessKeys(lines(1_000)).ok).toBe(true);
     expect(parseAccessKeys(lines(1_001)).ok).toBe(false);
   });
 
-  test("a file that is not there or wrong is told by its path", () => {
+  test("a missing or invalid keys file is reported with its path", () => {
     const read = (text: string) => () => readAccessKeys("keys.yaml", () => text);
     expect(() => readAccessKeys("no/such/keys.yaml")).toThrow(KQueueyError);
-    expect(read("7")).toThrow("accessKeysFile keys.yaml must hold keys");
+    expect(read("7")).toThrow("accessKeysFile keys.yaml must contain one access key per line");
     expect(read("AKID: s")()).toEqual(new Map([["AKID", { secret: "s", allow: undefined }]]));
   });
 
-  test("a printed configuration names the file and shows no key", () => {
+  test("the printed configuration names the keys file but shows no secret", () => {
     const flags = { auth: "keys", accessKeysFile: "keys.yaml", sqsAccount: "012345678901" };
     const readFile = (path: string): string =>
       path === "keys.yaml" ? "AKID: hush" : printConfig(loaded);

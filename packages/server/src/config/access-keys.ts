@@ -28,14 +28,17 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
     // The failsafe schema reads every value as a string, so a secret of digits does not become a number.
     value = parseYaml(text, { schema: "failsafe" });
   } catch {
-    return { ok: false, problem: "is not YAML" };
+    return { ok: false, problem: "is not valid YAML" };
   }
-  if (!isMembers(value)) {
-    return { ok: false, problem: 'must hold keys, one a line, such as "AKIDEXAMPLE: secret"' };
+  if (!isRecord(value)) {
+    return {
+      ok: false,
+      problem: 'must contain one access key per line, such as "AKIDEXAMPLE: secret"',
+    };
   }
   const entries = Object.entries(value);
   if (entries.length > KEYS_MAX) {
-    return { ok: false, problem: `has ${entries.length} keys; ${KEYS_MAX} are the most` };
+    return { ok: false, problem: `has ${entries.length} keys; the maximum is ${KEYS_MAX}` };
   }
   const keys = new Map<string, FileKey>();
   for (const [id, entry] of entries) {
@@ -51,28 +54,31 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
 
 /** Parses one entry. Error messages never include the secret, even an invalid one. */
 function parseKey(id: string, entry: unknown): Parsed<FileKey> {
-  const { secret, allow, ...others } = isMembers(entry) ? entry : { secret: entry };
+  const { secret, allow, ...others } = isRecord(entry) ? entry : { secret: entry };
   if (!isAccessKeySecret(secret)) {
-    return { ok: false, problem: `lacks a secret of 1 to 256 visible characters for ${id}` };
+    return { ok: false, problem: `needs a secret of 1 to 256 visible characters for ${id}` };
   }
   const [other] = Object.keys(others);
   if (other !== undefined) {
-    return { ok: false, problem: `has "${other}" for ${id}; there are secret and allow` };
+    return {
+      ok: false,
+      problem: `has the unknown field "${other}" for ${id}; the valid fields are secret and allow`,
+    };
   }
   if (allow === undefined) return { ok: true, value: { secret, allow } };
   const rights: readonly unknown[] = Array.isArray(allow) ? allow : [allow];
   const texts = rights.filter((right) => typeof right === "string");
   try {
-    if (texts.length < rights.length) throw new Error("allow must be a list of rights");
+    if (texts.length < rights.length) throw new Error("allow must be a list of permissions");
     checkRights(texts);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return { ok: false, problem: `has wrong rights for ${id}: ${why}` };
+    return { ok: false, problem: `has invalid permissions for ${id}: ${why}` };
   }
   return { ok: true, value: { secret, allow: texts } };
 }
 
-function isMembers(value: unknown): value is Readonly<Record<string, unknown>> {
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

@@ -10,7 +10,7 @@ import { describeConfig } from "./print.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../../../deploy/", import.meta.url));
 
-test("every variable in deploy is a setting", () => {
+test("every KQUEUEY_ variable under deploy/ is a configuration key", () => {
   const files = readdirSync(DEPLOY, { recursive: true, encoding: "utf8" })
     .map((name) => join(DEPLOY, name))
     .filter((path) => statSync(path).isFile());
@@ -20,7 +20,7 @@ test("every variable in deploy is a setting", () => {
   expect([...new Set(named)].filter((name) => !known.has(name))).toEqual([]);
 });
 
-test("each node of the compose file starts with its variables", () => {
+test("the environment of each node in the Compose file is a valid configuration", () => {
   const text = readFileSync(join(DEPLOY, "docker/compose.yaml"), "utf8");
   const environment = z.record(z.string(), z.coerce.string());
   const { services } = z

@@ -11,11 +11,11 @@ const CALLS_MAX = 100_000;
 const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
 /** The part of the engine's configuration that is only known at run time. */
-type Known = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
+type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
   Required<Pick<NodeConfig, "conditions" | "joins" | "about">>;
 
 /** Builds the `NodeConfig` of this node's engine. */
-export function engineConfig(config: ServerConfig, known: Known): NodeConfig {
+export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {
   return {
     id: nodeId(config.nodeId),
     clusterId: clusterIdBytes(config),
@@ -42,7 +42,7 @@ export function engineConfig(config: ServerConfig, known: Known): NodeConfig {
     walSegmentBytes: config.walSegmentBytes,
     requestTimeoutMs: config.requestTimeoutMs,
     callsMax: CALLS_MAX,
-    ...known,
+    ...runtime,
   };
 }
 

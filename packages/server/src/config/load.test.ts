@@ -6,26 +6,26 @@ import { configToFlags, describeConfig, printConfig } from "./print.ts";
 import type { ServerConfig } from "./spec.ts";
 import { CONFIG_FIELDS } from "./spec.ts";
 
-interface Given {
+interface Sources {
   readonly flags?: Readonly<Record<string, unknown>>;
   readonly env?: Readonly<Record<string, string>>;
   readonly file?: string;
 }
 
-function load(given: Given): ReturnType<typeof loadConfig> {
+function load(sources: Sources): ReturnType<typeof loadConfig> {
   return loadConfig({
-    flags: { ...given.flags, ...(given.file === undefined ? {} : { config: "k.yaml" }) },
-    env: given.env ?? {},
+    flags: { ...sources.flags, ...(sources.file === undefined ? {} : { config: "k.yaml" }) },
+    env: sources.env ?? {},
     readFile: (path) => {
-      if (path === "k.yaml" && given.file !== undefined) return given.file;
+      if (path === "k.yaml" && sources.file !== undefined) return sources.file;
       throw new Error(`ENOENT: no such file, open '${path}'`);
     },
   });
 }
 
-function refusal(given: Given): string {
+function errorOf(sources: Sources): string {
   try {
-    load(given);
+    load(sources);
   } catch (error) {
     if (!KQueueyError.is(error)) throw error;
     expect(error.code).toBe("CONFIG_INVALID");
@@ -37,27 +37,27 @@ function refusal(given: Given): string {
 const THREE = "1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325";
 const MEMBER = { clusterId: "prod", nodeId: "1", peers: THREE };
 
-describe("the notice of a node that stops", () => {
+describe("drainNoticeMs", () => {
   const open = { clientListen: "0.0.0.0:9324", clientUrl: "http://a:9324", auth: "off" };
 
   it.each([
-    ["is none on a loopback address", {}, 0],
-    ["is 3 s where a load balancer may be in between", open, 3_000],
-    ["fits into a shorter time to stop", { ...open, drainTimeoutMs: "1s" }, 1_000],
-    ["is what was said", { drainNoticeMs: "5s" }, 5_000],
-  ])("%s", (_, flags, ms) => {
+    ["is 0 on a loopback address", {}, 0],
+    ["is 3 s on an address that may be behind a load balancer", open, 3_000],
+    ["is capped by a shorter drain timeout", { ...open, drainTimeoutMs: "1s" }, 1_000],
+    ["takes an explicit value", { drainNoticeMs: "5s" }, 5_000],
+  ])("the drain notice %s", (_, flags, ms) => {
     expect(load({ flags }).config.drainNoticeMs).toBe(ms);
   });
 
-  it("is refused when it outlasts the time to stop", () => {
-    expect(refusal({ flags: { drainNoticeMs: "5s", drainTimeoutMs: "1s" } })).toContain(
+  it("a drain notice longer than the drain timeout is rejected", () => {
+    expect(errorOf({ flags: { drainNoticeMs: "5s", drainTimeoutMs: "1s" } })).toContain(
       "drainNoticeMs is 5000; it must be no more than drainTimeoutMs, 1000",
     );
   });
 });
 
-describe("where values come from", () => {
-  it("needs nothing for a cluster of one", () => {
+describe("configuration sources", () => {
+  it("the defaults configure a single-node cluster", () => {
     const { config } = load({});
     expect(config.nodeId).toBe(1);
     expect(config.clientUrl).toBe("http://127.0.0.1:9324");
@@ -72,14 +72,14 @@ describe("where values come from", () => {
     expect(config.requestTimeoutMs).toBe(10_000);
   });
 
-  it("takes addresses to join as a text with commas or as a list of the file", () => {
+  it("join accepts a comma-separated string or a YAML list", () => {
     const join = ["http://10.0.0.1:9324", "http://10.0.0.2:9324"];
     expect(load({ flags: { join: join.join(",") } }).config.join).toEqual(join);
     expect(load({ file: `join: ${JSON.stringify(join)}` }).config.join).toEqual(join);
-    expect(refusal({ file: "join: []" })).toContain("must be a URL such as");
+    expect(errorOf({ file: "join: []" })).toContain("must be a URL such as");
   });
 
-  it("takes a flag before a variable before the file before the default", () => {
+  it("a flag overrides a variable, which overrides the file, which overrides the default", () => {
     const file = "nodeId: 3\nlogLevel: debug\nheartbeatMs: 20\nclientListen: 127.0.0.1:4000\n";
     const env = { KQUEUEY_LOG_LEVEL: "warn", KQUEUEY_HEARTBEAT_MS: "30" };
     const { config, origins } = load({ flags: { heartbeatMs: "40" }, env, file });
@@ -92,7 +92,7 @@ describe("where values come from", () => {
     });
   });
 
-  it("reads lengths of time and sizes with their units", () => {
+  it("durations and sizes accept unit suffixes", () => {
     const { config } = load({
       flags: { electionTimeoutMs: "2s", walSegmentBytes: "128MiB" },
       env: { KQUEUEY_REQUEST_TIMEOUT_MS: "1500" },
@@ -104,7 +104,7 @@ describe("where values come from", () => {
     });
   });
 
-  it("reads peers as text and as YAML mappings alike", () => {
+  it("peers can be given as strings or as YAML mappings", () => {
     const file = `
 clusterId: prod
 nodeId: 2
@@ -119,18 +119,18 @@ peers:
     ]);
   });
 
-  it("takes this node's client URL from its own entry of the peers", () => {
+  it("the client URL defaults to this node's entry in peers", () => {
     const peers = "1@a:1=http://a:9324,2@b:1=http://b:9324";
     const flags = { ...MEMBER, peers, clientListen: "0.0.0.0:9324" };
     expect(load({ flags }).config.clientUrl).toBe("http://a:9324");
   });
 
-  it("leaves the client URL open when the system chooses the port", () => {
+  it("the client URL is derived from the listen address, and is undefined for port 0", () => {
     expect(load({ flags: { clientListen: "127.0.0.1:0" } }).config.clientUrl).toBeUndefined();
     expect(load({ flags: { clientListen: "[::]:80" } }).config.clientUrl).toBe("http://127.0.0.1");
   });
 
-  it("ignores what Kubernetes sets for services named after us, and the command line's own", () => {
+  it("Kubernetes service variables and the CLI's variables are ignored", () => {
     const services = ["KQUEUEY", "KQUEUEY_CLIENT", "KQUEUEY_NODE_1_METRICS"].flatMap((service) => [
       [`${service}_PORT`, "tcp://10.0.0.1:9324"],
       [`${service}_PORT_9324_TCP`, "tcp://10.0.0.1:9324"],
@@ -152,7 +152,7 @@ peers:
   });
 });
 
-it("takes no option of its own for a variable of Kubernetes", () => {
+it("no configuration variable is mistaken for a Kubernetes service variable", () => {
   for (const { variable } of CONFIG_FIELDS) {
     expect(() => load({ env: { [variable]: "\u0000" } }), variable).toThrow(variable);
   }
@@ -163,10 +163,10 @@ it("takes no option of its own for a variable of Kubernetes", () => {
   expect(() => load({ env: { KQUEUEY_PEER: "1@a:1" } })).toThrow("did you mean KQUEUEY_PEERS?");
 });
 
-describe("refusals, by name and with what would be right", () => {
-  it.each<readonly [title: string, given: Given, message: string]>([
+describe("invalid configurations", () => {
+  it.each<readonly [title: string, given: Sources, message: string]>([
     [
-      "a number that is none",
+      "a non-numeric number",
       { flags: { nodeId: "zero" } },
       'nodeId (--node-id) must be a whole number from 1 to 65535, not "zero"',
     ],
@@ -182,7 +182,7 @@ describe("refusals, by name and with what would be right", () => {
     ],
     ["an empty value in the file", { file: "nodeId:" }, "from 1 to 65535, not null"],
     [
-      "an address in brackets that is no IPv6 address",
+      "a bracketed address that is not IPv6",
       { flags: { clientListen: "[:]:8" } },
       'clientListen (--client-listen) must be host:port with a port from 0 to 65535, not "[:]:8"',
     ],
@@ -192,7 +192,7 @@ describe("refusals, by name and with what would be right", () => {
       'clientListen (--client-listen) must be host:port with a port from 0 to 65535, not "localhost"',
     ],
     [
-      "an address with an impossible port",
+      "an address with an out-of-range port",
       { flags: { peerListen: "localhost:99999" } },
       "peerListen (--peer-listen) must be host:port with a port from 0 to 65535",
     ],
@@ -212,10 +212,10 @@ describe("refusals, by name and with what would be right", () => {
       "clientUrl (--client-url) must be a URL such as http://10.0.0.1:9324, with no path",
     ],
     ...["10.0.0.0/33", "proxy.example.org", "", "10.0.0.1 10.0.0.2"].map(
-      (text): [string, Given, string] => [
-        `a proxy that is "${text}"`,
+      (text): [string, Sources, string] => [
+        `the trusted proxy "${text}"`,
         { flags: { trustedProxies: text } },
-        "trustedProxies (--trusted-proxies) must be none, or addresses and ranges with commas",
+        "trustedProxies (--trusted-proxies) must be none, or a comma-separated list of addresses and ranges",
       ],
     ),
     [
@@ -223,42 +223,46 @@ describe("refusals, by name and with what would be right", () => {
       { flags: { storageDirectory: " " } },
       "storageDirectory (--storage-directory) must be the path of a directory",
     ],
-    ["a boolean that is none", { env: { KQUEUEY_BOOTSTRAP: "yes" } }, "must be true or false"],
+    ["an invalid boolean", { env: { KQUEUEY_BOOTSTRAP: "yes" } }, "must be true or false"],
     [
       "an unknown variable",
       { env: { KQUEUEY_NODE_IDD: "1" } },
       "KQUEUEY_NODE_IDD is an unknown variable; did you mean KQUEUEY_NODE_ID?",
     ],
     [
-      "an unknown key of the file",
+      "an unknown key in the file",
       { file: "nodeID: 1\nstorage: /x\n" },
       "nodeID is an unknown key in k.yaml; did you mean nodeId?",
     ],
     [
-      "an unknown key without a likeness",
+      "an unknown key with no similar valid key",
       { file: "colour: red" },
-      "colour is an unknown key in k.yaml; see kqueuey serve --help for all of them",
+      "colour is an unknown key in k.yaml; see kqueuey serve --help for the valid keys",
     ],
     [
-      "a file that is not there",
+      "a missing file",
       { flags: { config: "other.yaml" } },
       "config (--config): other.yaml could not be read: ENOENT",
     ],
-    ["a file that is not YAML", { file: "a: [1" }, "config (--config): k.yaml is not YAML"],
-    ["a key twice in the file", { file: "nodeId: 1\nnodeId: 2" }, "k.yaml is not YAML: Map keys"],
-    ["a file with a list", { file: "- 1" }, "k.yaml must hold keys and values"],
+    ["a file that is not YAML", { file: "a: [1" }, "config (--config): k.yaml is not valid YAML"],
+    [
+      "a duplicate key in the file",
+      { file: "nodeId: 1\nnodeId: 2" },
+      "k.yaml is not valid YAML: Map keys",
+    ],
+    ["a file with a list", { file: "- 1" }, "k.yaml must contain keys and values"],
     [
       "a peer without an id",
       { flags: { ...MEMBER, peers: "10.0.0.1:9325" } },
       'peers (--peers) has "10.0.0.1:9325"; each must be id@host:peerPort',
     ],
     [
-      "a peer with an impossible id",
+      "a peer with an invalid id",
       { flags: { ...MEMBER, peers: "x@10.0.0.1:9325" } },
       'peers (--peers) has the id "x"; it must be a whole number from 1 to 65535',
     ],
     [
-      "a peer that nobody can dial",
+      "a peer with a wildcard address",
       { flags: { ...MEMBER, peers: "1@0.0.0.0:9325" } },
       "peers (--peers) has the address 0.0.0.0:9325, which no other node can dial",
     ],
@@ -268,49 +272,49 @@ describe("refusals, by name and with what would be right", () => {
       "peers (peers in k.yaml) has an unknown key adress; a peer has id, peerAddress and clientUrl",
     ],
     [
-      "one id twice",
+      "a duplicate peer id",
       { flags: { ...MEMBER, peers: "1@a:1,1@b:1" } },
       "peers has the id 1 twice; ids must differ",
     ],
     [
-      "one address twice",
+      "a duplicate peer address",
       { flags: { ...MEMBER, peers: "1@a:1,2@a:1" } },
       "peers has the address a:1 for nodes 1 and 2",
     ],
     [
-      "one client URL twice",
+      "a duplicate client URL",
       { flags: { ...MEMBER, peers: "1@a:1=http://h:1,2@b:1=http://h:1" } },
       "peers has http://h:1 for nodes 1 and 2",
     ],
     [
       "peers without this node",
       { flags: { ...MEMBER, nodeId: "4" } },
-      "peers lacks node 4 itself; it has 1, 2, 3. Add it, or correct nodeId",
+      "peers does not include this node (4); it has 1, 2, 3. Add it, or correct nodeId",
     ],
     [
       "peers without a node id",
       { flags: { clusterId: "prod", peers: THREE } },
-      "nodeId must be given when peers are",
+      "nodeId is required when peers is set",
     ],
     [
       "peers without a cluster id",
       { flags: { nodeId: "1", peers: THREE } },
-      "clusterId must be given when peers are",
+      "clusterId is required when peers is set",
     ],
     [
-      "a client address that no URL can have",
+      "a client address that is not valid in a URL",
       { flags: { clientListen: "[fe80::1%eth0]:9324" } },
-      "clientUrl must be given when clientListen is [fe80::1%eth0]:9324: no URL has that host",
+      "clientUrl is required when clientListen is [fe80::1%eth0]:9324: that host is not valid in a URL",
     ],
     [
-      "a client address that says nothing to clients",
+      "a wildcard client address without a client URL",
       { flags: { ...MEMBER, clientListen: "0.0.0.0:9324" } },
-      "clientUrl must be given when clientListen is 0.0.0.0:9324",
+      "clientUrl is required when clientListen is 0.0.0.0:9324",
     ],
     [
       "two client URLs for one node",
       { flags: { ...MEMBER, peers: "1@a:1=http://a:1", clientUrl: "http://b:1" } },
-      "clientUrl is http://b:1, but peers gives node 1 http://a:1",
+      "clientUrl is http://b:1, but peers lists http://a:1 for node 1",
     ],
     [
       "one address for clients and peers",
@@ -318,51 +322,47 @@ describe("refusals, by name and with what would be right", () => {
       "peerListen is 0.0.0.0:9324, the same as clientListen",
     ],
     [
-      "an election faster than heartbeats",
+      "an election timeout below five heartbeats",
       { flags: { electionTimeoutMs: "100", heartbeatMs: "50" } },
       "electionTimeoutMs is 100 with heartbeatMs 50; it must be at least five heartbeats, 250",
     ],
     [
-      "fewer proposed bytes than requests have",
+      "a proposal limit below two requests",
       { flags: { proposedBytesMax: "8MiB", requestBodyBytesMax: "8MiB" } },
       "it must hold at least two requests, 16777216",
     ],
     [
-      "a segment that is not whole pages",
+      "a segment size that is not a multiple of the page size",
       { flags: { walSegmentBytes: "67108865" } },
       "walSegmentBytes is 67108865; it must be a multiple of 4096",
     ],
     [
-      "a segment smaller than requests",
+      "a segment size below two requests",
       { flags: { walSegmentBytes: "16MiB", requestBodyBytesMax: "16MiB" } },
       "walSegmentBytes is 16777216 with requestBodyBytesMax 16777216",
     ],
-  ])("%s", (_title, given, message) => {
-    expect(refusal(given)).toContain(message);
+  ])("loadConfig rejects %s", (_title, sources, message) => {
+    expect(errorOf(sources)).toContain(message);
   });
 
   it.each([
-    ["auth without keys", { auth: "keys" }, "accessKeysFile must be given when auth is keys"],
+    ["auth without keys", { auth: "keys" }, "accessKeysFile is required when auth is keys"],
+    ["keys without auth", { accessKeysFile: "keys.yaml" }, "accessKeysFile is set but auth is off"],
     [
-      "keys without auth",
-      { accessKeysFile: "keys.yaml" },
-      "accessKeysFile is given but auth is off",
-    ],
-    [
-      "a file of keys that is not there",
+      "a missing keys file",
       { auth: "keys", accessKeysFile: "none.yaml" },
       "accessKeysFile none.yaml could not be read",
     ],
-    ["another way to authenticate", { auth: "basic" }, "must be one of off, keys"],
-    ["an account that is none", { sqsAccount: "1234" }, "must be twelve digits"],
-    ["a region that is none", { sqsRegion: "Mars!" }, "must be 1 to 64 small letters"],
+    ["an unknown auth mode", { auth: "basic" }, "must be one of off, keys"],
+    ["an invalid account", { sqsAccount: "1234" }, "must be twelve digits"],
+    ["an invalid region", { sqsRegion: "Mars!" }, "must be 1 to 64 lower-case letters"],
     ["a URL with a path", { sqsUrl: "http://a/b" }, "with no path"],
-  ])("%s", (_title, flags, message) => {
-    expect(refusal({ flags })).toContain(message);
+  ])("loadConfig rejects %s", (_title, flags, message) => {
+    expect(errorOf({ flags })).toContain(message);
   });
 
-  it("says everything that is wrong at once", () => {
-    const message = refusal({ flags: { nodeId: "0", logFormat: "xml" }, env: { KQUEUEY_X: "1" } });
+  it("all problems are reported in one error", () => {
+    const message = errorOf({ flags: { nodeId: "0", logFormat: "xml" }, env: { KQUEUEY_X: "1" } });
     expect(message).toMatch(/^3 problems:\n/);
     expect(message).toContain("KQUEUEY_X");
     expect(message).toContain("nodeId");
@@ -370,15 +370,15 @@ describe("refusals, by name and with what would be right", () => {
   });
 });
 
-describe("nodes that share a machine", () => {
+describe("checkSharedHost", () => {
   function node(changes: Partial<ServerConfig>): ServerConfig {
     return { ...load({}).config, ...changes };
   }
 
-  it("have ids, addresses and directories of their own", () => {
+  it("nodes on one machine must not share an id, address or directory", () => {
     const first = node({});
     expect(() => checkSharedHost([first])).not.toThrow();
-    expect(() => checkSharedHost([first, first])).toThrow(/^CONFIG|nodeId 1 stands twice/);
+    expect(() => checkSharedHost([first, first])).toThrow(/^CONFIG|nodeId 1 is used twice/);
     const second = node({
       nodeId: 2,
       storageDirectory: "/b",
@@ -386,16 +386,16 @@ describe("nodes that share a machine", () => {
       peerListen: { host: "127.0.0.1", port: 9335 },
     });
     expect(() => checkSharedHost([first, second])).toThrow(
-      "127.0.0.1:9325 stands twice, for nodes 1 and 2",
+      "127.0.0.1:9325 is used by both nodes 1 and 2",
     );
     expect(() =>
       checkSharedHost([first, { ...second, storageDirectory: "./kqueuey-data" }]),
-    ).toThrow("storageDirectory ./kqueuey-data stands twice, for nodes 1 and 2");
+    ).toThrow("storageDirectory ./kqueuey-data is used by both nodes 1 and 2");
   });
 });
 
-describe("a configuration as text", () => {
-  it("prints what it would read again, with origins", () => {
+describe("printing the configuration", () => {
+  it("the printed configuration shows origins and loads back unchanged", () => {
     const loaded = load({ flags: { ...MEMBER, logFormat: "json" } });
     const text = printConfig(loaded);
     expect(text).toContain("nodeId: 1  # flag");
@@ -404,7 +404,7 @@ describe("a configuration as text", () => {
   });
 
   it.each(["1", "0x10", "true", "null", "1e3", "007", "2026-11-24", "~"])(
-    "prints the name %s so that it stays a text",
+    "the directory name %s is printed so that it loads back as a string",
     (directory) => {
       const loaded = load({ flags: { storageDirectory: directory } });
       const again = load({ file: printConfig(loaded) });
@@ -412,7 +412,7 @@ describe("a configuration as text", () => {
     },
   );
 
-  it("becomes the flags of a child process", () => {
+  it("a configuration converted to flags loads back unchanged", () => {
     const { config } = load({ flags: { ...MEMBER, bootstrap: true } });
     const flags: Record<string, unknown> = {};
     const words = [...configToFlags(config)];
@@ -423,7 +423,7 @@ describe("a configuration as text", () => {
     expect(load({ flags }).config).toEqual(config);
   });
 
-  it("names every key once in the reference", () => {
+  it("the reference table lists every configuration key", () => {
     const text = describeConfig();
     for (const field of CONFIG_FIELDS) expect(text).toContain(`\`${field.variable}\``);
     expect(text).toContain("| `nodeId` | `--node-id` | `KQUEUEY_NODE_ID` | `1` |");

@@ -77,13 +77,13 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   const read = readFields(raw);
   if (!read.ok) {
     for (const { key, problem } of read.problems) {
-      problems.push(`${named(key, from)} ${problem}, not ${shown(raw[key])}`);
+      problems.push(`${describeKey(key, from)} ${problem}, not ${formatValue(raw[key])}`);
     }
     throw invalid(problems);
   }
   if (problems.length > 0) throw invalid(problems);
   const config = complete(read.value, origins, problems);
-  checkTogether(config, sources.readFile, problems);
+  checkCombinations(config, sources.readFile, problems);
   if (problems.length > 0) throw invalid(problems);
   return { config, origins: completeOrigins(origins) };
 }
@@ -137,7 +137,7 @@ function fileLayer(sources: ConfigSources, problems: string[]): Layer {
   const parsed = readYaml(sources, path, problems);
   if (parsed === undefined || parsed === null) return layer;
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
-    problems.push(`config (--config): ${path} must hold keys and values, such as "nodeId: 1"`);
+    problems.push(`config (--config): ${path} must contain keys and values, such as "nodeId: 1"`);
     return layer;
   }
   for (const [key, value] of Object.entries(parsed)) {
@@ -158,7 +158,7 @@ function readYaml(sources: ConfigSources, path: string, problems: string[]): unk
   try {
     return parseYaml(text);
   } catch (error) {
-    problems.push(`config (--config): ${path} is not YAML: ${messageOf(error)}`);
+    problems.push(`config (--config): ${path} is not valid YAML: ${messageOf(error)}`);
     return undefined;
   }
 }
@@ -177,7 +177,8 @@ function unknownKey(key: string, kind: string, nameOf: (field: ConfigField) => s
       bestDistance = distance;
     }
   }
-  const hint = best === "" ? "see kqueuey serve --help for all of them" : `did you mean ${best}?`;
+  const hint =
+    best === "" ? "see kqueuey serve --help for the valid keys" : `did you mean ${best}?`;
   return `${key} is an unknown ${kind}; ${hint}`;
 }
 
@@ -195,14 +196,14 @@ function editDistance(a: string, b: string): number {
   return previous[b.length] ?? 0;
 }
 
-function named(key: string, from: ReadonlyMap<string, string>): string {
+function describeKey(key: string, from: ReadonlyMap<string, string>): string {
   const source = from.get(key);
   return source === undefined || source === "default" || source === key
     ? key
     : `${key} (${source})`;
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   const text = value === undefined ? "nothing" : JSON.stringify(value);
   return text.length > 100 ? `${text.slice(0, 100)}…` : text;
 }
@@ -231,10 +232,10 @@ function complete(
     },
   ];
   if (raw.peers !== undefined && origins.nodeId === "default") {
-    problems.push("nodeId must be given when peers are: the id that this node has among them");
+    problems.push("nodeId is required when peers is set: use this node's id from that list");
   }
   if (raw.peers !== undefined && raw.peers.length > 1 && origins.clusterId === "default") {
-    problems.push("clusterId must be given when peers are: one name that every node has");
+    problems.push("clusterId is required when peers is set: use the same name on every node");
   }
   const own = peers.find((peer) => peer.id === raw.nodeId);
   const clientUrl = ownClientUrl(raw, peers, own, problems);
@@ -254,15 +255,14 @@ function ownClientUrl(
   const listed = own?.clientUrl;
   if (raw.clientUrl !== undefined && listed !== undefined && raw.clientUrl !== listed) {
     problems.push(
-      `clientUrl is ${raw.clientUrl}, but peers gives node ${raw.nodeId} ${listed}; make them equal or drop one`,
+      `clientUrl is ${raw.clientUrl}, but peers lists ${listed} for node ${raw.nodeId}; make them equal or remove one`,
     );
   }
   const given = raw.clientUrl ?? listed;
   if (given !== undefined) return given;
   if (isWildcard(raw.clientListen.host) && peers.length > 1) {
     problems.push(
-      `clientUrl must be given when clientListen is ${formatAddress(raw.clientListen)}: ` +
-        "the URL under which clients reach this node",
+      `clientUrl is required when clientListen is ${formatAddress(raw.clientListen)}: `,
     );
   }
   if (raw.clientListen.port === 0) return undefined;
@@ -270,7 +270,7 @@ function ownClientUrl(
   const derived = parseClientUrl(`${scheme}://${formatAddress(dialable(raw.clientListen))}`);
   if (derived.ok) return derived.value;
   problems.push(
-    `clientUrl must be given when clientListen is ${formatAddress(raw.clientListen)}: no URL has that host`,
+    `clientUrl is required when clientListen is ${formatAddress(raw.clientListen)}: that host is not valid in a URL`,
   );
   return undefined;
 }
@@ -293,7 +293,7 @@ function dialable(address: Address): Address {
 /** More voters would slow down every write and add little fault tolerance. */
 const PEERS_MAX = 15;
 
-function checkTogether(
+function checkCombinations(
   config: ServerConfig,
   readFile: ConfigSources["readFile"],
   problems: string[],
@@ -305,7 +305,7 @@ function checkTogether(
     );
   }
   checkAccessKeys(config, readFile, problems);
-  if (clash(config.clientListen, config.peerListen)) {
+  if (addressesConflict(config.clientListen, config.peerListen)) {
     problems.push(
       `peerListen is ${formatAddress(config.peerListen)}, the same as clientListen; give it a port of its own`,
     );
@@ -340,13 +340,13 @@ function checkAccessKeys(
 ): void {
   const { auth, accessKeysFile } = config;
   if (accessKeysFile === undefined) {
-    if (auth !== "off") problems.push(`accessKeysFile must be given when auth is ${auth}`);
+    if (auth !== "off") problems.push(`accessKeysFile is required when auth is ${auth}`);
     return;
   }
   // The keys would protect nothing, although the operator expects them to.
   if (auth === "off") {
     problems.push(
-      "accessKeysFile is given but auth is off; set auth to keys or all, or drop the file",
+      "accessKeysFile is set but auth is off; set auth to keys or all, or remove accessKeysFile",
     );
     return;
   }
@@ -363,7 +363,7 @@ function checkPeers(config: ServerConfig, problems: string[]): void {
   if (!peers.some((peer) => peer.id === config.nodeId)) {
     const ids = peers.map((peer) => peer.id).join(", ");
     problems.push(
-      `peers lacks node ${config.nodeId} itself; it has ${ids}. Add it, or correct nodeId`,
+      `peers does not include this node (${config.nodeId}); it has ${ids}. Add it, or correct nodeId`,
     );
   }
   if (peers.length > PEERS_MAX) {
@@ -383,7 +383,7 @@ function checkPeers(config: ServerConfig, problems: string[]): void {
   }
 }
 
-function clash(a: Address, b: Address): boolean {
+function addressesConflict(a: Address, b: Address): boolean {
   if (a.port === 0 || a.port !== b.port) return false;
   return a.host === b.host || isWildcard(a.host) || isWildcard(b.host);
 }
@@ -398,14 +398,14 @@ export function checkSharedHost(configs: readonly ServerConfig[]): void {
   for (const [index, config] of configs.entries()) {
     for (const other of configs.slice(0, index)) {
       const both = `nodes ${other.nodeId} and ${config.nodeId}`;
-      if (config.nodeId === other.nodeId) problems.push(`nodeId ${config.nodeId} stands twice`);
+      if (config.nodeId === other.nodeId) problems.push(`nodeId ${config.nodeId} is used twice`);
       if (config.storageDirectory === other.storageDirectory) {
-        problems.push(`storageDirectory ${config.storageDirectory} stands twice, for ${both}`);
+        problems.push(`storageDirectory ${config.storageDirectory} is used by both ${both}`);
       }
       for (const mine of [config.clientListen, config.peerListen]) {
         for (const theirs of [other.clientListen, other.peerListen]) {
-          if (clash(mine, theirs))
-            problems.push(`${formatAddress(mine)} stands twice, for ${both}`);
+          if (addressesConflict(mine, theirs))
+            problems.push(`${formatAddress(mine)} is used by both ${both}`);
         }
       }
     }

@@ -32,11 +32,11 @@ export type Parsed<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: string };
 
-function good<T>(value: T): Parsed<T> {
+function valid<T>(value: T): Parsed<T> {
   return { ok: true, value };
 }
 
-function bad(problem: string): { readonly ok: false; readonly problem: string } {
+function invalid(problem: string): { readonly ok: false; readonly problem: string } {
   return { ok: false, problem };
 }
 
@@ -76,9 +76,9 @@ export function rangeText(range: NumberRange): string {
     case "count":
       return `a whole number ${span}`;
     case "ms":
-      return `whole milliseconds ${span}, or a text such as 500ms or 5s`;
+      return `whole milliseconds ${span}, or a duration such as 500ms or 5s`;
     case "bytes":
-      return `whole bytes ${span}, or a text such as 512KiB or 64MiB`;
+      return `whole bytes ${span}, or a size such as 512KiB or 64MiB`;
   }
 }
 
@@ -92,14 +92,14 @@ export function parseNumber(value: unknown, range: NumberRange): Parsed<number> 
     if (match !== null) number = Number(match[1]) * (UNITS[match[2] ?? ""] ?? 1);
   }
   const fits = Number.isSafeInteger(number) && number >= range.min && number <= range.max;
-  return fits ? good(number) : bad(`must be ${rangeText(range)}`);
+  return fits ? valid(number) : invalid(`must be ${rangeText(range)}`);
 }
 
 /** A YAML boolean, or one of true, false, 1, 0 as text (a bare flag counts as true). */
 export function parseBoolean(value: unknown): Parsed<boolean> {
-  if (value === true || value === "true" || value === "1") return good(true);
-  if (value === false || value === "false" || value === "0") return good(false);
-  return bad("must be true or false");
+  if (value === true || value === "true" || value === "1") return valid(true);
+  if (value === false || value === "false" || value === "0") return valid(false);
+  return invalid("must be true or false");
 }
 
 const PORT_MAX = 65_535;
@@ -107,15 +107,15 @@ const PORT_MAX = 65_535;
 /** `host:port` or `[v6 address]:port`. `minPort` is 0 where the system may choose one. */
 export function parseAddress(value: unknown, minPort: 0 | 1): Parsed<Address> {
   const problem = `must be host:port with a port from ${minPort} to ${PORT_MAX}`;
-  if (typeof value !== "string") return bad(problem);
+  if (typeof value !== "string") return invalid(problem);
   const match = /^(?:\[([0-9A-Fa-f:.%\w]+)\]|([^\s:[\]/@,=]+)):(\d{1,5})$/.exec(value.trim());
-  if (match === null) return bad(problem);
+  if (match === null) return invalid(problem);
   const host = match[1] ?? match[2] ?? "";
   const port = Number(match[3]);
-  if (port < minPort || port > PORT_MAX) return bad(problem);
+  if (port < minPort || port > PORT_MAX) return invalid(problem);
   // Reject an invalid IPv6 address now, instead of failing when the node listens or connects.
-  if (match[1] !== undefined && !isIPv6(host)) return bad(problem);
-  return good({ host, port });
+  if (match[1] !== undefined && !isIPv6(host)) return invalid(problem);
+  return valid({ host, port });
 }
 
 /** `host:port`, with brackets around an IPv6 address. */
@@ -135,34 +135,35 @@ export function isLoopback(host: string): boolean {
 }
 
 /** Describes the syntax of a list of address ranges. */
-export const RANGES_FORM = "none, or addresses and ranges with commas, such as 10.0.0.0/8,fd00::/8";
+export const RANGES_FORM =
+  "none, or a comma-separated list of addresses and ranges, such as 10.0.0.0/8,fd00::/8";
 
 /** Parses IP addresses and CIDR ranges from a YAML list or a comma-separated string. */
 export function parseRanges(value: unknown): Parsed<readonly AddressRange[]> {
   const parts: unknown = typeof value === "string" ? value.split(",") : value;
   const ranges: AddressRange[] = [];
-  if (value === "none") return good(ranges);
-  if (!Array.isArray(parts) || parts.length === 0) return bad(`must be ${RANGES_FORM}`);
+  if (value === "none") return valid(ranges);
+  if (!Array.isArray(parts) || parts.length === 0) return invalid(`must be ${RANGES_FORM}`);
   for (const part of parts) {
     const [, address = "", bits] = /^\s*([^/\s]+)(?:\/(\d{1,3}))?\s*$/.exec(String(part)) ?? [];
     const longest = isIPv6(address) ? 128 : 32;
     const prefix = bits === undefined ? longest : Number(bits);
-    if (isIP(address) === 0 || prefix > longest) return bad(`must be ${RANGES_FORM}`);
+    if (isIP(address) === 0 || prefix > longest) return invalid(`must be ${RANGES_FORM}`);
     ranges.push({ address, prefix });
   }
-  return good(ranges);
+  return valid(ranges);
 }
 
 /** Parses a node's http or https URL, which must have no path. The result has no trailing slash. */
 export function parseClientUrl(value: unknown): Parsed<string> {
   const problem = "must be a URL such as http://10.0.0.1:9324, with no path";
-  if (typeof value !== "string" || !URL.canParse(value)) return bad(problem);
+  if (typeof value !== "string" || !URL.canParse(value)) return invalid(problem);
   const url = new URL(value);
-  if (url.protocol !== "http:" && url.protocol !== "https:") return bad(problem);
+  if (url.protocol !== "http:" && url.protocol !== "https:") return invalid(problem);
   if (url.username !== "" || url.pathname !== "/" || url.search !== "" || url.hash !== "") {
-    return bad(problem);
+    return invalid(problem);
   }
-  return good(url.origin);
+  return valid(url.origin);
 }
 
 /** Describes the syntax of one peer. */
@@ -172,12 +173,12 @@ const NODE_ID: NumberRange = { kind: "count", min: 1, max: PORT_MAX };
 function parsePeer(value: unknown): Parsed<PeerConfig> {
   if (typeof value === "string") return parsePeerText(value);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    return bad(`each must be ${PEER_FORM}`);
+    return invalid(`each must be ${PEER_FORM}`);
   }
   const fields: ReadonlyMap<string, unknown> = new Map(Object.entries(value));
   for (const key of fields.keys()) {
     if (key !== "id" && key !== "peerAddress" && key !== "clientUrl") {
-      return bad(`has an unknown key ${key}; a peer has id, peerAddress and clientUrl`);
+      return invalid(`has an unknown key ${key}; a peer has id, peerAddress and clientUrl`);
     }
   }
   return makePeer(fields.get("id"), fields.get("peerAddress"), fields.get("clientUrl"));
@@ -185,29 +186,29 @@ function parsePeer(value: unknown): Parsed<PeerConfig> {
 
 function parsePeerText(text: string): Parsed<PeerConfig> {
   const match = /^([^@=]+)@([^@=]+)(?:=(.+))?$/.exec(text.trim());
-  if (match === null) return bad(`has "${text}"; each must be ${PEER_FORM}`);
+  if (match === null) return invalid(`has "${text}"; each must be ${PEER_FORM}`);
   return makePeer(match[1], match[2], match[3]);
 }
 
 function makePeer(id: unknown, address: unknown, clientUrl: unknown): Parsed<PeerConfig> {
   const parsedId = parseNumber(id, NODE_ID);
-  if (!parsedId.ok) return bad(`has the id ${JSON.stringify(id)}; it ${parsedId.problem}`);
+  if (!parsedId.ok) return invalid(`has the id ${JSON.stringify(id)}; it ${parsedId.problem}`);
   const parsedAddress = parseAddress(address, 1);
   if (!parsedAddress.ok) {
-    return bad(`has the address ${JSON.stringify(address)}; it ${parsedAddress.problem}`);
+    return invalid(`has the address ${JSON.stringify(address)}; it ${parsedAddress.problem}`);
   }
   if (isWildcard(parsedAddress.value.host)) {
-    return bad(
+    return invalid(
       `has the address ${formatAddress(parsedAddress.value)}, which no other node can dial; ` +
         "name the host or its address",
     );
   }
   if (clientUrl === undefined) {
-    return good({ id: parsedId.value, peerAddress: parsedAddress.value, clientUrl: undefined });
+    return valid({ id: parsedId.value, peerAddress: parsedAddress.value, clientUrl: undefined });
   }
   const parsedUrl = parseClientUrl(clientUrl);
-  if (!parsedUrl.ok) return bad(`has ${JSON.stringify(clientUrl)}; it ${parsedUrl.problem}`);
-  return good({
+  if (!parsedUrl.ok) return invalid(`has ${JSON.stringify(clientUrl)}; it ${parsedUrl.problem}`);
+  return valid({
     id: parsedId.value,
     peerAddress: parsedAddress.value,
     clientUrl: parsedUrl.value,
@@ -218,7 +219,7 @@ function makePeer(id: unknown, address: unknown, clientUrl: unknown): Parsed<Pee
 export function parsePeers(value: unknown): Parsed<readonly PeerConfig[]> {
   const parts = typeof value === "string" ? value.split(",") : value;
   if (!Array.isArray(parts) || parts.length === 0) {
-    return bad(`must be a list, each ${PEER_FORM}, with commas between`);
+    return invalid(`must be a comma-separated list, each entry ${PEER_FORM}`);
   }
   const peers: PeerConfig[] = [];
   for (const part of parts) {
@@ -226,5 +227,5 @@ export function parsePeers(value: unknown): Parsed<readonly PeerConfig[]> {
     if (!peer.ok) return peer;
     peers.push(peer.value);
   }
-  return good(peers);
+  return valid(peers);
 }

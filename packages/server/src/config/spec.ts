@@ -220,14 +220,14 @@ function parseQueue(value: unknown): Parsed<string> {
   return { ok: false, problem: `must be ${QUEUE_FORM}` };
 }
 
-const REGION_FORM = "1 to 64 small letters, digits and hyphens, such as eu-west-1";
+const REGION_FORM = "1 to 64 lower-case letters, digits and hyphens, such as eu-west-1";
 
 function parseRegion(value: unknown): Parsed<string> {
   if (typeof value === "string" && /^[a-z0-9-]{1,64}$/.test(value)) return { ok: true, value };
   return { ok: false, problem: `must be ${REGION_FORM}` };
 }
 
-const ACCOUNT_FORM = "twelve digits, in quotes in YAML if the first is 0";
+const ACCOUNT_FORM = "twelve digits, quoted in YAML if the first digit is 0";
 
 function parseAccount(value: unknown): Parsed<string> {
   const text = typeof value === "number" ? String(value) : value;
@@ -251,36 +251,36 @@ const shape = {
     argument: "<text>",
     fallback: "kqueuey",
     form: CLUSTER_ID_FORM,
-    doc: "Names the cluster: the same on every node, never changed. Nodes of another cluster are refused.",
+    doc: "The cluster's name. It must be the same on every node and never change. Connections from nodes of another cluster are rejected.",
   }),
   nodeId: numberKey(
     { kind: "count", min: 1, max: 65_535 },
     "1",
-    "This node's number, unique in the cluster and never given to another machine's data.",
+    "This node's id. It must be unique in the cluster and never be reused for another machine's data.",
   ),
   clientListen: key((value) => parseAddress(value, 0), {
     argument: "<host:port>",
     fallback: "127.0.0.1:9324",
-    form: "host:port; port 0 takes a free one",
-    doc: "Where clients connect: SQS, the native API, health.",
+    form: "host:port; port 0 selects a free port",
+    doc: "The listen address for clients: the SQS API, the native API, health checks and metrics.",
   }),
   clientUrl: key(optional(parseClientUrl), {
     argument: "<url>",
     fallback: undefined,
     form: "a URL with no path, such as http://10.0.0.1:9324",
-    doc: "What clients are told of this node. By default http:// or https:// and the client address.",
+    doc: "The URL that this node advertises to clients. Defaults to http:// or https:// and the client listen address.",
   }),
   peerListen: key((value) => parseAddress(value, 0), {
     argument: "<host:port>",
     fallback: "127.0.0.1:9325",
     form: "host:port",
-    doc: "Where the other nodes connect.",
+    doc: "The listen address for connections from other nodes.",
   }),
   peers: key(optional(parsePeers), {
     argument: "<list>",
     fallback: undefined,
-    form: "a list with commas of id@host:peerPort, each with =http://host:clientPort if you like",
-    doc: "All members, this node included. Without it the node is a cluster of one.",
+    form: "a comma-separated list of id@host:peerPort, each optionally followed by =http://host:clientPort",
+    doc: "All cluster members, including this node. If omitted, the node forms a single-node cluster.",
   }),
   peerAddress: key(
     optional((value) => parseAddress(value, 1)),
@@ -288,149 +288,149 @@ const shape = {
       argument: "<host:port>",
       fallback: undefined,
       form: "host:port",
-      doc: "Where the other nodes reach this one, for a node that joins. By default the address where it listens.",
+      doc: "The address that a joining node advertises to the other nodes. Defaults to the peer listen address.",
     },
   ),
   join: key(optional(parseUrls), {
     argument: "<urls>",
     fallback: undefined,
-    form: "client addresses of the cluster, such as http://10.0.0.1:9324, with commas between",
-    doc: "Join a running cluster, with the token of kqueuey cluster invite. Cluster, id and peers then come from it. Once the directory belongs to a cluster, this means nothing any more.",
+    form: "a comma-separated list of the cluster's client URLs, such as http://10.0.0.1:9324",
+    doc: "Join a running cluster, using a token from kqueuey cluster invite. The cluster supplies the cluster id, node id and peers. Ignored once the storage directory belongs to a cluster.",
   }),
   token: key(optional(parseWord), {
     argument: "<token>",
     fallback: undefined,
-    form: "the word that kqueuey cluster invite prints",
-    doc: "The invitation to join with; good for one node.",
+    form: "the token that kqueuey cluster invite prints",
+    doc: "The join token. It is valid for one node.",
   }),
   zone: key(optional(parseZone), {
     argument: "<text>",
     fallback: undefined,
     form: ZONE_FORM,
-    doc: "Where this node stands: the rack or data centre that fails as a whole. kqueuey cluster nodes shows it, and says when the cluster would not outlive the loss of one.",
+    doc: "This node's failure domain, such as a rack or availability zone. kqueuey cluster nodes shows it, and warns if the cluster would not survive the loss of one zone.",
   }),
   storageDirectory: key(parseDirectory, {
     argument: "<path>",
     fallback: "./kqueuey-data",
     form: "the path of a directory",
-    doc: "Where this node keeps its log and checkpoints. One node uses it at a time.",
+    doc: "The directory for this node's write-ahead log and checkpoints. Only one process can use it at a time.",
   }),
   bootstrap: key(parseBoolean, {
     argument: undefined,
     fallback: "false",
     form: "true or false",
-    doc: "Begin a new cluster from an empty directory although a minority of the peers stays silent. Never beside one with data.",
+    doc: "Bootstrap a new cluster from an empty directory even if a minority of the peers is unreachable. Has no effect if a reachable peer has data.",
   }),
   logLevel: choiceKey<LogLevel>(
     ["silent", "error", "warn", "info", "debug"],
     "info",
-    "How much the log says.",
+    "The verbosity of the log output.",
   ),
   logFormat: choiceKey<LogFormat>(
     ["text", "json"],
     "text",
-    "A line for people, or one JSON object a line.",
+    "The format of the log output: human-readable text, or one JSON object per line.",
   ),
   limits: choiceKey<LimitsProfile>(
     ["aws", "relaxed"],
     "aws",
-    "The limits of SQS requests: the service's, or those that the engine bears. The same on every node.",
+    "The limits for SQS requests: those of Amazon SQS (aws), or the highest that the engine supports (relaxed). Use the same value on every node.",
   ),
   auth: choiceKey<AuthMode>(
     ["off", "keys", "all"],
     "off",
-    "Who must prove who he is. keys: SQS requests are signed by one of the access keys; the native API, on the same port, is not covered. all: it is, too, and so is all else but /healthz, /readyz, /join and the console's files; requests show a key by HTTP Basic, so use TLS.",
+    "The authentication mode. keys: SQS requests must be signed with an access key; the native API on the same port stays unauthenticated. all: every endpoint requires an access key except /healthz, /readyz, /join and the console's static files. Requests other than SQS send the key with HTTP Basic, so use TLS.",
   ),
   accessKeysFile: key(optional(parseFile), {
     argument: "<path>",
     fallback: undefined,
     form: 'the path of a YAML file with one key a line, such as "AKIDEXAMPLE: secret"',
-    doc: "The access keys of clients, with their rights if they have not all, read at the start and at SIGHUP. Keep the file readable for the node alone.",
+    doc: "The file with the clients' access keys and, optionally, their permissions. It is read at startup and on SIGHUP. Make it readable only by the node's user.",
   }),
   sealingKeyFile: key(optional(parseFile), {
     argument: "<path>",
     fallback: undefined,
-    form: "the path of a file with a line of 32 characters or more",
-    doc: "Seals the secrets of access keys that the cluster keeps, on disks and in copies. The same on every node; `openssl rand -base64 32` makes one. Without it the cluster's own key lies beside what it seals. The first line seals, further ones still open. Read at the start and at SIGHUP.",
+    form: "the path of a file with a line of at least 32 characters",
+    doc: "The key that encrypts the secrets of cluster-managed access keys on disk and in backups. Use the same file on every node; `openssl rand -base64 32` generates one. Without it, the cluster stores a generated key next to the encrypted secrets. The first line encrypts, and further lines can still decrypt. It is read at startup and on SIGHUP.",
   }),
   auditQueue: key(optional(parseQueue), {
     argument: "<queue>",
     fallback: undefined,
     form: QUEUE_FORM,
-    doc: "Every administrative act and every refusal is sent to this queue as JSON, besides its line in the log. It is made when it is not there.",
+    doc: "A queue that receives a JSON audit record for every administrative action and every denied request, in addition to the log output. It is created if it does not exist.",
   }),
   clientTlsDirectory: key(optional(parseDirectory), {
     argument: "<path>",
     fallback: undefined,
     form: "the path of a directory with tls.crt and tls.key",
-    doc: "Clients then connect by https. New files in it are taken within a minute, and at SIGHUP.",
+    doc: "Enables TLS (https) for clients. Renewed files are picked up within a minute, and on SIGHUP.",
   }),
   peerTlsDirectory: key(optional(parseDirectory), {
     argument: "<path>",
     fallback: undefined,
     form: "the path of a directory with tls.crt, tls.key and ca.crt",
-    doc: "Nodes then talk by TLS, each with a certificate of ca.crt's authority for its name, node-1 and so on. The same on every node; kqueuey certs makes such directories.",
+    doc: "Enables mutual TLS between nodes. Each node needs a certificate for its name (node-1 and so on) signed by the CA in ca.crt. Set it on every node; kqueuey certs creates these directories.",
   }),
   tlsOptional: key(parseBoolean, {
     argument: undefined,
     fallback: "false",
     form: "true or false",
-    doc: "For the time in which a running cluster moves to TLS: where there are certificates, clients and other nodes may still talk in clear text.",
+    doc: "Accept plaintext as well as TLS from clients and other nodes. Use it only while migrating a running cluster to TLS.",
   }),
   sqsRegion: key(parseRegion, {
     argument: "<text>",
     fallback: "us-east-1",
     form: REGION_FORM,
-    doc: "The region in the ARNs of queues. Signatures may be for any.",
+    doc: "The region in queue ARNs. Signatures for any region are accepted.",
   }),
   sqsAccount: key(parseAccount, {
     argument: "<digits>",
     fallback: "000000000000",
     form: ACCOUNT_FORM,
-    doc: "The account in the ARNs and URLs of queues.",
+    doc: "The account id in queue ARNs and URLs.",
   }),
   sqsUrl: key(optional(parseClientUrl), {
     argument: "<url>",
     fallback: undefined,
     form: "a URL with no path, such as https://queues.example.org",
-    doc: "Scheme and host of the queue URLs that clients are given. By default those of each request.",
+    doc: "The scheme and host of the queue URLs returned to clients. By default they are taken from each request.",
   }),
   trustedProxies: key(parseRanges, {
     argument: "<list>",
     fallback: "127.0.0.0/8,::1",
     form: RANGES_FORM,
-    doc: "Proxies whose Forwarded, X-Forwarded-Proto, -Host and -Prefix headers say by which URL a client came, and whose X-Forwarded-For says from where. From others they are ignored.",
+    doc: "The proxies whose Forwarded, X-Forwarded-Proto, X-Forwarded-Host, X-Forwarded-Prefix and X-Forwarded-For headers are trusted for the client's URL and address. These headers are ignored from any other source.",
   }),
   createQueuesOnUse: key(parseBoolean, {
     argument: undefined,
     fallback: "false",
     form: "true or false",
-    doc: "Create a queue with default attributes, a FIFO queue if its name ends in .fifo, when an SQS client first asks for its URL, sends to it or receives from it.",
+    doc: "Create a queue with default attributes when an SQS client first requests its URL, sends to it or receives from it. A name ending in .fifo creates a FIFO queue.",
   }),
   connectionsMax: numberKey(
     { kind: "count", min: 1, max: 100_000 },
     "2000",
-    "Client connections at once; one more is refused.",
+    "The maximum number of concurrent client connections. Further connections are rejected.",
   ),
   waitingPollsMax: numberKey(
     { kind: "count", min: 1, max: 1_000_000 },
     "10000",
-    "Long polls waiting at once; one more is throttled.",
+    "The maximum number of concurrently waiting long polls. Further polls are throttled.",
   ),
   proposedBytesMax: numberKey(
     { kind: "bytes", min: 8 * MIB, max: 1_024 * MIB },
     "64MiB",
-    "Bytes proposed and not yet durable; past it callers are throttled.",
+    "The maximum number of bytes proposed but not yet durable. Beyond it, callers are throttled.",
   ),
   requestBodyBytesMax: numberKey(
     { kind: "bytes", min: MIB, max: 64 * MIB },
     "8MiB",
-    "The largest request body that is read.",
+    "The maximum size of a request body.",
   ),
   requestTimeoutMs: numberKey(
     { kind: "ms", min: 100, max: 300_000 },
     "10s",
-    "How long a call waits for a leader or its answer before it is told to retry.",
+    "How long a call waits for a leader or a response before it fails with a retryable error.",
   ),
   drainNoticeMs: key(
     optional((value) => parseNumber(value, DRAIN)),
@@ -438,33 +438,33 @@ const shape = {
       argument: "<ms>",
       fallback: undefined,
       form: rangeText(DRAIN),
-      doc: "How long a stopping node still takes connections after /readyz says no, so that load balancers hear of it first. By default 3s, and nothing when clients connect on loopback.",
+      doc: "How long a stopping node keeps accepting connections after /readyz starts failing, so that load balancers can remove it first. Defaults to 3s, or 0 if the client address is loopback.",
     },
   ),
   drainTimeoutMs: numberKey(
     DRAIN,
     "8s",
-    "How long a stopping node takes at most to finish what it has in hand, the notice included. Docker kills after 10s, Kubernetes after 30s.",
+    "The time limit of a graceful shutdown, including the notice period. Docker kills the process after 10s and Kubernetes after 30s.",
   ),
   electionTimeoutMs: numberKey(
     { kind: "ms", min: 50, max: 60_000 },
     "600",
-    "Silence of the leader after which a node stands for election; drawn between this and twice as much.",
+    "How long a node waits without hearing from the leader before it starts an election. Each timeout is chosen at random between this and twice this value.",
   ),
   heartbeatMs: numberKey(
     { kind: "ms", min: 5, max: 10_000 },
     "60",
-    "How often an idle leader says that it lives.",
+    "The interval between the heartbeats of an idle leader.",
   ),
   walSegmentBytes: numberKey(
     { kind: "bytes", min: 16 * MIB, max: 1_024 * MIB },
     "64MiB",
-    "Size of a log segment, allocated ahead; a multiple of 4KiB.",
+    "The size of a preallocated write-ahead log segment. It must be a multiple of 4KiB.",
   ),
   recentBodiesBytesMax: numberKey(
     { kind: "bytes", min: 0, max: 64 * 1_024 * MIB },
     "32MiB",
-    "Memory of a leader for the bodies sent last, served without a disk read.",
+    "The size of the leader's cache of recently sent bodies, which are served without a disk read.",
   ),
 } satisfies { readonly [K in ConfigKey]: z.ZodType };
 

@@ -5,34 +5,34 @@ import type { OpenRefusal } from "@kqueuey/storage";
 import type { ServerConfig } from "./spec.ts";
 
 /** Converts the engine's reason for not opening the directory to a CONFIG_INVALID error. */
-export function refusalError(refusal: OpenRefusal, config: ServerConfig): KQueueyError {
+export function refusalError(rejection: OpenRefusal, config: ServerConfig): KQueueyError {
   const where = `storage directory ${config.storageDirectory}`;
-  switch (refusal.kind) {
+  switch (rejection.kind) {
     case "other-cluster":
       return invalid(
-        `${where} belongs to another cluster than "${config.clusterId}": choose another with --storage-directory, or correct --cluster-id`,
+        `${where} belongs to a cluster other than "${config.clusterId}": choose another with --storage-directory, or correct --cluster-id`,
       );
     case "other-node":
       return invalid(
-        `${where} belongs to node ${refusal.found}, not to node ${refusal.expected}: correct --node-id or --storage-directory`,
+        `${where} belongs to node ${rejection.found}, not to node ${rejection.expected}: correct --node-id or --storage-directory`,
       );
     case "other-members": {
-      const names = namesOf(refusal.expected);
-      const isKnown = refusal.found.every(({ address }) => address !== "");
-      const peers = refusal.found.map(({ id, address }) => `${id}@${address}`).join(",");
-      const flag = isKnown ? `--peers ${peers}` : `--peers naming ${namesOf(refusal.found)}`;
+      const names = namesOf(rejection.expected);
+      const isKnown = rejection.found.every(({ address }) => address !== "");
+      const peers = rejection.found.map(({ id, address }) => `${id}@${address}`).join(",");
+      const flag = isKnown ? `--peers ${peers}` : `--peers naming ${namesOf(rejection.found)}`;
       return invalid(
-        `${where} belongs to a cluster of ${namesOf(refusal.found)}, but this start names ${names}; nothing was changed. Start it with ${flag}, or give a new cluster an empty directory`,
+        `${where} belongs to a cluster of ${namesOf(rejection.found)}, but the configuration lists ${names}; nothing was changed. Start it with ${flag}, or use an empty directory for a new cluster`,
       );
     }
     case "newer-format":
-      return invalid(`${where}: ${describeNewer(refusal)}`);
+      return invalid(`${where}: ${describeNewer(rejection)}`);
     case "damaged-identity":
       return invalid(
-        `${where} has a damaged identity file (${refusal.message}): move the directory away; the node then comes back empty and is admitted again`,
+        `${where} has a corrupt identity file (${rejection.message}): move the directory away; the node then restarts empty and is readmitted`,
       );
     case "disk":
-      return invalid(`${where} cannot be opened: ${refusal.failure.message}`);
+      return invalid(`${where} cannot be opened: ${rejection.failure.message}`);
   }
 }
 

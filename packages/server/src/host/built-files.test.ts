@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { builtFiles } from "./built-files.ts";
 
-test("a file that could not be read once is read when it is asked for again", async () => {
+test("a failed read is not cached, so the next request reads the file again", async () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-built-"));
   onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }));
   const [page, moved] = [path.join(folder, "index.html"), path.join(folder, "moved")];

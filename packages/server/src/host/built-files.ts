@@ -19,7 +19,7 @@ export interface BuiltFiles {
   ): Promise<{ readonly bytes: Uint8Array; readonly encoding: Encoding } | undefined>;
 }
 
-const ENDINGS: Readonly<Record<Encoding, string>> = { identity: "", gzip: ".gz", br: ".br" };
+const EXTENSIONS: Readonly<Record<Encoding, string>> = { identity: "", gzip: ".gz", br: ".br" };
 
 const unzip = promisify(gunzip);
 
@@ -46,7 +46,7 @@ export function builtFiles(folders: readonly string[]): BuiltFiles {
         return bytes;
       };
       for (const encoding of encodings) {
-        const path = name + ENDINGS[encoding];
+        const path = name + EXTENSIONS[encoding];
         if (names.has(path)) return { bytes: await load(path), encoding };
       }
       if (!names.has(`${name}.gz`)) return undefined;

@@ -33,7 +33,7 @@ export class CertificateFolder {
   readonly #options: CertificateFolderOptions;
   #credentials: Credentials;
   /** The last reload error, kept so that it is reported only once. */
-  #refused = "";
+  #lastError = "";
 
   /** Throws CONFIG_INVALID if the directory has no usable certificate. */
   constructor(options: CertificateFolderOptions) {
@@ -49,15 +49,15 @@ export class CertificateFolder {
   look(): void {
     try {
       const now = readCredentials(this.#options);
-      this.#refused = "";
+      this.#lastError = "";
       if (isSame(now, this.#credentials)) return;
       this.#credentials = now;
       this.#options.changed(now);
     } catch (error) {
-      const told = error instanceof Error ? error : new Error(String(error));
-      if (this.#refused === told.message) return;
-      this.#refused = told.message;
-      this.#options.refused(told);
+      const failure = error instanceof Error ? error : new Error(String(error));
+      if (this.#lastError === failure.message) return;
+      this.#lastError = failure.message;
+      this.#options.refused(failure);
     }
   }
 }
@@ -70,7 +70,7 @@ function readCredentials({
     try {
       return readFileSync(join(directory, name));
     } catch (error) {
-      throw invalid(directory, `${name} can't be read`, error);
+      throw invalid(directory, `${name} cannot be read`, error);
     }
   };
   const cert = read("tls.crt");
@@ -79,18 +79,18 @@ function readCredentials({
   try {
     createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) });
   } catch (error) {
-    throw invalid(directory, "tls.crt and tls.key don't belong together, or are not PEM", error);
+    throw invalid(directory, "tls.crt and tls.key do not match or are not PEM", error);
   }
-  const ends = [cert, ...(ca === undefined ? [] : [ca])].map((pem) =>
+  const expiries = [cert, ...(ca === undefined ? [] : [ca])].map((pem) =>
     Date.parse(new X509Certificate(pem).validTo),
   );
-  return { cert, key, ca, endsAtMs: Math.min(...ends) };
+  return { cert, key, ca, endsAtMs: Math.min(...expiries) };
 }
 
 function invalid(directory: string, what: string, cause: unknown): KQueueyError {
   const why = cause instanceof Error ? cause.message : String(cause);
   const advice =
-    "it must have tls.crt, tls.key and, between nodes, ca.crt: see kqueuey certs --help";
+    "it must contain tls.crt, tls.key and, for peer connections, ca.crt: see kqueuey certs --help";
   return new KQueueyError("CONFIG_INVALID", `${directory}: ${what} (${why}); ${advice}`, { cause });
 }
 

@@ -34,7 +34,7 @@ class Machine {
 }
 
 describe("the monotonic clock", () => {
-  it("counts the time that the machine was suspended, at the first reading after it", () => {
+  it("the monotonic clock includes a suspension at the first reading after it", () => {
     const machine = new Machine();
     const before = machine.clock.monotonicMs();
     machine.run(100);
@@ -48,7 +48,7 @@ describe("the monotonic clock", () => {
     expect(machine.clock.takeNews()).toEqual({ suspendedMs: 0, steppedMs: 0 });
   });
 
-  it("does not care for a wall clock that is set, and tells of it", () => {
+  it("a wall-clock step is reported and does not affect the monotonic clock", () => {
     const machine = new Machine();
     const before = machine.clock.monotonicMs();
     for (const byMs of [50_000 * HOUR_MS, -90_000 * HOUR_MS]) {
@@ -60,7 +60,7 @@ describe("the monotonic clock", () => {
     expect(machine.clock.monotonicMs() - before).toBe(40);
   });
 
-  it("finds a suspension that a clock set back hides", () => {
+  it("a suspension is detected even if a backward wall-clock step masks it", () => {
     const machine = new Machine();
     const before = machine.clock.monotonicMs();
     machine.suspend(HOUR_MS);
@@ -69,7 +69,7 @@ describe("the monotonic clock", () => {
     expect(machine.clock.monotonicMs() - before).toBeCloseTo(HOUR_MS + 1_000, -2);
   });
 
-  it("counts a suspension during which nobody could say since when the machine runs", () => {
+  it("a suspension is counted once the uptime becomes readable again", () => {
     const machine = new Machine();
     const before = machine.clock.monotonicMs();
     machine.isTold = false;
@@ -82,7 +82,7 @@ describe("the monotonic clock", () => {
     expect(machine.clock.monotonicMs() - before).toBeCloseTo(HOUR_MS + 3_000, -2);
   });
 
-  it("never goes back, and takes small drifts for nothing", () => {
+  it("the monotonic clock never goes back and ignores small drift", () => {
     const machine = new Machine();
     let last = machine.clock.monotonicMs();
     for (let round = 0; round < 5_000; round++) {
@@ -96,19 +96,19 @@ describe("the monotonic clock", () => {
   });
 });
 
-test("how long a machine runs is unknown while its file can't be read, or says nothing", () => {
+test("the uptime is undefined if its file is missing, empty or zero", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-uptime-"));
   onTestFinished(() => fs.rmSync(directory, { recursive: true }));
   const file = path.join(directory, "uptime");
   expect(readUptimeMs(file)).toBeUndefined();
-  const told = ["0.0 0.0\n", "", "3600.25 7000.50\n"].map((text) => {
+  const uptimes = ["0.0 0.0\n", "", "3600.25 7000.50\n"].map((text) => {
     fs.writeFileSync(file, text);
     return readUptimeMs(file);
   });
-  expect(told).toEqual([undefined, undefined, 3_600_250]);
+  expect(uptimes).toEqual([undefined, undefined, 3_600_250]);
 });
 
-test("this host's clocks run", () => {
+test("the real clocks return plausible values", () => {
   const first = nodeClock.monotonicMs();
   const second = nodeClock.monotonicMs();
   expect(second).toBeGreaterThanOrEqual(first);

@@ -29,9 +29,9 @@ export interface ClockNews {
   readonly steppedMs: number;
 }
 
-const LOOK_EVERY_MS = 1_000;
+const COMPARE_INTERVAL_MS = 1_000;
 /** A divergence of more than this between two comparisons is a step or a suspension, not drift. */
-const APART_MS = 250;
+const DIVERGENCE_MAX_MS = 250;
 /**
  * The minimum accumulated suspension that is counted. Shorter ones cannot be told apart from the resolution of
  * `uptimeMs`.
@@ -48,9 +48,9 @@ export class HostClock implements Clock {
   #suspendedMs = 0;
   /** The offset of the wall clock from the monotonic clock at the last comparison. */
   #wallAheadMs: number;
-  #nextLookMs = 0;
+  #nextCompareMs = 0;
   #steppedMs = 0;
-  #toldSuspendedMs = 0;
+  #reportedSuspendedMs = 0;
 
   constructor(sources: ClockSources) {
     this.#sources = sources;
@@ -64,23 +64,24 @@ export class HostClock implements Clock {
 
   monotonicMs(): MonotonicMs {
     const counted = this.#sources.monotonicMs();
-    const apart = this.#sources.wallMs() - counted - this.#suspendedMs - this.#wallAheadMs;
-    if (Math.abs(apart) > APART_MS || counted >= this.#nextLookMs) this.#look(counted);
+    const divergence = this.#sources.wallMs() - counted - this.#suspendedMs - this.#wallAheadMs;
+    if (Math.abs(divergence) > DIVERGENCE_MAX_MS || counted >= this.#nextCompareMs)
+      this.#compareClocks(counted);
     return monotonic(counted + this.#suspendedMs);
   }
 
   /** Returns the anomalies since the previous call. */
   takeNews(): ClockNews {
-    const news = {
-      suspendedMs: this.#suspendedMs - this.#toldSuspendedMs,
+    const anomalies = {
+      suspendedMs: this.#suspendedMs - this.#reportedSuspendedMs,
       steppedMs: this.#steppedMs,
     };
-    this.#toldSuspendedMs = this.#suspendedMs;
+    this.#reportedSuspendedMs = this.#suspendedMs;
     this.#steppedMs = 0;
-    return news;
+    return anomalies;
   }
 
-  #look(countedMs: number): void {
+  #compareClocks(countedMs: number): void {
     const { monotonicMs, wallMs } = this.#sources;
     const uptimeMs = this.#sources.uptimeMs?.();
     if (uptimeMs !== undefined) {
@@ -91,10 +92,10 @@ export class HostClock implements Clock {
       const gainedMs = Math.round(uptimeMs - countedMs - this.#uptimeAheadMs);
       if (gainedMs - this.#suspendedMs > SUSPENDED_MIN_MS) this.#suspendedMs = gainedMs;
     }
-    this.#nextLookMs = countedMs + LOOK_EVERY_MS;
+    this.#nextCompareMs = countedMs + COMPARE_INTERVAL_MS;
     const wallAheadMs = wallMs() - countedMs - this.#suspendedMs;
-    const apart = wallAheadMs - this.#wallAheadMs;
-    if (Math.abs(apart) > APART_MS) this.#steppedMs += Math.round(apart);
+    const divergence = wallAheadMs - this.#wallAheadMs;
+    if (Math.abs(divergence) > DIVERGENCE_MAX_MS) this.#steppedMs += Math.round(divergence);
     this.#wallAheadMs = wallAheadMs;
   }
 }

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { connectionsFor, descriptorsMax, SpareDescriptors } from "./descriptors.ts";
 
 describe("client connections", () => {
-  it("leave descriptors for the disk and the other nodes", () => {
+  it("the connection limit leaves descriptors for the disk and for peers", () => {
     expect(connectionsFor(2_000, 20_000)).toBe(2_000);
     expect(connectionsFor(2_000, 1_024)).toBe(896);
     expect(connectionsFor(2_000, 200)).toBe(100);
@@ -11,21 +11,26 @@ describe("client connections", () => {
     expect(connectionsFor(2_000, undefined)).toBe(2_000);
   });
 
-  it.runIf(process.platform === "linux")("are held against what this process may have", () => {
-    expect(descriptorsMax()).toBeGreaterThan(10);
-  });
+  it.runIf(process.platform === "linux")(
+    "the process's descriptor limit can be read on Linux",
+    () => {
+      expect(descriptorsMax()).toBeGreaterThan(10);
+    },
+  );
 });
 
 describe("spare descriptors", () => {
-  it("let a file be opened when there were none, and are told", async () => {
+  it("an open that fails with EMFILE is reported and retried until it succeeds", async () => {
     const short: string[] = [];
     const spare = new SpareDescriptors((code) => short.push(code), 2);
-    let refusals = 4;
+    let failuresLeft = 4;
     const opened = await new Promise((resolve) => {
-      const attempt = (answer: (error: NodeJS.ErrnoException | null, fd: number) => void): void => {
-        refusals -= 1;
-        if (refusals < 0) answer(null, 7);
-        else answer(Object.assign(new Error("none"), { code: "EMFILE" }), 0);
+      const attempt = (
+        callback: (error: NodeJS.ErrnoException | null, fd: number) => void,
+      ): void => {
+        failuresLeft -= 1;
+        if (failuresLeft < 0) callback(null, 7);
+        else callback(Object.assign(new Error("none"), { code: "EMFILE" }), 0);
       };
       spare.open(attempt, (error, fd) => resolve({ error, fd }));
     });
@@ -34,16 +39,16 @@ describe("spare descriptors", () => {
     spare.close();
   });
 
-  it("hand every other error on at once", () => {
+  it("any other error is passed on immediately", () => {
     const spare = new SpareDescriptors(() => expect.fail("told"), 0);
     const error = Object.assign(new Error("no"), { code: "ENOSPC" });
-    let heard: unknown;
+    let received: unknown;
     spare.open<number>(
-      (answer) => answer(error, 0),
-      (told) => {
-        heard = told;
+      (callback) => callback(error, 0),
+      (failure) => {
+        received = failure;
       },
     );
-    expect(heard).toBe(error);
+    expect(received).toBe(error);
   });
 });

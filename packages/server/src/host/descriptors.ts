@@ -5,9 +5,9 @@
 import fs from "node:fs";
 
 /** Descriptors reserved for files, peer connections and Node itself. */
-const KEPT_BACK = 128;
+const RESERVED = 128;
 /** The maximum share of a small descriptor limit that is reserved. */
-const KEPT_BACK_PART = 0.5;
+const RESERVED_SHARE_MAX = 0.5;
 
 /** Returns the process's file descriptor limit, or undefined if the platform does not expose it. */
 export function descriptorsMax(): number | undefined {
@@ -24,15 +24,15 @@ export function descriptorsMax(): number | undefined {
 /** Returns the client connection limit that leaves enough descriptors for everything else. */
 export function connectionsFor(wanted: number, descriptors: number | undefined): number {
   if (descriptors === undefined) return wanted;
-  const keptBack = Math.min(KEPT_BACK, Math.floor(descriptors * KEPT_BACK_PART));
-  return Math.max(1, Math.min(wanted, descriptors - keptBack));
+  const reserved = Math.min(RESERVED, Math.floor(descriptors * RESERVED_SHARE_MAX));
+  return Math.max(1, Math.min(wanted, descriptors - reserved));
 }
 
 /** The number of spare descriptors. A checkpoint or a new WAL segment opens at most two files at a time. */
 const SPARE = 8;
 const RETRY_MS = 50;
 
-type Answer<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
+type Callback<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
 /**
  * Holds descriptors open on /dev/null and releases one whenever opening a file fails with EMFILE or ENFILE. If none are
@@ -51,7 +51,7 @@ export class SpareDescriptors {
   }
 
   /** Runs `attempt`, and retries it while it fails for lack of descriptors. `done` receives the final result. */
-  open<T>(attempt: (answer: Answer<T>) => void, done: Answer<T>): void {
+  open<T>(attempt: (callback: Callback<T>) => void, done: Callback<T>): void {
     attempt((error, value) => {
       if (error?.code !== "EMFILE" && error?.code !== "ENFILE") {
         this.#refill();
