@@ -1,11 +1,13 @@
 /**
- * What replicas of a group have in common, so that one can give another what its disk lost: the data of a log entry,
- * and the body records in it. Metadata and data fail apart: a replica whose log says what an entry was still knows its
- * vote, its terms and how far its log is, and lacks nothing but bytes that others have.
+ * The interface through which a replica fetches corrupt data from its peers and serves their requests. It covers the
+ * data of log entries and the body records inside them.
+ *
+ * An entry's metadata and its data are checksummed separately. A replica whose metadata is intact still knows its vote,
+ * its terms and the extent of its log, and is only missing bytes that its peers have.
  */
 import type { LogIndex } from "@kqueuey/base";
 
-/** All data of an entry. Its checksum tells it from another entry that once had the same index. */
+/** The complete data of an entry. The checksum distinguishes it from an overwritten entry with the same index. */
 export interface WantedEntry {
   readonly kind: "entry";
   readonly entry: LogIndex;
@@ -14,46 +16,50 @@ export interface WantedEntry {
   readonly crc: number;
 }
 
-/** One body record of an entry that was applied, so that it is the same everywhere. */
+/** One body record of an applied entry. Applied entries are identical on every replica. */
 export interface WantedBody {
   readonly kind: "body";
   readonly entry: LogIndex;
-  /** Where the record begins in the entry's data. */
+  /** Offset of the record in the entry's data. */
   readonly offset: number;
 }
 
+/** The data that a repair request asks for. */
 export type Wanted = WantedEntry | WantedBody;
 
 /**
- * What a replica says when it is asked: the bytes; or undefined, it never had them or is past them and has a snapshot;
- * or `lost`, its disk has lost them, too, and its checkpoint does not go as far.
+ * A replica's response to a repair request:
+ * - the requested bytes;
+ * - undefined if it never had them, or if its checkpoint covers them and it can send a snapshot instead;
+ * - `lost` if its own copy is corrupt too and its checkpoint does not cover the entry.
  */
 export type Lent = Uint8Array | "lost" | undefined;
 
-/** Gives what is wanted if it is here and whole. Called back once, maybe before it returns. */
+/** Serves a repair request from verified local data. Calls `done` once, possibly synchronously. */
 export type Lender = (wanted: Wanted, done: (lent: Lent) => void) => void;
 
-/** What a replica asks the others for. */
+/** A request to the other replicas for an intact copy of corrupt data. */
 export interface Ask {
   readonly wanted: Wanted;
-  /** Where on this disk it is damaged: for the log. */
+  /** Location of the corruption on the local disk, for the log output. */
   readonly where: string;
   /**
-   * Nothing goes on here without it. Who gives it up has to be taken in again, so it waits until a majority without
-   * this replica says that it can do without: before that, giving up could take the last copy of everything else away.
+   * True if this replica cannot make progress without the data. A replica that abandons such a request loses its state
+   * and must be readmitted, so the request waits until a quorum of the other replicas confirms that it can continue
+   * without this one. Abandoning it sooner could discard the last copy of all the other data.
    */
   readonly isVital: boolean;
-  /** Judges what they give. */
+  /** Validates the bytes that a peer returned. */
   isRight(bytes: Uint8Array): boolean;
 }
 
-/** The other replicas of one group. */
+/** The other replicas of a group, as a source of repairs. */
 export interface Copies {
   /**
-   * Asks them. Ends with undefined when all said that they do not have it and, unless it is vital, after a bounded time
-   * when some cannot be reached. Never calls back before it returns.
+   * Sends the request to the peers. Completes with undefined once all of them have replied that they lack the data or,
+   * unless the request is required, after a timeout if some are unreachable. Never completes synchronously.
    */
   ask(ask: Ask, done: (bytes: Uint8Array | undefined) => void): void;
-  /** Who answers the others from now on. */
+  /** Sets the function that serves the peers' repair requests from now on. */
   lendFrom(lender: Lender): void;
 }

@@ -1,37 +1,38 @@
 /**
- * The disk as a port: requests out, completions in. Every implementation (Node's, the simulator's)
- * passes the contract suite in `testing/`.
+ * The `Disk` port: asynchronous file operations with completion callbacks. Every implementation (Node's, the
+ * simulator's) passes the contract suite in `testing/`.
  *
- * Rules that the state machines above rely on:
- * - A completion is never called from inside the request that it answers, and exactly once.
- * - Requests on one file complete in any order unless the caller waits; callers that need an order wait.
- * - Bytes of a `write` are on stable storage when it completes only if the file was opened with
- *   `dsync`, or a later `sync` of the same file completes. A created, renamed or removed name is
- *   stable only after `syncDirectory` of its folder.
- * - The caller keeps the bytes it writes unchanged until the completion.
- * - Paths are relative to the node's data directory, `/`-separated, without `.` and `..`.
- * - An open file stays usable when its name is changed or removed.
- * - A closed handle, a negative position and an impossible path are programmer errors: they throw.
+ * The storage engine relies on these rules:
+ * - A callback is called exactly once, and never synchronously from its request.
+ * - Concurrent requests on one file may complete in any order. A caller that needs an order waits for each.
+ * - A completed `write` is durable only if the file was opened with `dsync` or a later `sync` of the file has
+ *   completed. A create, rename or remove is durable only after `syncDirectory` of the parent directory.
+ * - The caller must not modify the bytes of a write until it completes.
+ * - Paths are relative to the node's data directory, separated by `/`, and contain no `.` or `..`.
+ * - An open file stays usable after it is renamed or removed.
+ * - A closed handle, a negative position and an invalid path are programming errors and throw.
  */
 import { assert, type Brand } from "@kqueuey/base";
 
-/** An open file. Never reused within one run. */
+/** Handle of an open file. Handles are never reused within one process. */
 export type FileHandle = Brand<number, "FileHandle">;
 
-/** Why a request failed. `io` covers everything that is neither of the others: stop, do not retry. */
+/** Why a request failed. `io` covers every error without a code of its own; the caller must stop and not retry. */
 export interface DiskError {
   readonly code: "not-found" | "exists" | "no-space" | "io";
-  /** The host's own words, for the log. */
+  /** The operating system's error message, for the log output. */
   readonly message: string;
 }
 
+/** The value of a successful disk request, or its error. */
 export type DiskResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: DiskError };
 
+/** Completion callback of a disk request. */
 export type DiskDone<T> = (result: DiskResult<T>) => void;
 
-/** One name in a folder. */
+/** One item of a directory listing. */
 export interface DirectoryEntry {
   readonly name: string;
   readonly kind: "file" | "directory";
@@ -39,58 +40,60 @@ export interface DirectoryEntry {
   readonly bytes: number;
 }
 
+/** Options of `Disk.open`. */
 export interface OpenOptions {
-  /** `read`: must exist. `write`: must exist, read and write. `create`: must not exist, read and write. */
+  /** `read` and `write` need an existing file; `create` needs a missing one. `write` and `create` can also read. */
   readonly mode: "read" | "write" | "create";
-  /** Every write is stable when it completes (O_DSYNC). */
+  /** Makes every write durable before it completes (O_DSYNC). */
   readonly dsync?: boolean;
-  /** Requests on it go before everything else's: the log's active segment. */
+  /** Gives requests on this file priority over all others. Used for the active WAL segment. */
   readonly urgent?: boolean;
 }
 
-/** Bytes of a file: `from`, which is at most its length, up to and without `to`. */
+/** The bytes from `from` up to but excluding `to`. `from` must not exceed the file's length. */
 export interface ByteRange {
   readonly from: number;
   readonly to: number;
 }
 
+/** File operations within a node's data directory. */
 export interface Disk {
   open(path: string, options: OpenOptions, done: DiskDone<FileHandle>): void;
   close(file: FileHandle, done: DiskDone<undefined>): void;
-  /** Fills `from … to` with zeroes, really written, and syncs: later writes inside change no metadata. */
+  /** Writes zeroes to `from … to` and fsyncs, so that later writes in that range change no file metadata. */
   allocate(file: FileHandle, range: ByteRange, done: DiskDone<undefined>): void;
-  /** Writes all chunks one after another from `position` (one positional `writev`). */
+  /** Writes the chunks contiguously at `position`, with one positional `writev`. */
   write(
     file: FileHandle,
     position: number,
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void;
-  /** Makes everything written to the file stable (fdatasync). */
+  /** Makes everything written to the file durable (fdatasync). */
   sync(file: FileHandle, done: DiskDone<undefined>): void;
-  /** Up to `length` bytes from `position`; fewer at the end of the file. The bytes are the caller's. */
+  /** Reads up to `length` bytes at `position`, fewer at the end of the file. The caller owns the bytes. */
   read(file: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void;
   /** The file's length in bytes. */
   size(file: FileHandle, done: DiskDone<number>): void;
   /** Shortens the file to `bytes`. */
   truncate(file: FileHandle, bytes: number, done: DiskDone<undefined>): void;
-  /** Replaces `to` if it exists. Both in this data directory. */
+  /** Renames within the data directory, replacing `to` if it exists. */
   rename(from: string, to: string, done: DiskDone<undefined>): void;
-  /** Removes a file, or a folder with everything in it. Missing is not an error. */
+  /** Removes a file, or a directory recursively. A missing path is not an error. */
   remove(path: string, done: DiskDone<undefined>): void;
-  /** Makes the folder and its parents. Existing is not an error. */
+  /** Creates the directory and its parents. An existing directory is not an error. */
   makeDirectory(path: string, done: DiskDone<undefined>): void;
-  /** Names in a folder, sorted; a missing folder is empty. */
+  /** Lists a directory, sorted by name. A missing directory is listed as empty. */
   list(path: string, done: DiskDone<readonly DirectoryEntry[]>): void;
-  /** Bytes that could still be written, as far as the host knows. A hint, not a promise. */
+  /** Free space as the operating system reports it. This is only an estimate. */
   freeBytes(done: DiskDone<number>): void;
-  /** Makes names made, renamed or removed in the folder stable. "" is the data directory itself. */
+  /** Makes creates, renames and removes in the directory durable. "" is the data directory itself. */
   syncDirectory(path: string, done: DiskDone<undefined>): void;
 }
 
 /**
- * Stops at a path that could leave the data directory: empty parts, `.`, `..`, a leading `/`, a
- * backslash or a NUL. Implementations call it first; "" (the data directory) is for folders only.
+ * Throws if the path could escape the data directory: it has an empty part, `.`, `..`, a leading `/`, a backslash or a
+ * NUL. Implementations call this first. "" (the data directory) is valid only as a directory.
  */
 export function assertDiskPath(path: string, kind: "file" | "directory"): void {
   if (path === "") {

@@ -1,4 +1,4 @@
-/** What one group's store is made with: the host's ports, the node's log, bounds, and whom to tell. */
+/** The dependencies and limits that a group's store is constructed with. */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { Copies } from "./copies.ts";
 import type { Disk } from "./disk.ts";
@@ -6,35 +6,36 @@ import type { SpaceReserve } from "./files.ts";
 import type { BodyFraming, Digest, StoreFailure } from "./store-types.ts";
 import type { Wal } from "./wal/types.ts";
 
-/** Bounds of one group's store; all have defaults. */
+/** Limits of a group's store. `DEFAULT_LIMITS` has a default for each. */
 export interface GroupStoreLimits {
   /**
-   * Memory for the recent entries of a leader, each counted as its data and 256 bytes; a follower keeps a small part.
-   * Default 64 MiB.
+   * Size of a leader's entry cache. Each entry counts as its data plus 256 bytes. A follower uses a small fraction of
+   * this. Default 64 MiB.
    */
   readonly cacheBytesMax: number;
   /**
-   * Log kept for followers below the checkpoint, in bytes of data. Default 256 MiB. While one takes a snapshot, up to
-   * half as much as that has is kept after it, unless the disk is full.
+   * Bytes of entry data below the checkpoint that are retained for followers. Default 256 MiB. While a follower
+   * receives a snapshot, up to half the snapshot's size is retained after it, unless the disk is full.
    */
   readonly retainedBytesMax: number;
-  /** Checkpoint, compaction and snapshot preparation of all groups together. Default 64 MiB. */
+  /** Rate limit for checkpoints, compaction and snapshot preparation, shared by all groups. Default 64 MiB. */
   readonly backgroundBytesPerSecond: number;
-  /** A snapshot that nobody read from for this long is let go. Default 60,000. */
+  /** A prepared snapshot is released after it has not been read for this long. Default 60,000. */
   readonly snapshotIdleMs: number;
-  /** A body segment takes no further entry past this. Default 64 MiB. */
+  /** A body segment is closed once it reaches this size. Default 64 MiB. */
   readonly bodySegmentBytes: number;
-  /** Given up when the disk is full, so that what frees space can go on. Default 16 MiB. */
+  /** Size of the reserve file, which is deleted on a full disk so that space can be reclaimed. Default 16 MiB. */
   readonly reserveBytes: number;
   /**
-   * Bodies are copied out of a mostly dead segment of the log once it lost little in this long: before that it may be
-   * about to go by itself. 0: at once. Default 2,000.
+   * How long a sparse WAL segment is observed before it is compacted. If its live data still shrinks quickly, it may
+   * soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
    */
   readonly sparseLastsMs: number;
 }
 
 const MIB = 1024 * 1024;
 
+/** The limits that apply unless the configuration overrides them. */
 export const DEFAULT_LIMITS: GroupStoreLimits = {
   cacheBytesMax: 64 * MIB,
   retainedBytesMax: 256 * MIB,
@@ -45,6 +46,7 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
   sparseLastsMs: 2_000,
 };
 
+/** Dependencies of a group's store. */
 export interface GroupPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
@@ -54,14 +56,14 @@ export interface GroupPorts {
   readonly framing: BodyFraming;
   readonly limits: GroupStoreLimits;
   readonly reserve: SpaceReserve;
-  /** Background work that all groups share. */
+  /** The rate limiter for background work, shared by all groups. */
   readonly pacer: Pacer;
-  /** The group's other replicas; undefined where there is nobody to ask. */
+  /** The group's other replicas, or undefined if there are none to repair from. */
   readonly copies: Copies | undefined;
   readonly failed: (failure: StoreFailure) => void;
 }
 
-/** Shares out a number of bytes a second. What is spent may exceed it; then it waits longer. */
+/** A token bucket that limits background I/O in bytes per second. An overdraft lengthens the next wait. */
 export class Pacer {
   readonly #bytesPerSecond: number;
   #available: number;
@@ -72,7 +74,7 @@ export class Pacer {
     this.#available = this.#burst;
   }
 
-  /** A tenth of a second's bytes may be spent at once. */
+  /** The bucket holds a tenth of a second's worth of bytes. */
   get #burst(): number {
     return this.#bytesPerSecond / 10;
   }

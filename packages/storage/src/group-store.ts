@@ -1,10 +1,12 @@
 /**
- * One Raft group's durable side on one node: its part of the log, the bodies in it, its checkpoint and
- * its snapshots. The replica talks to this and to nothing below it.
+ * The storage interface of one Raft group on one node: its Raft log, the message bodies in it, its checkpoint and its
+ * snapshots. The replica uses this interface and nothing below it.
  *
- * Duties of the replica, in order: `loadCheckpoint` into an empty machine if there is one; report every
- * live body with `setLive`; `finishRestore`; from then on report births before deaths with
- * `bodiesBorn` and `bodiesDied`, call `checkpoint` now and then, and `pump` in turns that have time left.
+ * The replica must make these calls in order:
+ * 1. `loadCheckpoint` into an empty state machine, if a checkpoint exists.
+ * 2. `setLive` for every live body, then `finishRestore`.
+ * 3. From then on, `bodiesBorn` and later `bodiesDied` for each body, `checkpoint` periodically, and `pump` in
+ *    event-loop iterations that have time to spare.
  */
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
@@ -21,16 +23,16 @@ import type {
   StoreDone,
 } from "./store-types.ts";
 
-/** Numbers about one group's store, for metrics and for deciding when to checkpoint. */
+/** Statistics of a group's store, used for metrics and to decide when to checkpoint. */
 export interface GroupStoreStats {
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly durableIndex: LogIndex;
   /** 0 before the first checkpoint. */
   readonly checkpointIndex: LogIndex;
-  /** Data of entries above the checkpoint: what a restart would replay. */
+  /** Bytes of entry data above the checkpoint, which a restart would have to replay. */
   readonly uncheckpointedBytes: number;
-  /** Entries with a place in the map, and the map's memory. */
+  /** Number of entries in the entry map, and the memory that the map uses. */
   readonly mapEntries: number;
   readonly mapBytes: number;
   readonly cacheBytes: number;
@@ -38,25 +40,26 @@ export interface GroupStoreStats {
   readonly bodySegments: number;
   readonly bodySegmentBytes: number;
   readonly checkpointRunning: boolean;
-  /** Set while background work waits for the disk to have space again. */
+  /** True while background work is waiting for free disk space. */
   readonly noSpace: boolean;
 }
 
+/** Durable storage for one Raft group. */
 export interface GroupStore {
   readonly group: GroupId;
-  /** What the disk held at start. */
+  /** The state that was recovered at startup. */
   readonly recovered: GroupRecovered;
 
   /**
-   * Makes hard state and entries durable. The store keeps the entries' data (shared, not copied), so it
-   * must not change afterwards. Appends complete in order.
+   * Makes the hard state and entries durable. The store keeps a reference to the entries' data, so the caller must not
+   * modify it afterwards. Appends complete in order.
    */
   append(request: AppendRequest, done: StoreDone<Appended>): void;
 
   /**
-   * Entries `from … upTo` as far as `bytesMax` goes, at least one: for followers that are behind, and
-   * for applying after a restart. "compacted" if `from` is below the log's beginning. From memory it
-   * completes before it returns.
+   * Reads entries `from … upTo`, limited by `bytesMax` but at least one. Used for lagging followers and for replay
+   * after a restart. Returns "compacted" if `from` is before the start of the log. Completes synchronously if the
+   * entries are cached.
    */
   readEntries(
     range: { readonly from: LogIndex; readonly upTo: LogIndex; readonly bytesMax: number },
@@ -64,26 +67,26 @@ export interface GroupStore {
   ): void;
 
   /**
-   * The body records of `refs`, in their order; what comes from a disk is checked. They share memory with the log:
-   * copy or send, do not keep. When all are in memory it completes **before it returns**. What is damaged is got back
-   * from other replicas first; `LOST_BODY` stands for what none of them has.
+   * Reads the body records of `refs`, in order. Data that comes from disk is verified. The records share memory with
+   * the log, so the caller must copy or send them and not retain them. If all are cached, the call completes
+   * **synchronously**. Corrupt bodies are first repaired from peers; `LOST_BODY` replaces those that no peer has.
    */
   readBodies(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void;
-  /** Living bodies that are damaged here and that no replica had when they were last asked for. */
+  /** Lists the live bodies that are corrupt locally and that no peer had at the last repair attempt. */
   lostBodies(): readonly BodyRef[];
 
   /**
-   * Whether bodies will be read here soon: a leader keeps more of the newest entries in memory. The entries of the term
-   * that it leads need no check when they are read from there.
+   * Sets whether this replica leads. A leader serves bodies, so it caches more recent entries. Cached entries of its
+   * own term are returned without checksum verification.
    */
   setLeading(isLeading: boolean, term?: Term): void;
 
   /**
-   * After loading a checkpoint, before anything else is applied: `count` bodies of `entry` are alive
-   * (0 … 65,535 in all). May be called more than once for an entry: the counts add up.
+   * Reports that `count` bodies of `entry` are live (0 … 65,535 in total). Call it after loading a checkpoint and
+   * before applying any entry. Repeated calls for one entry add up.
    */
   setLive(entry: LogIndex, count: number): void;
-  /** Every live body was reported: nothing is reclaimed before this. `live` answers the compactor. */
+  /** Signals that every live body has been reported. Nothing is reclaimed before this call. Compaction uses `live`. */
   finishRestore(live: LiveBodies): void;
   /** Applying `entry` made `count` bodies in it live. */
   bodiesBorn(entry: LogIndex, count: number): void;
@@ -91,42 +94,43 @@ export interface GroupStore {
   bodiesDied(entry: LogIndex, count: number): void;
 
   /**
-   * Begins to copy the machine's state, which has just applied `meta.index`; false while one is
-   * running. Goes on in `pump`; counts once the log is durable at `meta.index`.
+   * Starts a checkpoint of the state machine, which has just applied `meta.index`. Returns false if one is already
+   * running. `pump` does the work, and the checkpoint is published only once the log is durable up to `meta.index`.
    */
   checkpoint(
     source: CheckpointSource,
     meta: Pick<CheckpointMeta, "index" | "term" | "membership">,
     done: StoreDone<CheckpointMeta>,
   ): boolean;
-  /** Whether a checkpoint of the state after `applied` would free log that nothing else will free soon. */
+  /** Whether a checkpoint at `applied` would free WAL space that would otherwise stay in use for long. */
   isWorthACheckpoint(applied: LogIndex): boolean;
-  /** Copies at most about `bytesMax` bytes of a running checkpoint; true if it wants to be called again. */
+  /** Writes up to about `bytesMax` bytes of the running checkpoint. Returns true if more work is ready. */
   pump(bytesMax: number): boolean;
   /** The newest durable checkpoint, if any. */
   latestCheckpoint(): CheckpointMeta | undefined;
   /**
-   * Gives every unit of the newest checkpoint to `visit`, checked, in no particular order. If it fails
-   * the caller throws away what it loaded.
+   * Passes every unit of the latest checkpoint to `visit`, verified and in no particular order. On failure the caller
+   * must discard what it has loaded.
    */
   loadCheckpoint(visit: (unit: CheckpointUnit) => void, done: StoreDone<CheckpointMeta>): void;
 
   /**
-   * Followers need the log from `index` on; held back only as far as the configured bytes allow. `lacked`: where it is
-   * needed from by those who have no room for it, and only while it is less than a snapshot.
+   * Asks the store to retain the log from `index` on for followers, up to the configured byte limit.
+   * `fullFollowerIndex` is where followers with a full disk need it from; that part is retained only while it is
+   * smaller than a snapshot.
    */
   setNeededFrom(index: LogIndex, lacked?: LogIndex): void;
-  /** As `Wal.roomBytes`. */
+  /** See `Wal.headroomBytes`. */
   logRoomBytes(): number;
-  /** The log's first readable index: call `raft.compact` with the one before when it moves. */
+  /** The first readable index of the log. When it advances, call `raft.compact` with the index before it. */
   firstIndex(): LogIndex;
 
   /**
-   * Prepares the newest checkpoint and the live bodies below it for a follower, or for who keeps a copy. One that is
-   * offered already is shared, unless it ends before `from`.
+   * Prepares a snapshot of the latest checkpoint and its live bodies, for a follower or a backup. A snapshot that is
+   * already prepared is shared, unless it ends before `from`.
    */
   createSnapshot(done: StoreDone<SnapshotSender>, from?: LogIndex): void;
-  /** Begins, or goes on with, receiving the snapshot that `manifest` describes. */
+  /** Starts or resumes receiving the snapshot that `manifest` describes. */
   beginInstall(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void;
 
   stats(): GroupStoreStats;

@@ -1,6 +1,7 @@
 /**
- * What a node keeps on disk: one log for all its groups, and per group the bodies in it, checkpoints
- * and snapshots, over the `Disk` port. Synchronous: requests go down, completions come back.
+ * Public API of the storage engine: one write-ahead log (WAL) per node, shared by all Raft groups, and for each group
+ * the message bodies, checkpoints and snapshots. All I/O goes through the `Disk` port and completes by callback; the
+ * package uses no promises.
  */
 export type { Ask, Copies, Lender, Lent, Wanted, WantedBody, WantedEntry } from "./copies.ts";
 export type {

@@ -1,6 +1,6 @@
 /**
- * The words that the parts of a group's store share, and what a replica says to it. Every request has
- * one completion, called once. Indexes are log indexes; lengths and positions are bytes.
+ * Types shared by the components of a group's store and by the replica that calls it. Every request has one completion
+ * callback, which is called exactly once. Indexes are Raft log indexes; lengths and positions are in bytes.
  */
 import {
   type Crc32,
@@ -15,89 +15,91 @@ import type { Entry, HardState } from "@kqueuey/raft";
 import type { Disk, DiskError } from "./disk.ts";
 import type { LogPoint, TermRun } from "./wal/types.ts";
 
-/** A digest of at least 16 bytes that nobody meets by accident; the first 16 are used. */
+/** A collision-resistant hash function that returns at least 16 bytes. Only the first 16 are used. */
 export type Digest = (bytes: Uint8Array) => Uint8Array;
 
-/** What the store needs of its host. */
+/** The I/O and hashing functions that the host supplies to the storage engine. */
 export interface StoragePorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
-  /** Names pieces of snapshots, so that a transfer goes on from whichever leader. */
+  /** Identifies snapshot chunks by content, so that a transfer can resume from a different leader. */
   readonly digest: Digest;
-  /** Steps the boot counter and salts the log's segments. */
+  /** Used to advance the boot counter and to salt WAL segments. */
   readonly random: Random;
 }
 
 /**
- * How a body record is framed inside an entry. The queue owns the layout; the store asks for its
- * length and whether it is whole.
+ * Describes how body records are framed inside an entry. The queue package owns the layout; the store only needs to
+ * find the records and verify them.
  */
 export interface BodyFraming {
-  /** Bytes at the record's start that are enough to know its length, 1 … 64. */
+  /** Length of the record prefix, which is enough to determine the record's length: 1 … 64 bytes. */
   readonly prefixBytes: number;
-  /** Length in bytes of the whole record whose prefix is at `at` of `bytes`; 0 if no record begins like this. */
+  /** Returns the length of the record whose prefix starts at `at`, or 0 if the prefix is invalid. */
   recordLength(bytes: Uint8Array, at: number): number;
-  /** Whether the whole record is what its writer wrote: checks the record's own checksum. */
+  /** Checks a complete record against its own checksum. */
   verify(record: Uint8Array, crc32: Crc32): boolean;
-  /** What the prefix at `at` of `bytes` states as the CRC-32 of all that follows it in its record. */
+  /** Returns the CRC-32 stored in the prefix at `at`, which covers the rest of that record. */
   statedCrc(bytes: Uint8Array, at: number): number;
-  /** Where the records in an entry's data begin, ascending; undefined if it is not the data of an entry. */
+  /** Returns the offsets of the records in an entry's data, ascending, or undefined if the data is malformed. */
   records(entry: Uint8Array): readonly number[] | undefined;
 }
 
 /** Why a request failed, and what that means for the node. */
 export interface StoreFailure {
   /**
-   * - `no-space`: nothing was lost; it is tried again, or may be asked again.
-   * - `damaged`: bytes on disk are not those written. The node must go to probation. Whoever asked has nothing
-   *   to do: the store leaves word for the next start, and only then says `onFailure`.
-   * - `io`: the disk refused. The process must stop; nothing is retried in place.
-   * - `closed`: the store was closed, or the request was given up by its owner.
-   * - `newer-format`: a later program wrote it, as `newer` says. The process must stop; nothing is changed.
+   * - `no-space`: the disk is full. Nothing was lost; either the store retries or the caller may.
+   * - `damaged`: data on disk is corrupt, and the node must enter probation. The caller need not act: the store
+   *   persists a corruption marker for the next start and then calls `onFailure`.
+   * - `io`: an I/O error. The process must stop; the operation is never retried in place.
+   * - `closed`: the store was closed, or the request was cancelled.
+   * - `newer-format`: a newer version wrote the data (see `newer`). The process must stop; nothing is modified.
    */
   readonly code: "no-space" | "damaged" | "io" | "closed" | "newer-format";
-  /** What and where, for the log. */
+  /** What failed and where, for the log output. */
   readonly message: string;
   readonly newer?: NewerFormat;
 }
 
+/** The value of a successful store request, or its failure. */
 export type StoreResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly failure: StoreFailure };
 
+/** Completion callback of a store request. */
 export type StoreDone<T> = (result: StoreResult<T>) => void;
 
-/** A message's body: the entry that carried it and where in the entry's data its record begins. */
+/** Identifies a message body by its log entry and the offset of its record in that entry's data. */
 export interface BodyRef {
   readonly entry: LogIndex;
   readonly offset: number;
 }
 
-/** Stands for a record that no replica has any more, as far as they could be asked: no record is as short. */
+/** Placeholder for a body that no reachable replica has an intact copy of. A real record is never empty. */
 export const LOST_BODY: Uint8Array = new Uint8Array(0);
 
-/** What to make durable, in this order: hard state, then entries. */
+/** Data to make durable: first the hard state, then the entries. */
 export interface AppendRequest {
   readonly hardState: HardState | undefined;
-  /** Consecutive. A first index at or below the last one voids the old suffix. */
+  /** Consecutive entries. If the first index is already in the log, the log is truncated from that index. */
   readonly entries: readonly Entry[];
 }
 
-/** What a finished append made durable. */
+/** The point up to which a completed append made the log durable. */
 export interface Appended {
   /** Last entry of the log when the append was accepted; 0 for an empty log. */
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** What a group's disk held when the node started. */
+/** The state of a Raft group that was recovered from disk at startup. */
 export interface GroupRecovered {
   readonly group: GroupId;
-  /** The newest durable one; undefined if the group never wrote any. */
+  /** The latest durable hard state, or undefined if the group never wrote one. */
   readonly hardState: HardState | undefined;
-  /** The state to load before the log is applied from `index + 1`; undefined: begin from nothing. */
+  /** The checkpoint to load before replaying the log from `index + 1`. If undefined, the state starts empty. */
   readonly checkpoint: CheckpointMeta | undefined;
-  /** The log begins after `base`; entries at or below the checkpoint may be in it, for followers. */
+  /** The log starts after `base`. It may still hold entries at or below the checkpoint, for followers. */
   readonly base: LogPoint;
   /** Equal to `base` when the log is empty. */
   readonly last: LogPoint;
@@ -105,68 +107,68 @@ export interface GroupRecovered {
   readonly termRuns: readonly TermRun[];
   /** The entries of kind `membership` above the checkpoint, ascending. */
   readonly membershipEntries: readonly Entry[];
-  /** Damage found: nothing of this group may vote; what is readable is still offered. */
+  /** Set if recovery found corruption. The replica must not vote; whatever is readable is still returned. */
   readonly damage: StoreFailure | undefined;
 }
 
-/** What a checkpoint or a snapshot says about itself. */
+/** Metadata of a checkpoint or snapshot. */
 export interface CheckpointMeta {
-  /** The last entry whose effects are in it, and that entry's term. */
+  /** Index and term of the last entry that the state includes. */
   readonly index: LogIndex;
   readonly term: Term;
   /** Raft membership as of `index`, opaque to the store. */
   readonly membership: Uint8Array;
-  /** Hard state known durable when it was taken; undefined in snapshots that came from elsewhere. */
+  /** The hard state that was durable when the checkpoint was taken. Undefined in a received snapshot. */
   readonly hardState: HardState | undefined;
 }
 
-/** One unit of the state machine's state. */
+/** A unit: an independently serialised part of the state machine's state. */
 export interface CheckpointUnit {
-  /** Stable name of the unit, 0 … 2^53 - 1. */
+  /** Stable identifier of the unit, 0 … 2^53 - 1. */
   readonly key: number;
   readonly bytes: Uint8Array;
 }
 
-/** The state machine as a checkpoint sees it: units that change, copied while it goes on working. */
+/** The state machine as the checkpointer sees it. Its units are copied while it keeps applying entries. */
 export interface CheckpointSource {
-  /** Fixes the state to copy. `changed`: since the last checkpoint that ended well. `full`: all. */
+  /** Freezes the state to copy: all units (`full`), or those `changed` since the last successful checkpoint. */
   beginCheckpoint(mode: "changed" | "full"): void;
-  /** About `bytesMax` bytes of units, at least one unless done. The bytes are the caller's. */
+  /** Returns about `bytesMax` bytes of units, at least one unit unless done. The caller owns the bytes. */
   nextCheckpointUnits(bytesMax: number): {
     readonly units: readonly CheckpointUnit[];
-    /** Units that are gone since the last checkpoint. */
+    /** Keys of the units that were deleted since the last checkpoint. */
     readonly removed: readonly number[];
     readonly done: boolean;
   };
-  /** Not ok: everything that this checkpoint copied counts as changed again. */
+  /** Ends the checkpoint. If `ok` is false, every unit that it copied is marked as changed again. */
   endCheckpoint(ok: boolean): void;
 }
 
-/** Where the bodies of a range of entries that are still referenced begin: asked by the compactor. */
+/** Enumerates the bodies that the state machine still references. Used by compaction and repair. */
 export interface LiveBodies {
-  /** Visits every live body whose entry is in `from … upTo`, in any order, each once or more. */
+  /** Visits every live body whose entry is in `from … upTo`, in any order and possibly more than once. */
   visitLiveBodies(
     range: { readonly from: LogIndex; readonly upTo: LogIndex },
     visit: (entry: LogIndex, offset: number) => void,
   ): void;
 }
 
-/** A result that failed on the disk, in the store's words. */
+/** Converts a disk error into a store failure. */
 export function diskFailure(error: DiskError, path: string): StoreFailure {
   const code = error.code === "no-space" ? "no-space" : "io";
   return { code, message: `${path}: ${error.code}: ${error.message}` };
 }
 
-/** Why bytes cannot be used: what is damaged about them, or which version they need. */
+/** Why data cannot be used: a description of the corruption, or the newer format that it is in. */
 export type Wrong = string | NewerFormat;
 
-/** A failure that names the file and what was wrong with it: damage, unless a later program wrote it. */
+/** Builds the failure for an unusable file: corruption, or `newer-format` if a newer version wrote it. */
 export function damage(path: string, wrong: Wrong): StoreFailure {
   if (typeof wrong === "string") return { code: "damaged", message: `${path}: ${wrong}` };
   return newerFailure({ ...wrong, what: `${path}: ${wrong.what}` });
 }
 
-/** The failure of whoever met what a later program wrote. */
+/** Builds the failure for data that a newer version wrote. */
 export function newerFailure(newer: NewerFormat): StoreFailure {
   return { code: "newer-format", message: describeNewer(newer), newer };
 }

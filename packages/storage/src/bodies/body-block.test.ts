@@ -1,3 +1,4 @@
+/** Tests encoding, decoding and offset lookup of the block table in body segments. */
 import { crc32 } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { BlockTable, decodeBlockTable, encodeBlockTable } from "./body-block.ts";
@@ -52,7 +53,7 @@ describe("a block's table", () => {
 
   test("is known to be damaged before all of it is there", () => {
     const bytes = encodeBlockTable(77, RANGES, crc32).subarray(0, 20);
-    /** With another length of the block and another number of ranges. */
+    /** Decodes the header after overwriting its block length and range count. */
     const decoded = (length: number, ranges: number): unknown => {
       const changed = bytes.slice();
       const view = new DataView(changed.buffer);

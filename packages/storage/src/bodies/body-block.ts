@@ -1,31 +1,32 @@
 /**
- * Blocks of a body segment: what is left of one entry once it left the log. A block is its whole length
- * (u32), the CRC-32 of its table (u32), then the table: the entry's index (u53), the number of ranges
- * (u32), and per range where it began in the entry's data (u32) and its length (u32); then the ranges'
- * bytes, one after another. Body records in it carry checksums of their own.
+ * The block format of body segments. A block holds what remains of one entry after it has left the Raft log.
  *
- * Ranges ascend and do not touch; a record lies inside one of them. A snapshot takes whole entries as
- * one range, compaction only the records that are alive.
+ *     block length u32 | CRC-32 of the table u32 | table | the bytes of the ranges, concatenated
+ *     table: entry index u53 | range count u32 | for each range: offset in the entry's data u32, length u32
+ *
+ * Body records carry their own checksums. Ranges ascend and are not adjacent, and each record lies inside one range. A
+ * snapshot stores a whole entry as one range; compaction stores only the live records.
  */
 import { assert, ByteReader, ByteWriter, type Crc32 } from "@kqueuey/base";
 
 /** Bytes of a block with no ranges. */
 export const BLOCK_FIXED_BYTES = 20;
 const RANGE_BYTES = 8;
-/** More ranges than an entry can have records. */
+/** Upper bound on the range count. An entry cannot have more records than this. */
 const RANGES_MAX = 0xffff;
 
-/** A stretch of an entry's data. */
+/** A byte range of an entry's data. */
 export interface DataRange {
   readonly offset: number;
   readonly length: number;
 }
 
+/** Size of a block's header and table for the given number of ranges. */
 export function blockTableBytes(ranges: number): number {
   return BLOCK_FIXED_BYTES + ranges * RANGE_BYTES;
 }
 
-/** The beginning of a block, to be followed by the ranges' bytes. */
+/** Encodes the header and table of a block. The caller appends the bytes of the ranges. */
 export function encodeBlockTable(
   index: number,
   ranges: readonly DataRange[],
@@ -51,7 +52,7 @@ export function encodeBlockTable(
   return writer.view();
 }
 
-/** A block's table. */
+/** A decoded block table, which maps offsets in the entry's data to positions in the block. */
 export class BlockTable {
   readonly index: number;
   readonly ranges: readonly DataRange[];
@@ -75,8 +76,8 @@ export class BlockTable {
   }
 
   /**
-   * Where the entry's byte `offset` is in the block, and how many bytes of its range follow from there;
-   * undefined if it is not in the block.
+   * Returns the position in the block of the entry's byte `offset`, and how many bytes remain in its range. Returns
+   * undefined if the block does not contain that byte.
    */
   find(offset: number): { readonly position: number; readonly available: number } | undefined {
     let low = 0;
@@ -93,7 +94,7 @@ export class BlockTable {
   }
 }
 
-/** The table at the start of `bytes`; how many bytes of the block are needed to say; or "damaged". */
+/** Decodes the table at the start of `bytes`. If `bytes` is too short, returns how many bytes are needed. */
 export function decodeBlockTable(
   bytes: Uint8Array,
   crc32: Crc32,

@@ -1,3 +1,4 @@
+/** Tests `BodyRepairer`: fetching corrupt bodies from peers, storing them, and retrying lost ones. */
 import { crc32 } from "node:zlib";
 import { logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -13,16 +14,16 @@ const SEQUENCE = 8;
 
 class Scene {
   readonly shelf = new Shelf(crc32);
-  /** What the other replicas have. */
+  /** Decides which data the peers have. */
   others: (wanted: Wanted) => boolean = () => false;
-  /** They answer at all. */
+  /** Whether the peers respond at all. */
   isReached = true;
-  /** What was asked of body segments, in order, and how many files of them are open. */
+  /** Disk requests on body segments, in order, and the number of their open files. */
   readonly requests: string[] = [];
   open = 0;
   changes = 0;
   reservesAsked = 0;
-  /** How often the state was looked through. */
+  /** Number of scans of the live bodies. */
   looks = 0;
   readonly mender: BodyMender;
   readonly #ports: BodyMenderPorts;
@@ -41,7 +42,7 @@ class Scene {
       copies: hasOthers ? copies : undefined,
       cache: undefined,
       covered: () => 0,
-      // In any order, each once or more.
+      // Visits the bodies in reverse and twice, as the contract allows.
       live: () => ({
         visitLiveBodies: (range, visit) => {
           this.looks += 1;
@@ -72,7 +73,7 @@ class Scene {
     };
   }
 
-  /** Three entries of three bodies each; the middle one's first body is damaged. */
+  /** Creates three entries of three bodies each and corrupts the first body of the middle entry. */
   static damaged(hasOthers = true): { scene: Scene; refs: readonly BodyRef[]; hurt: BodyRef } {
     const scene = new Scene(hasOthers);
     const { shelf } = scene;
@@ -83,7 +84,7 @@ class Scene {
     return { scene, refs, hurt };
   }
 
-  /** How many of the calls were answered once everything was done. */
+  /** Repairs the entries and returns how many of the calls completed. */
   mend(...indexes: readonly number[]): number {
     let answered = 0;
     for (const index of indexes)
@@ -94,7 +95,7 @@ class Scene {
     return answered;
   }
 
-  /** Which of the bodies can be given to others as they were sent. */
+  /** Returns, for each body, whether it can be served to peers intact. */
   areRight(refs: readonly BodyRef[]): boolean[] {
     return refs.map((ref) => {
       let lent: Lent;
@@ -148,7 +149,7 @@ describe("a damaged body", () => {
     const { source } = shelf;
     expect([SEQUENCE - 1, SEQUENCE].map((at) => source.isHeld(1, at))).toEqual([true, false]);
     expect([mender.lost(), mender.kept(hurt)]).toEqual([[], undefined]);
-    // The next one goes into the same file.
+    // The next repair is written to the same file.
     const [first] = shelf.add(1, 5_000);
     if (first === undefined) throw new Error("a body");
     shelf.damage(first);
@@ -185,7 +186,7 @@ describe("a damaged body", () => {
     expect(mender.kept(hurt)).toEqual(shelf.record(hurt));
     expect([shelf.map.locate(2)?.segment, shelf.source.bodyCount]).toEqual([1, 0]);
     expect(mender.lost()).toEqual([]);
-    // Nobody is asked again for what is here.
+    // A held record is not fetched again.
     scene.takeAsked();
     shelf.advance(logIndex(2));
     scene.mend(2);
@@ -276,7 +277,7 @@ describe("a damaged body", () => {
     shelf.advance(logIndex(2));
     scene.mend(1, 2);
     expect([1, 2].map((index) => shelf.map.locate(index)?.segment)).toEqual([1, 1]);
-    // Nobody is asked for what is whole.
+    // The intact entry is not requested.
     expect(scene.takeAsked()).toEqual(["entry 2", "body 2"]);
     expect(shelf.source.bodyCount).toBe(0);
     expect(scene.areRight([...whole, ...hurt])).toEqual([true, false]);
@@ -289,7 +290,7 @@ describe("a damaged body", () => {
     for (const ref of more) shelf.damage(ref);
     shelf.advance(logIndex(4));
     scene.others = ({ kind }) => kind === "body";
-    // Both at once: one block is written after the other.
+    // Two concurrent repairs write their blocks one after the other.
     expect(scene.mend(2, 4)).toBe(2);
     const first = ["open", "write", "sync", "syncDirectory"];
     expect(scene.requests).toEqual([...first, "write", "sync"]);
@@ -415,13 +416,13 @@ describe("a lost body", () => {
       if (scene.takeAsked().length > 0) againAt.push(seconds);
     }
     expect(againAt).toEqual([5, 15, 35, 75, 135, 195]);
-    // One that was down has it.
+    // A peer that was down comes back with the body.
     scene.others = ({ kind }) => kind === "body";
     mender.tick(300_000);
     shelf.disk.run();
     expect(mender.lost()).toEqual([]);
     expect(scene.areRight(refs)).toEqual([true, true, true]);
-    // Its neighbours were moved away from it long ago: nobody is asked for the whole entry.
+    // The neighbours have moved to a body segment, so the whole entry is not requested.
     expect(scene.takeAsked()).toEqual(["body 2"]);
     mender.tick(400_000);
     shelf.disk.run();

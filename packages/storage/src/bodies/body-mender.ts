@@ -1,8 +1,8 @@
 /**
- * Gets message bodies back that the disk lost, while the node runs: the entry as a whole if another replica has it in
- * its log, else record by record. What had to be put together is written to a body segment of its own, and the map
- * points there. What no other replica has is remembered as lost, and asked for again now and then: one that is down may
- * have it.
+ * Repairs corrupt message bodies while the node is running. It fetches the whole entry if a peer still has it in its
+ * log, and otherwise fetches record by record. Reassembled records are written to a dedicated body segment, and the
+ * entry map is pointed at them. Bodies that no peer has are recorded as lost and retried periodically, because a peer
+ * that is down may have them.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { BodyRef, LiveBodies, StoreFailure } from "../store-types.ts";
@@ -14,36 +14,37 @@ import { soundRecords } from "./proof.ts";
 import { findRecord, type PlaceRead } from "./record-finder.ts";
 import { IN_MEMORY, isBodySegment, type SegmentRef, segmentNumber } from "./segment-ledger.ts";
 
-/** When what nobody had is asked for again: after this long, then after twice as long each time, up to a minute. */
+/** Backoff between attempts to fetch a lost body. It starts at this delay and doubles up to a minute. */
 const ASK_AGAIN_MS = 5_000;
 const ASK_AGAIN_MS_MAX = 60_000;
 const LOOK_EVERY_MS = 500;
-/** How often what is held in memory is written, if it can be by now. */
+/** Interval between attempts to write repaired records that are only in memory. */
 const WRITE_EVERY_MS = 5_000;
-/** Entries that are asked for again at a time. */
+/** Maximum number of entries that background repair works on concurrently. */
 const AGAIN_AT_ONCE = 4;
 
+/** Dependencies of `BodyRepairer`. */
 export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
-  /** Which bodies are alive; undefined before the state is there. */
+  /** The live bodies, or undefined until the state machine has been restored. */
   live(): LiveBodies | undefined;
-  /** Which bodies of the entry reads under way are still to give. */
+  /** Offsets of the entry's bodies that in-flight reads are still waiting for. */
   wantedOf(index: LogIndex): readonly number[];
-  /** The first manifest that surely names what the map says now. */
+  /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   nextSequence(): number;
-  /** Something on the disk was replaced: what was read of it before is not to be used again. */
+  /** Called after data on disk may have been replaced, so that cached reads are invalidated. */
   changed(): void;
-  /** The disk refused for another reason than space. */
+  /** Called when a write fails for a reason other than a full disk. */
   failed(failure: StoreFailure): void;
 }
 
-/** Records of one entry that nobody who was asked had. */
+/** The records of one entry that no peer had, and when to retry. */
 interface Lost {
   readonly offsets: ReadonlySet<number>;
   readonly againAtMs: number;
   readonly restMs: number;
 }
 
-/** What there is of an entry: what was read at its place, what was in memory, the records that are to go elsewhere. */
+/** The available data of an entry: the bytes read from disk, the records held in memory, and the records to write. */
 interface Gathered {
   readonly place: EntryPlace;
   readonly read: PlaceRead | undefined;
@@ -51,14 +52,15 @@ interface Gathered {
   readonly records: readonly PlacedRecord[];
 }
 
+/** Repairs the corrupt bodies of one group from its peers, and tracks those that are lost. */
 export class BodyMender {
   readonly entries: EntryMender;
   readonly #ports: BodyMenderPorts;
   readonly #writer: BodyWriter;
-  /** Who waits for an entry that is being mended. */
+  /** Completion callbacks, for each entry that is being repaired. */
   readonly #waiting = new Map<LogIndex, (() => void)[]>();
   readonly #lost = new Map<LogIndex, Lost>();
-  /** Records got back of entries that are still in the log, which stays as it is. */
+  /** Repaired records held in memory, because their entry is still in the log or the disk was full. */
   readonly #kept = new Map<LogIndex, readonly PlacedRecord[]>();
   #nowMs = 0;
   #nextLookMs = 0;
@@ -71,7 +73,7 @@ export class BodyMender {
     this.#writer = new BodyWriter(ports);
   }
 
-  /** The body segment that is being written, which must stay. */
+  /** The body segment that is being written, which must not be removed. */
   get writing(): SegmentRef | undefined {
     return this.#writer.writing;
   }
@@ -91,12 +93,12 @@ export class BodyMender {
     }
   }
 
-  /** Nothing is mended any more. */
+  /** True after `stop`, when no more repairs are attempted. */
   get isStopped(): boolean {
     return this.#stopped;
   }
 
-  /** Writes and asks for nothing more. Who waits is told at once: nobody else would do it. */
+  /** Stops all fetching and writing. Pending callbacks are called immediately, since nothing else would call them. */
   stop(): void {
     this.#stopped = true;
     this.#writer.stop();
@@ -106,13 +108,14 @@ export class BodyMender {
   }
 
   /**
-   * Does what can be done for the entry's living bodies. At once if nobody had those at `offsets` when they were last
-   * asked for; without offsets, if there are any such.
+   * Repairs as many of the entry's live bodies as possible. Completes immediately if all bodies at `offsets` are
+   * already known to be lost or, without offsets, if any body of the entry is.
    */
   mend(index: LogIndex, done: () => void, offsets: readonly number[] = []): void {
     const waiting = this.#waiting.get(index);
     const lost = this.#lost.get(index)?.offsets;
-    // Nobody waits twice for the same silence: it is asked for again behind their back. What was damaged since is not.
+    // Callers do not wait again for bodies known to be lost, which are retried in the background. Newly found
+    // corruption does start a repair.
     const isKnown = lost !== undefined && offsets.every((offset) => lost.has(offset));
     if (isKnown || this.#stopped) {
       done();
@@ -125,19 +128,19 @@ export class BodyMender {
     this.#begin(index, [done]);
   }
 
-  /** Whether nothing is damaged of the entry but contents of some records: the others can be passed on. */
+  /** Whether the entry's corruption is confined to record contents, so that its other records can be served. */
   isPartlyDamaged(index: LogIndex, done: (isPartial: boolean) => void): void {
     const place = this.#ports.map.locate(index);
     if (place === undefined || place.segment === IN_MEMORY) done(false);
     else readPlace(this.#ports, place, (read) => done(read?.damaged !== undefined));
   }
 
-  /** A record that was got back and cannot be where it belongs yet. */
+  /** Returns a repaired record that is held in memory because it could not be written to its final location yet. */
   kept(ref: BodyRef): Uint8Array | undefined {
     return this.#kept.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
   }
 
-  /** Living bodies that no replica had when they were last asked for. */
+  /** Lists the live bodies that no peer had at the last attempt. */
   lost(): readonly BodyRef[] {
     const alive = new Map<LogIndex, Set<number>>();
     const visit = (entry: LogIndex, offset: number): void => {
@@ -158,7 +161,7 @@ export class BodyMender {
     return refs;
   }
 
-  /** What left the log goes to the disk, though nobody asks for it: a restart would have to get it back once more. */
+  /** Writes held records whose entries have left the log. Otherwise a restart would have to fetch them again. */
   #writeKept(): void {
     if (this.#nowMs < this.#nextWriteMs) return;
     this.#nextWriteMs = this.#nowMs + WRITE_EVERY_MS;
@@ -169,7 +172,7 @@ export class BodyMender {
     }
   }
 
-  /** Entries without a place are needed by nobody. */
+  /** Forgets entries that are no longer in the entry map, since nothing needs them. */
   #forgetLetGo(): void {
     for (const entries of [this.#lost, this.#kept]) {
       for (const index of entries.keys()) {
@@ -195,12 +198,12 @@ export class BodyMender {
         if (this.#stopped) return;
         if (data === undefined) this.#gather(index, place, read);
         else if (this.#ports.map.locate(index)?.segment !== place.segment) {
-          // It was copied elsewhere meanwhile, without what was damaged, and what came has no place to go.
+          // Compaction moved the entry meanwhile, without its corrupt records, so the fetched data was not stored.
           this.#begin(index, this.#waiting.get(index) ?? []);
         } else {
           this.#lost.delete(index);
           this.#kept.delete(index);
-          // What was put together elsewhere may lack some of it.
+          // A previously reassembled copy may lack some of the records.
           this.#ports.map.former.forget(index);
           this.#finish(index);
         }
@@ -209,8 +212,8 @@ export class BodyMender {
   }
 
   /**
-   * Puts the entry's records together: those that are whole here, and what others have of the rest. Nobody is asked for
-   * the dead, but those that a read waits for, since it will look where the entry goes.
+   * Reassembles the entry's records from the intact local ones and those that peers can supply. Dead bodies are not
+   * fetched, unless a read is waiting for them: that read will continue at the entry's new location.
    */
   #gather(index: LogIndex, place: EntryPlace, read: PlaceRead | undefined): void {
     const records: PlacedRecord[] = [];
@@ -229,7 +232,7 @@ export class BodyMender {
     const isInMemory = records.some(({ offset, bytes }) => {
       return bytes === this.kept({ entry: index, offset });
     });
-    // Whoever copied the entry elsewhere took with it what was held for it here.
+    // Nothing depends on the held records any more: compaction copied them along with the entry.
     if (missing.length === 0 && !isInMemory) this.#kept.delete(index);
     const lost = new Set<number>();
     const next = (at: number): void => {
@@ -246,7 +249,7 @@ export class BodyMender {
       if (lost.size === 0) this.#lost.delete(index);
       else this.#remember(index, lost);
       records.sort((a, b) => a.offset - b.offset);
-      // What is alive leaves its damaged neighbours behind, dead ones too: a snapshot takes whole blocks alone.
+      // Live records are moved away from corrupt neighbours, even dead ones, because a snapshot needs intact blocks.
       const isLeft =
         read?.isWhole !== true && records.length > 0 && index <= this.#ports.map.logBase;
       const got = { place, read, held, records };
@@ -283,8 +286,8 @@ export class BodyMender {
   }
 
   /**
-   * A snapshot reads the disk alone. What is in memory of an entry of the log is written for it beside its neighbours,
-   * and found there until the next manifest.
+   * Writes a temporary copy of an entry that is still in the log, including its held records, because snapshots read
+   * only from disk. The copy is registered as a previous location and stays readable until the next manifest.
    */
   #setAside(index: LogIndex, got: Gathered): void {
     const { map, source, nextSequence, covered } = this.#ports;
@@ -303,7 +306,7 @@ export class BodyMender {
     });
   }
 
-  /** On disk if the entry has left the log; else in memory, where it is needed until then. */
+  /** Stores repaired records: on disk if the entry has left the log, and in memory until then. */
   #keep(index: LogIndex, got: Gathered): void {
     const { map, source, nextSequence } = this.#ports;
     const { place, records } = got;
@@ -314,13 +317,13 @@ export class BodyMender {
     }
     const all = this.#withDead(index, got);
     this.#write({ index, records: all }, (written) => {
-      // On a full disk it is done again when it is wanted again.
+      // The disk is full. Hold the records in memory and retry the write later.
       if (written === undefined) this.#kept.set(index, records);
       else if (map.move(index, place.segment, { ...written, bodies: all.length })) {
         source.holdUntil(place.segment, nextSequence());
         this.#kept.delete(index);
       } else {
-        // It was copied elsewhere meanwhile, without what was got back.
+        // Compaction moved the entry meanwhile, without the repaired records.
         this.#begin(index, this.#waiting.get(index) ?? []);
         return;
       }
@@ -328,7 +331,7 @@ export class BodyMender {
     });
   }
 
-  /** Gives the place of the records' block; undefined on a full disk. */
+  /** Writes the records as a block and returns its location, or undefined if the disk is full. */
   #write(
     block: { readonly index: LogIndex; readonly records: readonly PlacedRecord[] },
     done: (place: EntryPlace | undefined) => void,
@@ -344,7 +347,9 @@ export class BodyMender {
     });
   }
 
-  /** What died since the newest checkpoint is alive in its state, and who is given that state is to have it. */
+  /**
+   * Adds the intact dead records. Bodies that died after the latest checkpoint are live in it, so snapshots need them.
+   */
   #withDead(index: LogIndex, got: Gathered): readonly PlacedRecord[] {
     const { place, read, held, records } = got;
     if (index > this.#ports.covered()) return records;
@@ -369,10 +374,10 @@ export class BodyMender {
   }
 }
 
-/** Lost entries closer than this are looked for together: each look passes over the whole state. */
+/** Lost entries closer together than this are looked up in one range, because each lookup scans the whole state. */
 const NEAR_ENTRIES = 1_024;
 
-/** Stretches of the log that have all the entries in them, and few others. */
+/** Groups the entries into index ranges that contain all of them and few others. */
 function rangesOf(entries: Iterable<LogIndex>): { readonly from: LogIndex; upTo: LogIndex }[] {
   const ranges: { readonly from: LogIndex; upTo: LogIndex }[] = [];
   for (const entry of [...entries].sort((a, b) => a - b)) {

@@ -1,4 +1,4 @@
-/** Writes bodies that were got back from other replicas into a body segment of their own, entry by entry. */
+/** Writes bodies that were repaired from peers into a dedicated body segment, one block per entry. */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../disk.ts";
 import { encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
@@ -10,19 +10,20 @@ import type { EntryPlace } from "./entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
+/** Dependencies of `RepairedBodyWriter`. */
 export interface BodyWriterPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly group: GroupId;
   readonly reserve: SpaceReserve;
   readonly source: SegmentSource;
-  /** The folder with the body segments. */
+  /** The directory that contains the body segments. */
   readonly folder: string;
-  /** A body segment takes no further block past `bodySegmentBytes`. */
+  /** A body segment is closed once it reaches `bodySegmentBytes`. */
   readonly limits: Pick<GroupStoreLimits, "bodySegmentBytes">;
 }
 
-/** A body record and where it begins in its entry's data. */
+/** A body record and its offset in its entry's data. */
 export interface PlacedRecord {
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -35,6 +36,7 @@ interface Job {
   readonly done: StoreDone<EntryPlace>;
 }
 
+/** Appends blocks of repaired records to a body segment, one write at a time. */
 export class BodyWriter {
   readonly #ports: BodyWriterPorts;
   readonly #jobs: Job[] = [];
@@ -51,20 +53,20 @@ export class BodyWriter {
     return this.#target === undefined ? undefined : bodySegmentRef(this.#target.number);
   }
 
-  /** Makes a block of the records durable; gives its place. */
+  /** Durably writes the records as a block and reports its location. */
   write(job: Job): void {
     this.#jobs.push(job);
     this.#next();
   }
 
-  /** Ends the file, so that it can be removed, unless something is on its way into it. */
+  /** Closes the current file so that it can be removed, unless a write is in flight. */
   leave(): void {
     if (this.#busy) return;
     this.#target?.appender.close(() => undefined);
     this.#target = undefined;
   }
 
-  /** Closes the file; what waits is never answered. */
+  /** Closes the file. Queued writes never complete. */
   stop(): void {
     this.#stopped = true;
     this.#target?.appender.close(() => undefined);
@@ -99,14 +101,14 @@ export class BodyWriter {
         if (this.#stopped) return;
         if (failure === undefined) {
           source.addBodySegment(number, appender.length);
-          // Only what is not written any more can be compacted and removed.
+          // Close a full segment, because only closed segments can be compacted and removed.
           if (appender.length >= limits.bodySegmentBytes) {
             this.#target = undefined;
             appender.close(() => undefined);
           }
           job.done({ ok: true, value: placeOf(number, position, { chunks, crc32 }) });
         } else {
-          // What follows goes into a file of its own.
+          // The next block goes to a new file.
           this.#target = undefined;
           if (isNew) appender.discard(() => undefined);
           else appender.close(() => undefined);

@@ -1,3 +1,4 @@
+/** Tests `Compactor`: batching of reads, ordering of fsyncs and moves, corrupt entries and disk failures. */
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -19,13 +20,13 @@ class Scene {
   readonly mended: number[] = [];
   onMend: (entry: LogIndex) => void = () => undefined;
   readonly kept = new Map<number, Uint8Array>();
-  /** What readers asked for last, and up to where they were answered. */
+  /** The number of the latest body read, and the number up to which reads have completed. */
   lastRead = 0;
   answered = 0;
-  /** Bytes that the compactor says it worked on, and its turns. */
+  /** The bytes of work that the compactor reported, and the number of `pump` calls. */
   spent = 0;
   turns = 0;
-  /** What the disk was asked for, in order, and how many files are open. */
+  /** Disk requests, in order, and the number of open files. */
   readonly requests: string[] = [];
   open = 0;
   reserveBytes = 0;
@@ -35,7 +36,7 @@ class Scene {
     const { disk, map, source, group, folder, machine } = this.shelf;
     this.compactor = new Compactor({
       ...{ disk, crc32, group, framing: TOY_FRAMING, map, source, folder, segmentBytesMax },
-      // In any order, each once or more.
+      // Visits the bodies in reverse and twice, as the contract allows.
       live: {
         visitLiveBodies: (range, visit) => {
           const refs: BodyRef[] = [];
@@ -80,7 +81,7 @@ class Scene {
     this.compactor.begin(segment, (failure) => this.ended.push(failure));
   }
 
-  /** Until it ends, or `turns` are over. */
+  /** Pumps until the compaction ends, at most `steps` times. */
   run(turns = 1_000): void {
     for (let turn = 0; turn < turns && this.compactor.running; turn++) {
       this.spent += this.compactor.pump();
@@ -101,14 +102,14 @@ class Scene {
   }
 }
 
-/** Entries of `bodies` bodies each, as far apart as given. */
+/** Adds `count` entries of three bodies each, `apart` bytes apart. */
 function filled(scene: Scene, count: number, apart: number, bytes = 100): BodyRef[] {
   return Array.from({ length: count }, (_, at) =>
     scene.shelf.add(1, at * apart, [body(at, bytes), body(at + 1, 60), body(at + 2, 30)]),
   ).flat();
 }
 
-/** Lets a part of them die; gives the others. */
+/** Kills about a third of the bodies and returns the rest. */
 function decimate(scene: Scene, refs: readonly BodyRef[], random: Prng): BodyRef[] {
   return refs.filter((ref) => {
     const dies = random.chance(1, 3);
@@ -128,7 +129,7 @@ describe("compaction", () => {
     const { shelf, compactor } = scene;
     const refs: BodyRef[] = [];
     const others: BodyRef[] = [];
-    // A few entries in each stretch of the map, and stretches with none.
+    // Some chunks of the entry map get a few entries and others none.
     while (shelf.last < 30_000) {
       const bodies = [1, 2, 3].map((at) => body(refs.length + at));
       refs.push(...shelf.add(1, refs.length * 15_000, bodies));
@@ -161,7 +162,7 @@ describe("compaction", () => {
       [0, 100],
       [bytes + 32 * KIB, 100],
       [2 * bytes + 64 * KIB + 1, 100],
-      // Two of these are as much as is read at a time.
+      // Two of these entries exactly fill one read.
       [200 * KIB, 128 * KIB - 12],
       [328 * KIB, 128 * KIB - 12],
       [456 * KIB, 128 * KIB - 12],
@@ -200,7 +201,7 @@ describe("compaction", () => {
         "syncDirectory",
       ]);
       expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
-      // Later reads find the copies' records as well.
+      // Reads that start later do not delay the move.
       scene.lastRead = 9;
       scene.answered = 7;
       scene.run();
@@ -216,7 +217,7 @@ describe("compaction", () => {
     const refs = filled(full, 10, 50 * KIB, 1_000);
     full.compact(1);
     expect(full.shelf.source.bodyCount).toBe(5);
-    // One that is exactly as long as it may be takes nothing more.
+    // A segment that is exactly at the size limit is closed.
     const exact = new Scene(full.shelf.source.bodySegments()[0]?.bytes);
     filled(exact, 10, 50 * KIB, 1_000);
     exact.compact(1);
@@ -264,7 +265,7 @@ describe("compaction", () => {
     const files = [1, 2, 3, 4, 5, 6];
     expect(refs.map((ref) => scene.segmentOf(ref))).toEqual(files.map(bodySegmentRef));
     expect(allRight(scene, refs)).toBe(true);
-    // Nothing is left over for the next one.
+    // No pending work carries over to the next compaction.
     scene.compact(2);
     expect(scene.compactor.writing).toBeUndefined();
     expect(new Set(shelf.source.bodySegments().map(({ number }) => number))).toEqual(
@@ -304,7 +305,7 @@ describe("compaction", () => {
       scene.shelf.last += 1_023;
     }
     scene.compact(1);
-    // Eight of them in each turn, one to find that there is no other, and one to end.
+    // Ten steps of eight chunks, one step to find that none is left, and one to finish.
     expect([scene.turns, scene.compactor.writing]).toEqual([12, undefined]);
   });
 });
@@ -400,7 +401,7 @@ describe("compaction on a disk", () => {
     expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
     expect(() => shelf.disk.contents(shelf.source.path(1))).toThrow("no file");
     expect([scene.compactor.writing, scene.open]).toEqual([undefined, 0]);
-    // What was copied before is not taken for what is copied now.
+    // The retry must not reuse the moves of the failed attempt.
     for (const ref of refs.splice(0, 2)) shelf.kill(ref);
     shelf.disk.spaceBytes = 100 * KIB;
     scene.ended.length = 0;

@@ -1,10 +1,13 @@
 /**
- * Copies what is alive in a mostly dead segment into a body segment, so that the segment can go.
+ * Compaction: copies the live bodies of a sparse segment into a body segment, so that the source can be reclaimed.
  *
- * The order that makes it safe: the copies are synced under a durable name; then the map points at them
- * (readers find them from now on); then a manifest that names them becomes durable; then, and when nobody
- * reads it any more, the source is given up. The last two are the store's business: it is told of every
- * move, and keeps the source until the manifest after it.
+ * This order makes it crash-safe:
+ * 1. The copies and their file name are fsynced.
+ * 2. The entry map is pointed at the copies, so that readers use them.
+ * 3. A manifest that references the copies becomes durable.
+ * 4. The source is reclaimed once it has no readers.
+ *
+ * The store performs the last two steps. It is notified of every move and keeps the source until the next manifest.
  */
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import type { Disk } from "../disk.ts";
@@ -21,37 +24,38 @@ import type { SegmentSource } from "./segment-source.ts";
 
 /** Bytes read at a time; a larger entry is read alone. */
 const READ_BYTES = 256 * 1024;
-/** Entries further apart than this are read apart. */
+/** Entries separated by a larger gap are read separately. */
 const READ_GAP = 32 * 1024;
-/** Chunks of the entry map looked at in one turn. */
+/** Chunks of the entry map that are scanned in one step. */
 const CHUNKS_A_TURN = 8;
-/** Bytes copied between two syncs. */
+/** Bytes copied between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
+/** Dependencies of `Compactor`. */
 export interface CompactorPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly group: GroupId;
   readonly framing: BodyFraming;
   readonly reserve: SpaceReserve;
-  /** Left free by the copies: without a manifest that names them they give no segment back. */
+  /** Free space that compaction must leave for a manifest. Without that manifest no segment can be reclaimed. */
   readonly leftBytes: number;
   readonly map: EntryMap;
   readonly source: SegmentSource;
   readonly live: LiveBodies;
   readonly folder: string;
-  /** A body segment takes no further block past this many bytes. */
+  /** A body segment is closed once it reaches this size. */
   readonly segmentBytesMax: number;
-  /** Number of the newest read request, and whether all up to a number were answered. */
+  /** The number of the latest body read, and whether all reads up to a given number have completed. */
   readonly lastRead: () => number;
   readonly readsPast: (number: number) => boolean;
-  /** First manifest that surely names what the map says now. */
+  /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   readonly nextSequence: () => number;
   readonly mender: Pick<BodyMender, "mend" | "kept">;
   readonly failed: (failure: StoreFailure) => void;
 }
 
-/** A copy that is written and not yet in the map. */
+/** A block that has been written but that the entry map does not point at yet. */
 interface Move {
   readonly index: number;
   readonly from: SegmentRef;
@@ -60,7 +64,7 @@ interface Move {
   /** CRC-32 of the whole block. */
   readonly crc: number;
   readonly bodies: number;
-  /** Where its dead bodies are too, if it had any and all of it is whole there. */
+  /** The source location, if it is intact and holds dead bodies that were not copied. */
   readonly former: EntryPlace | undefined;
 }
 
@@ -74,18 +78,19 @@ type Phase = "collect" | "copy" | "sync" | "move";
 
 interface Task {
   readonly segment: SegmentRef;
-  /** Chunks still to look at, the next one last. */
+  /** Entry map chunks that remain to be scanned, the next one last. */
   readonly chunks: number[];
-  /** Entries of the chunks looked at that are still to be copied, the next one first. */
+  /** Entries from the scanned chunks that remain to be copied, the next one first. */
   entries: BodyEntry[];
   readonly done: (failure: StoreFailure | undefined) => void;
   phase: Phase;
-  /** Reads up to this one may need a record that was dead when its entry was copied. */
+  /** Reads up to this number may need a record that was already dead when its entry was copied. */
   lastRead: number;
-  /** Damaged entries for which all was done that can be: what is whole of them is copied, the rest is lost. */
+  /** Corrupt entries whose repair has been attempted. Their intact records are copied and the rest are lost. */
   readonly mended: Set<number>;
 }
 
+/** Compacts one segment at a time, in small steps that the caller drives with `pump`. */
 export class Compactor {
   readonly #ports: CompactorPorts;
   #task: Task | undefined;
@@ -103,7 +108,7 @@ export class Compactor {
     return this.#task !== undefined;
   }
 
-  /** The segment being copied from: nobody may take it away meanwhile. */
+  /** The segment being compacted, which must not be reclaimed meanwhile. */
   get reading(): SegmentRef | undefined {
     return this.#task?.segment;
   }
@@ -113,7 +118,7 @@ export class Compactor {
     return this.#target === undefined ? undefined : bodySegmentRef(this.#target.number);
   }
 
-  /** Begins to copy what is alive in `segment`, whose entries have left the log. None may be running. */
+  /** Starts compacting `segment`, whose entries must have left the log. No other compaction may be running. */
   begin(segment: SegmentRef, done: (failure: StoreFailure | undefined) => void): void {
     assert(this.#task === undefined, "one compaction at a time");
     const chunks = this.#ports.map.chunkNumbers().reverse();
@@ -121,7 +126,7 @@ export class Compactor {
     this.#task = { segment, chunks, entries: [], done, phase, lastRead: 0, mended: new Set() };
   }
 
-  /** Does a turn's worth; gives the bytes that it read and wrote. */
+  /** Performs one step and returns the number of bytes that it processes. */
   pump(): number {
     const task = this.#task;
     if (task === undefined) this.#leaveUnused();
@@ -141,7 +146,7 @@ export class Compactor {
     }
   }
 
-  /** Nothing more is done or reported. */
+  /** Stops all work. The running compaction never completes. */
   stop(): void {
     this.#stopped = true;
     this.#task = undefined;
@@ -149,7 +154,7 @@ export class Compactor {
     this.#target = undefined;
   }
 
-  /** What is being written is never removed, so that ends when nothing refers to it any more, full or not. */
+  /** Closes the target once nothing references it, even if it is not full, because an open target is never removed. */
   #leaveUnused(): void {
     const { writing } = this;
     if (writing === undefined || this.#ports.map.ledger.bodyEntries(writing) > 0) return;
@@ -174,7 +179,7 @@ export class Compactor {
     task.phase = "copy";
   }
 
-  /** Copies the next entries that lie together. */
+  /** Copies the next run of neighbouring entries. */
   #copy(task: Task): number {
     const run = this.#takeRun(task);
     const first = must(run[0], "a run has an entry");
@@ -211,7 +216,7 @@ export class Compactor {
     return length;
   }
 
-  /** Has damaged entries mended, which may take them elsewhere; then the run is copied from the beginning. */
+  /** Repairs the corrupt entries, which may move them, and then retries the rest of the run. */
   #mend(task: Task, run: readonly BodyEntry[], damaged: readonly BodyEntry[]): void {
     let open = damaged.length;
     for (const { index } of damaged) {
@@ -245,7 +250,7 @@ export class Compactor {
     return run;
   }
 
-  /** Where the living bodies of the run's entries begin, per entry. */
+  /** Returns the offsets of the live bodies for each entry of the run. */
   #liveOffsets(run: readonly BodyEntry[]): Map<number, number[]> {
     const wanted = new Map<number, number[]>();
     for (const entry of run) wanted.set(entry.index, []);
@@ -262,7 +267,7 @@ export class Compactor {
     return wanted;
   }
 
-  /** Queues what is alive of one entry as a block. */
+  /** Queues the live records of one entry as a block. */
   #addBlock(
     task: Task,
     entry: BodyEntry,
@@ -300,7 +305,9 @@ export class Compactor {
     this.#moves.push({ index, from: task.segment, position, length, crc, bodies, former });
   }
 
-  /** Those of the records that are sound, or were got back: a snapshot leaves out what was dead at its sender. */
+  /**
+   * Extracts the records that are intact or repaired. Some may be absent: a snapshot omits its sender's dead bodies.
+   */
   #cutRecords(
     entry: BodyEntry,
     read: PlaceRead,
@@ -387,7 +394,7 @@ export class Compactor {
     });
   }
 
-  /** The first blocks of a new file lie behind its header. */
+  /** Shifts the pending moves past the header of a new file. */
   #shiftMoves(bytes: number): void {
     this.#moves = this.#moves.map((move) => ({ ...move, position: move.position + bytes }));
   }
@@ -419,7 +426,7 @@ export class Compactor {
     );
   }
 
-  /** Points the map at the copies, once nobody reads a record that they do not have. */
+  /** Points the entry map at the copies, once no in-flight read may need a record that they omit. */
   #move(task: Task): void {
     const { map, source, readsPast, nextSequence, segmentBytesMax } = this.#ports;
     if (this.#moves.length > 0) {
@@ -443,7 +450,7 @@ export class Compactor {
     else this.#finish(task, undefined);
   }
 
-  /** Copies not yet in the map are forgotten; a file without any other is removed. */
+  /** Discards the pending moves. A target file that holds nothing else is deleted. */
   #fail(task: Task, failure: StoreFailure): void {
     this.#busy = false;
     this.#moves = [];
@@ -466,7 +473,7 @@ export class Compactor {
   }
 }
 
-/** The whole of an entry's data from `offset`. */
+/** The range from `offset` to the end of an entry's data. */
 function whole(
   bytes: Uint8Array,
   offset: number,

@@ -1,3 +1,4 @@
+/** Tests the size accounting and eviction of `EntryCache`. */
 import { logIndex, Prng, term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 import { expect, test, vi } from "vitest";

@@ -1,15 +1,16 @@
 /**
- * The newest entries of a group's log in memory, without gaps up to its end. They share their bytes with
- * raft and the log's writer; nothing is copied. Only entries that are durable are let go.
+ * An in-memory cache of the most recent entries of a Raft log, contiguous up to the last entry. The entries share their
+ * data with Raft and the WAL writer, so nothing is copied. Only durable entries are evicted.
  */
 import { assert, type Term } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
 
-/** What an entry takes besides its data: its object, and that of the array with the data. */
+/** Estimated memory overhead of an entry: the entry object and its typed array. */
 const ENTRY_BYTES = 256;
 
+/** A size-limited cache of the log's suffix. */
 export class EntryCache {
-  /** Entries of this term were made here, of what clients sent. What others made may lack what their disks lost. */
+  /** The term that this node leads. Its entries were built here; entries from other leaders may hold corrupt bodies. */
   ownTerm: Term | undefined;
   #bytesMax: number;
   #entries: (Entry | undefined)[] = [];
@@ -17,12 +18,12 @@ export class EntryCache {
   #head = 0;
   #bytes = 0;
 
-  /** Holds about `bytesMax` bytes of memory, more only while that much is not durable. */
+  /** Uses about `bytesMax` bytes of memory, and more only while the excess is not yet durable. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Another bound, from the next `evict` on. */
+  /** Changes the size limit, which takes effect at the next `evict`. */
   bound(bytesMax: number): void {
     this.#bytesMax = bytesMax;
   }
@@ -37,7 +38,7 @@ export class EntryCache {
   }
 
   get(index: number): Entry | undefined {
-    // Where older ones were is nothing any more.
+    // Evicted slots hold undefined, so an older index needs no range check.
     const first = this.firstIndex;
     return first === undefined ? undefined : this.#entries[this.#head + index - first];
   }
@@ -51,7 +52,7 @@ export class EntryCache {
     this.#bytes += weightOf(entry);
   }
 
-  /** Entries from `index` on are void. */
+  /** Removes the entries from `index` on. */
   truncateFrom(index: number): void {
     while (this.#entries.length > this.#head) {
       const last = this.#entries.at(-1);
@@ -61,7 +62,7 @@ export class EntryCache {
     }
   }
 
-  /** Lets go of the oldest entries up to `durable` until the bound holds. */
+  /** Evicts the oldest entries, up to index `durable`, until the cache is within its limit. */
   evict(durable: number): void {
     while (this.#bytes > this.#bytesMax) {
       const oldest = this.#entries[this.#head];

@@ -1,4 +1,4 @@
-/** The entry map against a plain model of it, through lives with checkpoints, restarts and full disks. */
+/** Model-based test of `EntryMap`, using random operations that include checkpoints, restarts and full disks. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { EntryMap, type EntryPlace } from "./entry-map.ts";
@@ -11,7 +11,7 @@ interface Row {
   live: number;
 }
 
-/** Deaths since the last checkpoint that ended well; those that the running one leaves out come first. */
+/** Entries that died since the last successful checkpoint. The running checkpoint omits the first `left` of them. */
 interface Deaths {
   readonly indexes: number[];
   left: number;
@@ -21,7 +21,7 @@ class Life {
   readonly random: Prng;
   map = new EntryMap(0);
   rows = new Map<number, Row>();
-  /** What the newest checkpoint holds of the map, by chunk. */
+  /** The map chunks that the latest checkpoint holds. */
   readonly saved = new Map<number, Uint8Array>();
   deaths: Deaths = { indexes: [], left: 0 };
   base = 0;
@@ -55,7 +55,7 @@ class Life {
     }
   }
 
-  /** A new leader voids what was not applied. */
+  /** A new leader truncates entries that have not been applied. */
   cut(): void {
     const from = this.random.between(this.applied + 1, this.last + 1);
     this.map.truncateFrom(from);
@@ -88,7 +88,7 @@ class Life {
     this.#leave((row) => row.born === 0);
   }
 
-  /** Some of what left the log goes into a body segment; its dead bodies stay behind. */
+  /** Moves some entries that have left the log to a body segment, without their dead bodies. */
   move(): void {
     const gone = [...this.rows].filter(([index, row]) => index <= this.base && row.born > 0);
     for (const [index, row] of this.random.shuffle(gone).slice(0, 50)) {
@@ -103,7 +103,7 @@ class Life {
     }
   }
 
-  /** On a full disk it ends with nothing written. */
+  /** Takes a checkpoint. If `succeeds` is false, it writes nothing, as on a full disk. */
   checkpoint(ends: boolean): void {
     const upTo = this.applied;
     this.map.beginCheckpoint();
@@ -125,7 +125,7 @@ class Life {
     this.#leave((row) => row.born === 0);
   }
 
-  /** Writes the chunks that changed; together with the others they say what the whole map says. */
+  /** Saves the dirty chunks and checks that all saved chunks together match the model. */
   save(upTo: number, keepGone: boolean): void {
     for (const number of this.map.takeDirty()) {
       const bytes = this.map.encodeChunk(number, { upTo, keepGone });
@@ -143,7 +143,7 @@ class Life {
     );
   }
 
-  /** The state is the checkpoint's, and the log is applied anew from there. */
+  /** Restores the map from the checkpoint and rebuilds the log after it. */
   restart(): void {
     const before = this.rows;
     this.map = this.#load();
@@ -189,7 +189,7 @@ class Life {
       expect([ledger.bodyEntries(ref), ledger.liveBytes(ref)]).toEqual([entries, bytes]);
   }
 
-  /** Everything dies and leaves the log. */
+  /** Kills every body, compacts the whole log and checks that the map is empty. */
   end(): void {
     this.apply(this.last);
     this.kill(Number.MAX_SAFE_INTEGER);
@@ -238,7 +238,7 @@ class Life {
   }
 }
 
-/** Thousands of objects at a time: the runner's own comparison takes seconds for them. */
+/** Compares as JSON, because the test runner's deep equality takes seconds for thousands of objects. */
 function expectSame(found: unknown, expected: unknown): void {
   expect(JSON.stringify(found)).toBe(JSON.stringify(expected));
 }

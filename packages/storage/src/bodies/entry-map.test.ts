@@ -1,3 +1,4 @@
+/** Tests `EntryMap`: lookup, body accounting, dirty chunks, and when entries are removed. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { EntryMap, type EntryPlace } from "./entry-map.ts";
@@ -103,7 +104,7 @@ describe("the entry map", () => {
       expect(again.locate(index)).toEqual(kept ? map.locate(index) : undefined);
       if (kept) expect(again.addLive(index, 1)).toBe(true);
     }
-    // The chunk holds entries above the index: the next checkpoint writes it again.
+    // The chunk holds entries above the index, so the next checkpoint must write it again.
     expect(map.takeDirty()).toEqual([0]);
     for (const cut of [0, 1, 2, bytes.length - 1]) {
       expect(new EntryMap(0).loadChunk(0, bytes.subarray(0, cut))).toBe(false);
@@ -199,7 +200,7 @@ describe("the entry map", () => {
 });
 
 describe("the entry map after a restart", () => {
-  /** What a checkpoint held of entries 1 and 2, each with one body. */
+  /** Returns a map restored from a checkpoint of entries 1 and 2, each with one body. */
   function restarted(): EntryMap {
     const before = new EntryMap(0);
     for (const index of [1, 2]) {

@@ -1,13 +1,14 @@
 /**
- * Where each entry of a group's log is, and how many of its bodies are alive: about 23 bytes an entry.
+ * The entry map: an index from each log entry to its location on disk and its number of live bodies. It uses about 23
+ * bytes per entry. A body is "born" when its entry is applied and "dies" when the state machine stops referencing it.
  *
- * An entry is in the map for one of two reasons. It is *in the log* (readable whole, for followers): every
- * index above `logBase`. Or it *has bodies*: some were born in it, and the newest durable checkpoint or
- * the state machine may still refer to one. It leaves when neither holds.
+ * An entry stays in the map while either of these holds:
+ * - It is *in the log*, where followers can read it whole. This is true of every index above `logBase`.
+ * - It *has bodies* that the latest durable checkpoint or the state machine may still reference.
  *
- * An entry whose last body died is not forgotten at once: the newest checkpoint was taken before that
- * death and still refers to it. The next checkpoint that begins leaves it out (`gone`), and once that one
- * is durable the entry is let go. So whatever a durable checkpoint names is there.
+ * An entry is not removed as soon as its last body dies, because the latest checkpoint still references it. The next
+ * checkpoint to start omits it (marks it `gone`), and the entry is removed once that checkpoint is durable. Everything
+ * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
 import { FormerPlaces } from "./former-places.ts";
@@ -20,7 +21,7 @@ import {
   segmentNumber,
 } from "./segment-ledger.ts";
 
-/** Where an entry's bytes are. */
+/** The location of an entry's data on disk. */
 export interface EntryPlace {
   readonly segment: SegmentRef;
   readonly position: number;
@@ -39,15 +40,16 @@ export interface BodyEntry {
   readonly live: number;
 }
 
+/** Tracks the location and body counts of each entry of one group. */
 export class EntryMap {
   readonly ledger: SegmentLedger = new SegmentLedger();
   readonly former: FormerPlaces<EntryPlace> = new FormerPlaces();
   readonly #chunks = new Map<number, MapChunk>();
-  /** Chunks whose rows with bodies differ from what the newest checkpoint says. */
+  /** Chunks whose entries with bodies differ from the latest checkpoint. */
   readonly #dirty = new Set<number>();
   /** Entries whose last body died, in the order of the deaths. */
   #dead: number[] = [];
-  /** How many of them the running checkpoint leaves out, were marked for it, were let go after it. */
+  /** How many of the dead entries the running checkpoint omits, how many are marked, and how many are released. */
   #goneTarget = 0;
   #goneCount = 0;
   #settled = 0;
@@ -74,7 +76,7 @@ export class EntryMap {
     return this.#liveBodies;
   }
 
-  /** Puts an entry of the log at its place. */
+  /** Sets the location of a log entry, adding the entry if it is new. */
   place(index: number, place: EntryPlace): void {
     const chunk = this.#chunkFor(index);
     const before = chunk.count;
@@ -87,14 +89,14 @@ export class EntryMap {
     this.#charge(chunk, row, 1);
   }
 
-  /** Where the entry is, or undefined. */
+  /** Returns the entry's location, or undefined if it is not in the map. */
   locate(index: number): EntryPlace | undefined {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
     return chunk === undefined || row < 0 ? undefined : placeOf(chunk, row);
   }
 
-  /** Bodies born in the entry and bodies of it alive; zero for one that is not in the map. */
+  /** Returns the entry's total and live body counts, which are zero if it is not in the map. */
   counts(index: number): { readonly born: number; readonly live: number } {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
@@ -102,7 +104,7 @@ export class EntryMap {
     return { born: chunk.born(row), live: chunk.live(row) };
   }
 
-  /** `count` more bodies live in the entry, which must be placed. */
+  /** Adds `count` live bodies to the entry, which must be in the map. */
   born(index: number, count: number): void {
     const { chunk, row } = this.#find(index);
     this.#charge(chunk, row, -1);
@@ -125,7 +127,7 @@ export class EntryMap {
     if (live === 0 && count > 0) this.#dead.push(index);
   }
 
-  /** After a restore: `count` more living bodies of the entry. False if the map does not know it. */
+  /** During a restore, adds `count` live bodies to the entry. Returns false if the entry is not in the map. */
   addLive(index: number, count: number): boolean {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
@@ -142,7 +144,7 @@ export class EntryMap {
     return true;
   }
 
-  /** After a restore: entries with bodies that nobody reported alive are dead. */
+  /** At the end of a restore, marks as dead every entry for which no live body was reported. */
   buryUnreported(): void {
     const known = new Set(this.#dead);
     for (const chunk of this.#chunks.values()) {
@@ -155,8 +157,8 @@ export class EntryMap {
   }
 
   /**
-   * The entry's bodies are now in a block of a body segment. Its old place is not read any more. False
-   * if the entry was let go meanwhile, or is not where it was copied from.
+   * Points the entry at its new block in a body segment. Returns false if the entry was removed meanwhile or is no
+   * longer in segment `from`.
    */
   move(index: number, from: SegmentRef, to: EntryPlace & { readonly bodies: number }): boolean {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
@@ -165,7 +167,7 @@ export class EntryMap {
     assert(index <= this.#logBase, "only what left the log is moved");
     if (segmentOf(chunk, row) !== from) return false;
     this.#charge(chunk, row, -1);
-    // Bodies that died before the copy are not in the block: the living share starts anew.
+    // The block omits bodies that died before the copy, so the live fraction is reset.
     chunk.setBorn(row, Math.max(1, to.bodies, chunk.live(row)));
     chunk.setPlace(row, chunkPlace(to));
     this.#charge(chunk, row, 1);
@@ -173,7 +175,7 @@ export class EntryMap {
     return true;
   }
 
-  /** Entries from `index` on are void; none of them was applied. */
+  /** Removes the entries from `index` on. None of them may have been applied. */
   truncateFrom(index: number): void {
     const first = Math.floor(index / CHUNK_ENTRIES);
     for (const number of [...this.#chunks.keys()]) {
@@ -187,7 +189,7 @@ export class EntryMap {
     }
   }
 
-  /** The log now begins after `index`: entries that only it needed leave. Only grows. */
+  /** Moves the start of the log to after `index`, and removes the entries up to there that have no bodies. */
   advanceLog(index: number): void {
     assert(index >= this.#logBase, "the log's beginning only moves forward");
     const first = Math.floor((this.#logBase + 1) / CHUNK_ENTRIES);
@@ -203,13 +205,13 @@ export class EntryMap {
     }
   }
 
-  /** A checkpoint begins: entries whose bodies are all dead by now will not be in it. */
+  /** Starts a checkpoint. It will omit the entries whose bodies are all dead at this point. */
   beginCheckpoint(): void {
     assert(this.#settled === 0, "the last checkpoint was settled");
     this.#goneTarget = this.#dead.length;
   }
 
-  /** Marks up to `limit` of those entries; true when all are marked and chunks may be written. */
+  /** Marks up to `limit` omitted entries as gone. Returns true when all are marked and chunks may be written. */
   markGone(limit: number): boolean {
     const end = Math.min(this.#goneTarget, this.#goneCount + limit);
     for (let at = this.#goneCount; at < end; at++) {
@@ -222,8 +224,8 @@ export class EntryMap {
   }
 
   /**
-   * That checkpoint is durable: nothing refers to the entries that it left out. Lets go of up to
-   * `limit` of them; true when none is left.
+   * Releases up to `limit` of the entries that the checkpoint omitted. Call it once the checkpoint is durable, when
+   * nothing references them. Returns true when none is left.
    */
   settle(limit: number): boolean {
     const end = Math.min(this.#goneCount, this.#settled + limit);
@@ -244,26 +246,26 @@ export class EntryMap {
     return true;
   }
 
-  /** The chunks that a checkpoint must write anew, which then count as written. */
+  /** Returns the dirty chunks, which a checkpoint must rewrite, and marks them clean. */
   takeDirty(): readonly number[] {
     const taken = [...this.#dirty];
     this.#dirty.clear();
     return taken;
   }
 
-  /** Counts a chunk as differing from the newest checkpoint. */
+  /** Marks a chunk as different from the latest checkpoint. */
   markDirty(number: number): void {
     this.#dirty.add(number);
   }
 
-  /** Counts every chunk as differing: for a checkpoint that writes all. */
+  /** Marks every chunk as dirty, for a full checkpoint. */
   markAllDirty(): void {
     for (const number of this.#chunks.keys()) this.#dirty.add(number);
   }
 
   /**
-   * The chunk's entries with bodies up to `upTo` as bytes; undefined if there are none. A manifest that
-   * is rewritten for an older state keeps those that are gone since.
+   * Encodes the chunk's entries with bodies up to index `upTo`, or returns undefined if there are none. A manifest that
+   * is rewritten for an older state sets `keepGone`, because that state still references the gone entries.
    */
   encodeChunk(
     number: number,
@@ -278,7 +280,7 @@ export class EntryMap {
     return chunk.encode(last, range.keepGone);
   }
 
-  /** Adds a chunk that a checkpoint holds; false if the bytes are not one. */
+  /** Loads a chunk from a checkpoint. Returns false if it is malformed or a duplicate. */
   loadChunk(number: number, bytes: Uint8Array): boolean {
     const chunk = MapChunk.decode(number, bytes);
     if (chunk === undefined || this.#chunks.has(number)) return false;
@@ -294,7 +296,7 @@ export class EntryMap {
     return [...this.#chunks.keys()].sort((a, b) => a - b);
   }
 
-  /** Entries with bodies in the chunk, ascending, those whose bodies died since the checkpoint included. */
+  /** Yields the chunk's entries with bodies, ascending, including those that died since the checkpoint. */
   *bodyEntries(number: number): Generator<BodyEntry> {
     const chunk = this.#chunks.get(number);
     if (chunk === undefined) return;
@@ -338,7 +340,7 @@ export class EntryMap {
     this.#chunks.delete(chunk.number);
   }
 
-  /** Adds (1) or takes back (-1) what the row counts for in its segment. */
+  /** Adds (1) or subtracts (-1) the row's contribution to its segment's usage in the ledger. */
   #charge(chunk: MapChunk, row: number, sign: 1 | -1): void {
     const born = chunk.born(row);
     if (born === 0) return;

@@ -1,6 +1,6 @@
 /**
- * Gets the data of log entries back that the disk lost: from the other replicas, and into its place. The log knows each
- * entry's length and checksum, so nothing else can be taken for it, and what is written is what stood there.
+ * Repairs the corrupt data of a log entry by fetching it from a peer and rewriting it in place in the WAL. The entry's
+ * length and checksum are known, so only the original data can be accepted and written.
  */
 import type { LogIndex } from "@kqueuey/base";
 import type { Copies } from "../copies.ts";
@@ -11,12 +11,14 @@ import { type LenderPorts, readPlace } from "./lender.ts";
 import type { PlaceRead } from "./record-finder.ts";
 import { IN_MEMORY, isBodySegment, segmentNumber } from "./segment-ledger.ts";
 
+/** Dependencies of `EntryRepairer`. */
 export interface EntryMenderPorts extends LenderPorts {
   readonly wal: Pick<Wal, "mend">;
-  /** Undefined where there is nobody to ask. */
+  /** Undefined if there are no peers to repair from. */
   readonly copies: Copies | undefined;
 }
 
+/** Repairs whole entries in the WAL. */
 export class EntryMender {
   readonly #ports: EntryMenderPorts;
 
@@ -25,8 +27,9 @@ export class EntryMender {
   }
 
   /**
-   * The entry's data: mended; or, when nobody has it, as it is here, if nothing but contents of body records is
-   * damaged, on which nothing depends but their readers; else undefined.
+   * Returns the entry's data, repairing it if necessary. If no peer has it but only the contents of body records are
+   * corrupt, returns the local data as it is, since only readers of those bodies are affected. Otherwise returns
+   * undefined.
    */
   salvage(index: LogIndex, done: (data: Uint8Array | undefined) => void): void {
     const place = this.#ports.map.locate(index);
@@ -40,14 +43,14 @@ export class EntryMender {
         return;
       }
       const asIs = salvageable(place, read);
-      // What a checkpoint has, the log can begin after.
+      // An entry that the checkpoint covers is not required, because the log can start after it.
       const isVital = asIs === undefined && index > this.#ports.covered();
       const wanted = { index, place, isVital };
       this.fetch(wanted, (data) => done(data ?? asIs));
     });
   }
 
-  /** All data of an entry that is damaged at its place in the log; it is there again when this completes. */
+  /** Fetches the data of a corrupt entry and rewrites it in the WAL, unless the entry has moved meanwhile. */
   fetch(
     wanted: { readonly index: LogIndex; readonly place: EntryPlace; readonly isVital: boolean },
     done: (data: Uint8Array | undefined) => void,
@@ -67,7 +70,7 @@ export class EntryMender {
       const now = this.#ports.map.locate(index);
       const isThere = now?.segment === place.segment && now.position === position;
       if (data === undefined || !isThere) done(data);
-      // A write that fails ends the log, which tells everybody who has to know.
+      // The result is ignored: a failed write fails the WAL, which reports the error itself.
       else wal.mend({ segment, position }, data, () => done(data));
     });
   }

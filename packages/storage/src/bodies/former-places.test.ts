@@ -1,3 +1,4 @@
+/** Tests how long `PreviousLocations` keeps an entry's old location. */
 import { expect, test } from "vitest";
 import type { EntryPlace } from "./entry-map.ts";
 import { FormerPlaces } from "./former-places.ts";
@@ -17,7 +18,7 @@ test("the first place that an entry left counts until a checkpoint is durable th
     [1, 1],
     [5, 1],
   ]);
-  // The disk had no room for that one.
+  // The first checkpoint failed on a full disk, and another one starts.
   former.begin();
   former.note(1, placeIn(3));
   expect(segments()).toEqual([

@@ -1,15 +1,15 @@
 /**
- * Where entries were before the compactor copied them elsewhere without their dead bodies. Of those, the ones that died
- * since the newest checkpoint was begun are alive in its state, and who is given that state is to have them. And where
- * entries of the log were put together whose place there is damaged. What is here can be read until the next manifest
- * is durable.
+ * Remembers other locations of entries that a snapshot may need. Compaction copies an entry without its dead bodies,
+ * but a body that died after the latest checkpoint started is still live in that checkpoint, so a snapshot of it must
+ * read the old location. Temporary copies that repair writes for corrupt log entries are recorded here too. The
+ * locations stay readable until the next manifest is durable.
  */
 export class FormerPlaces<Place> {
-  /** Of what was moved since the newest checkpoint was begun, and since the running one was. */
+  /** Locations recorded since the latest durable checkpoint started, and since the running one started. */
   #ofNewest = new Map<number, Place>();
   #ofRunning = new Map<number, Place>();
 
-  /** The entry was moved from `place`, and some of its bodies were left behind. */
+  /** Records that the entry was moved from `location` and left some bodies behind. An earlier record wins. */
   note(index: number, place: Place): void {
     for (const places of [this.#ofNewest, this.#ofRunning])
       if (!places.has(index)) places.set(index, place);
@@ -19,24 +19,24 @@ export class FormerPlaces<Place> {
     return this.#ofNewest.has(index);
   }
 
-  /** What stands at the entry's former place is of no use. */
+  /** Discards the entry's previous location, whose data is no longer usable. */
   forget(index: number): void {
     this.#ofNewest.delete(index);
     this.#ofRunning.delete(index);
   }
 
-  /** A manifest is begun. */
+  /** Called when a new manifest is started. */
   begin(): void {
     this.#ofRunning = new Map();
   }
 
-  /** That manifest is durable. */
+  /** Called when that manifest is durable. */
   published(): void {
     this.#ofNewest = this.#ofRunning;
     this.#ofRunning = new Map();
   }
 
-  /** By entry, for the state of the newest checkpoint. */
+  /** Returns the locations that the latest checkpoint needs, by entry index. */
   all(): ReadonlyMap<number, Place> {
     return new Map(this.#ofNewest);
   }

@@ -1,3 +1,4 @@
+/** Tests both sides of entry repair: serving a peer's request, and `EntryRepairer` fetching from peers. */
 import { crc32 } from "node:zlib";
 import { logIndex, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -14,7 +15,7 @@ import { bodySegmentRef } from "./segment-ledger.ts";
 
 const COVERED = 2;
 
-/** Four entries: the newest checkpoint has the first two, the last one is in memory as well. */
+/** Creates four entries. The checkpoint covers the first two, and the last one is also cached. */
 function scene() {
   const shelf = new Shelf(crc32);
   const cache = new EntryCache(10_000);
@@ -55,7 +56,7 @@ describe("a replica that lacks an entry", () => {
       expect(entry(index, { length: 5 })).toBeUndefined();
     }
     expect(entry(9)).toBeUndefined();
-    // What is in memory needs no disk.
+    // A cached entry is served without reading the disk.
     shelf.damage({ entry: logIndex(4), offset: 4 });
     expect(entry(4)).toEqual(shelf.data.get(4));
   });
@@ -99,7 +100,7 @@ describe("a replica that lacks a body", () => {
     shelf.disk.fault = () => ({ code: "io", message: "cable out" });
     expect(lendBody(1, 0)).toBeUndefined();
     shelf.disk.fault = undefined;
-    // Entry 5 is in the log and not applied: another one may take its place.
+    // Entry 5 is in the log but not applied, so it could still be overwritten.
     shelf.map.place(5, place);
     const { offset } = bodyAt(3, 0);
     const unknown = [5, 6, 5_000].map((index) =>

@@ -1,4 +1,4 @@
-/** Answers other replicas that lack bytes: from memory or disk, and only what is proven to be what was written. */
+/** Serves the repair requests of peers from the entry cache or from disk. It returns only verified data. */
 import type { Lender, Lent, WantedBody, WantedEntry } from "../copies.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryMap, EntryPlace } from "./entry-map.ts";
@@ -8,17 +8,19 @@ import { checkPlace } from "./run-cache.ts";
 import { IN_MEMORY, isBodySegment } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
+/** Dependencies for reading and verifying local entries. */
 export interface LenderPorts extends ProofPorts {
   readonly map: EntryMap;
   readonly source: SegmentSource;
-  /** The newest entries; none while the group is being opened. */
+  /** The entry cache, or undefined while the group is being opened. */
   readonly cache: Pick<EntryCache, "get"> | undefined;
-  /** The last entry that the newest checkpoint has: whoever lacks one up to here can be given a snapshot. */
+  /** The index of the latest checkpoint. A peer that lacks an entry up to this index can be sent a snapshot. */
   covered(): number;
 }
 
 type Done = (lent: Lent) => void;
 
+/** Creates the function that serves repair requests from the local data. */
 export function makeLender(ports: LenderPorts): Lender {
   return (wanted, done) => {
     if (wanted.kind === "entry") lendEntry(ports, wanted, done);
@@ -26,7 +28,7 @@ export function makeLender(ports: LenderPorts): Lender {
   };
 }
 
-/** Reads what is at the place; undefined when the disk does not give it. */
+/** Reads and verifies the data at a location. Returns undefined if the read fails. */
 export function readPlace(
   ports: LenderPorts,
   place: EntryPlace,
@@ -60,7 +62,7 @@ function lendEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
 function lendBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
   const { entry, offset } = wanted;
   const place = ports.map.locate(entry);
-  // Only what was applied is the same everywhere.
+  // Only applied entries are identical on every replica.
   if (place === undefined || ports.map.counts(entry).born === 0) {
     done(undefined);
     return;

@@ -1,3 +1,4 @@
+/** Tests `repairLog`, which repairs corrupt Raft log entries at startup. */
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -11,23 +12,23 @@ import type { Wal } from "../wal/types.ts";
 import { mendLog } from "./log-mender.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
-/** Six entries, the first three of which the checkpoint's state has. */
+/** The checkpoint covers the first three of the six entries. */
 const STATE_INDEX = logIndex(3);
 
 class Scene {
   readonly shelf = new Shelf(crc32);
-  /** What the other replicas have. */
+  /** Decides which data the peers have. */
   others: (wanted: Wanted) => boolean = () => false;
   hasOthers = true;
   lender: Lender | undefined;
-  /** Entries that were begun with together. */
+  /** Number of repairs that started concurrently. */
   atOnce = 0;
 
   constructor() {
     for (let at = 0; at < 6; at++) this.shelf.add(1, at * 1_000, [body(at), body(at + 1)]);
   }
 
-  /** Damages what stands around the bodies of the entries. */
+  /** Corrupts each entry outside its body records. */
   harm(...indexes: readonly number[]): this {
     for (const index of indexes) {
       const { position = 0 } = this.shelf.map.locate(index) ?? {};
@@ -36,7 +37,7 @@ class Scene {
     return this;
   }
 
-  /** Mends what the log lacks after `base`; gives every answer. */
+  /** Repairs the given entries above `base` and returns every result that is reported. */
   mend(lacking: readonly number[], base = 0): StoreResult<LogIndex>[] {
     const { map, source, group } = this.shelf;
     const answers: StoreResult<LogIndex>[] = [];

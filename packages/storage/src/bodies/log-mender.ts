@@ -1,12 +1,13 @@
 /**
- * Mends the log of a group before the node speaks for it. What recovery found damaged is got back from other replicas,
- * so that nobody counts on an entry here that nobody could read. If none of them has it:
+ * Repairs a group's Raft log at startup, before the node takes part in Raft. Entries that recovery found corrupt are
+ * fetched from peers, so that no quorum counts on a copy that cannot be read. If no peer has an entry:
  *
- * - Only contents of message bodies are damaged: the entry stays. It may have been acknowledged, committed or not, and
- *   everything that the state depends on is proven; the bodies count as lost until somebody has them.
- * - The state is past the entry: the log begins after it. Who needs it gets a snapshot.
- * - Neither: the state cannot go on here. The replica begins anew, and the others have to take it in again: it waits
- *   until a majority of them can.
+ * - If only the contents of message bodies are corrupt, the entry stays. It may have been acknowledged, whether or not
+ *   it is committed, and everything that the state depends on is verified. The bodies count as lost until a peer has
+ *   them.
+ * - If the checkpoint covers the entry, the log starts after it. A follower that needs it is sent a snapshot.
+ * - Otherwise the replica cannot continue. It restarts from an empty state and must be readmitted, so it first waits
+ *   until a quorum of its peers can do that.
  */
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import type { GroupPorts } from "../group-ports.ts";
@@ -18,20 +19,21 @@ import { makeLender } from "./lender.ts";
 import { isBodySegment, segmentNumber } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
-/** Entries got back at a time: each is at most 8 MiB. */
+/** Maximum number of concurrent entry repairs. Each entry is at most 8 MiB. */
 const AT_ONCE = 8;
 
+/** A group's log as recovery found it, before repair. */
 export interface RecoveredLog {
   readonly map: EntryMap;
   readonly source: SegmentSource;
   readonly log: RecoveredGroup;
-  /** The checkpoint's state has everything up to here. */
+  /** The index of the checkpoint. */
   readonly stateIndex: LogIndex;
-  /** After this index all entries are in the log. */
+  /** The log holds every entry after this index. */
   readonly base: LogIndex;
 }
 
-/** Gives the index after which the log can be read. Meanwhile this replica already gives others what it has. */
+/** Repairs the log and returns the index after which it is readable. Peers' repair requests are served meanwhile. */
 export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<LogIndex>): void {
   const { map, source, log, stateIndex } = found;
   const { framing, crc32, wal, copies } = ports;

@@ -1,9 +1,10 @@
+/** Tests row storage, resizing and encoding of `MapChunk`. */
 import { expect, test } from "vitest";
 import { CHUNK_ENTRIES, MapChunk } from "./map-chunk.ts";
 
 const PLACE = { segment: 3, inBodySegment: false, position: 4_096, length: 70, kind: 1, crc: 9 };
 
-/** With a row for each of the slots, which brought one body each. */
+/** Creates a chunk with an entry of one body in each of the slots. */
 function chunkOf(slots: readonly number[]): MapChunk {
   const chunk = new MapChunk(5);
   for (const slot of slots) {
@@ -104,7 +105,7 @@ test("a full chunk reads back, and what is no chunk does not", () => {
   expect(MapChunk.decode(5, whole)?.count).toBe(CHUNK_ENTRIES);
   const two = chunkOf([1_022, 1_023]).encode(CHUNK_ENTRIES - 1, false);
   if (two === undefined) throw new Error("a chunk");
-  /** With another number in two of its bytes. */
+  /** Returns a copy with the 16-bit value at `at` overwritten. */
   const changed = (at: number, value: number): Uint8Array => {
     const bytes = two.slice();
     new DataView(bytes.buffer).setUint16(at, value, true);

@@ -1,6 +1,7 @@
 /**
- * One stretch of 1,024 indexes of the entry map: packed columns for the entries that are in it, ascending,
- * 23 bytes an entry. A stretch in which every index is present is found by its slot, else by bisection.
+ * One chunk of the entry map, covering 1,024 consecutive log indexes. The entries that are present are stored in
+ * ascending order in packed columns, 23 bytes per entry. Lookup is direct in a dense chunk, and by binary search
+ * otherwise.
  */
 import { assert, ByteReader, ByteWriter } from "@kqueuey/base";
 
@@ -11,19 +12,20 @@ const IN_BODY_SEGMENT = 1;
 const GONE = 2;
 const LENGTH_MASK = 0x0fff_ffff;
 
-/** Where an entry's bytes are: the entry's data, or its block in a body segment. */
+/** The location of an entry's data in the WAL, or of its block in a body segment. */
 export interface ChunkPlace {
   readonly segment: number;
   readonly inBodySegment: boolean;
   readonly position: number;
   /** Bytes, up to 2^28 - 1. */
   readonly length: number;
-  /** The kind's number, 0 … 15. */
+  /** The entry kind's numeric code, 0 … 15. */
   readonly kind: number;
   /** CRC-32 of the entry's data or of the whole block. */
   readonly crc: number;
 }
 
+/** Columnar rows of one chunk. A slot is an entry's index modulo 1,024. */
 export class MapChunk {
   /** The chunk covers `number * 1,024` and the 1,023 indexes after it. */
   readonly number: number;
@@ -77,7 +79,7 @@ export class MapChunk {
     return low;
   }
 
-  /** A row for `slot`, new (nothing born) or as it is. */
+  /** Returns the row of `slot`, inserting an empty one if there is none. */
   insert(slot: number): number {
     const last = this.#count - 1;
     if (last < 0 || (this.#slots[last] ?? 0) < slot) return this.#open(this.#count, slot);
@@ -124,7 +126,7 @@ export class MapChunk {
   crc(row: number): number {
     return this.#crcs[row] ?? 0;
   }
-  /** Bodies that the entry brought; 0 for one that matters to the log alone. */
+  /** Total number of bodies in the entry. 0 for an entry that only the log needs. */
   born(row: number): number {
     return this.#born[row] ?? 0;
   }
@@ -139,7 +141,7 @@ export class MapChunk {
     assert(count >= 0 && count <= this.born(row), "no more bodies live than were born");
     this.#live[row] = count;
   }
-  /** All its bodies died before the newest checkpoint began: the next manifest leaves it out. */
+  /** Whether all of the entry's bodies died before the checkpoint started, so that its manifest omits the entry. */
   isGone(row: number): boolean {
     return ((this.#flags[row] ?? 0) & GONE) !== 0;
   }
@@ -147,15 +149,15 @@ export class MapChunk {
     this.#flags[row] = ((this.#flags[row] ?? 0) & ~GONE) | (gone ? GONE : 0);
   }
 
-  /** True if a row is gone. */
+  /** Whether any row is marked as gone. */
   hasGone(): boolean {
     for (let row = 0; row < this.#count; row++) if (this.isGone(row)) return true;
     return false;
   }
 
   /**
-   * The rows that a checkpoint keeps, as bytes: those with bodies at or below slot `last`, and of those
-   * that are gone none unless `keepGone`. Undefined if there is none.
+   * Encodes the rows that a checkpoint keeps: those with bodies, up to slot `last`, excluding gone rows unless
+   * `keepGone` is set. Returns undefined if there are none.
    */
   encode(last: number, keepGone: boolean): Uint8Array | undefined {
     const writer = new ByteWriter(4 + this.#count * 21);
@@ -177,7 +179,7 @@ export class MapChunk {
     return writer.view();
   }
 
-  /** Reads what `encode` wrote; undefined if it is something else. All bodies count as dead. */
+  /** Decodes the output of `encode`, or returns undefined if it is malformed. All live counts start at zero. */
   static decode(number: number, bytes: Uint8Array): MapChunk | undefined {
     const reader = new ByteReader(bytes);
     const count = reader.u16();

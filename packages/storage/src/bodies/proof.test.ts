@@ -1,3 +1,4 @@
+/** Tests that corruption is attributed to the right body record, or to the entry as a whole. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -13,7 +14,7 @@ const ENTRY = encodeToyEntry({ kills: [{ entry: logIndex(7), offset: 4 }], bodie
 const RECORDS = TOY_FRAMING.records(ENTRY) ?? [];
 const PREFIX_BYTES = 8;
 
-/** Which record's contents the byte belongs to; undefined if it is around them. */
+/** Returns the record whose contents include byte `at`, or undefined if the byte is outside all contents. */
 function recordWith(at: number, records: readonly number[], bytes: Uint8Array): number | undefined {
   return records.find((start) => {
     return at >= start + PREFIX_BYTES && at < start + TOY_FRAMING.recordLength(bytes, start);

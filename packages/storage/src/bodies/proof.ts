@@ -1,8 +1,10 @@
 /**
- * What of an entry is sound although its checksum does not hold. A body record states the checksum of its own contents,
- * and checksums of parts add up to that of the whole: if they do with what the damaged records state in place of what
- * they hold, then nothing but the contents of those records is damaged. So one bad sector costs the messages in it, and
- * not their neighbours, nor what the entry does to the state, which depends on no record's contents.
+ * Locates the corruption inside an entry whose checksum does not match.
+ *
+ * Each body record stores the CRC of its contents, and the CRCs of parts can be combined into the CRC of the whole. If
+ * the entry's checksum matches when the stored CRCs are substituted for the records' actual contents, then only those
+ * contents are corrupt. A bad sector then loses just the messages in it. Their neighbours survive, and so does the
+ * entry's effect on the state, which does not depend on body contents.
  */
 import { type Crc32, must } from "@kqueuey/base";
 import type { BodyFraming } from "../store-types.ts";
@@ -12,6 +14,7 @@ import type { EntryPlace } from "./entry-map.ts";
 import type { PlaceRead } from "./record-finder.ts";
 import { isBodySegment } from "./segment-ledger.ts";
 
+/** Dependencies for verifying body records. */
 export interface ProofPorts {
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
@@ -20,8 +23,8 @@ export interface ProofPorts {
 const ZEROES = new Uint8Array(64 * 1024);
 
 /**
- * Where the records begin in `bytes`, which should be at `place`, that are not what was written; undefined when more
- * than records is damaged. Empty when all is whole.
+ * Returns the positions in `bytes` of the corrupt records, given the entry's expected checksum in `location`. The set
+ * is empty if the data is intact. Returns undefined if anything other than record contents is corrupt.
  */
 export function damagedRecords(
   ports: ProofPorts,
@@ -51,7 +54,7 @@ export function damagedRecords(
   return crc32(bytes.subarray(at), crc) === place.crc ? damaged : undefined;
 }
 
-/** All records that are sound in what was read at the place, dead ones too, ascending. */
+/** Returns all intact records of the data that was read, including dead ones, in ascending order. */
 export function soundRecords(
   ports: ProofPorts,
   place: Pick<EntryPlace, "segment">,
@@ -65,7 +68,7 @@ export function soundRecords(
   const ranges = table?.ranges ?? [{ offset: 0, length: bytes.length }];
   const records: PlacedRecord[] = [];
   let range = 0;
-  /** Where the range begins in the bytes. */
+  /** Position in `bytes` where the current range starts. */
   let begin = table?.tableBytes ?? 0;
   for (const start of starts) {
     let { offset, length } = must(ranges[range], "a record lies in a range");
@@ -81,13 +84,13 @@ export function soundRecords(
   return records;
 }
 
-/** The checksum of bytes that have `before`, followed by others of which the checksum and the length are known. */
+/** Combines CRC `before` with the CRC and length of the bytes that follow, giving the CRC of the concatenation. */
 function joined(
   crc32: Crc32,
   before: number,
   next: { readonly crc: number; readonly length: number },
 ): number {
-  // Zeroes move a checksum as far as all other bytes do, and their own part can be taken out again.
+  // CRC-32 is linear: advance the first CRC over as many zeroes, then cancel the zeroes' own contribution.
   let moved = before;
   let zeroes = 0;
   for (let left = next.length; left > 0; left -= ZEROES.length) {
@@ -98,7 +101,7 @@ function joined(
   return (moved ^ zeroes ^ next.crc) >>> 0;
 }
 
-/** In a block stand records one after another, or all of an entry's data. */
+/** Returns the record positions in a block. A range holds either consecutive records or an entry's complete data. */
 function recordsOfBlock(ports: ProofPorts, bytes: Uint8Array): readonly number[] | undefined {
   const { framing, crc32 } = ports;
   const table = decodeBlockTable(bytes, crc32);

@@ -1,3 +1,4 @@
+/** Tests `BodyReader`: merging of reads, read-ahead, the entry cache and corrupt bodies. */
 import { crc32 } from "node:zlib";
 import { equalBytes, type LogIndex, logIndex, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -15,7 +16,7 @@ const OWN = term(5);
 class Scene {
   readonly shelf = new Shelf(crc32);
   readonly cache = new EntryCache(1024 * KIB);
-  /** What the mender was asked for, and what it does about it. */
+  /** The repairs that were requested, and a hook that simulates their effect. */
   readonly mended: number[] = [];
   readonly wanted: BodyRef[] = [];
   onMend: (entry: LogIndex) => void = () => undefined;
@@ -40,7 +41,7 @@ class Scene {
     },
   });
 
-  /** Answers as they come. */
+  /** Starts a read and returns the array that will receive its results. */
   ask(refs: readonly BodyRef[]): StoreResult<readonly Uint8Array[]>[] {
     const answers: StoreResult<readonly Uint8Array[]>[] = [];
     this.reader.read(refs, (answer) => answers.push(answer));
@@ -55,7 +56,7 @@ class Scene {
     return answer.value;
   }
 
-  /** Which of the bodies are given out as they were sent. */
+  /** Returns, for each body, whether it is read back intact. */
   areRight(refs: readonly BodyRef[]): boolean[] {
     const records = this.read(refs);
     return refs.map((ref, at) => equalBytes(records[at] ?? LOST_BODY, this.shelf.record(ref)));
@@ -65,14 +66,14 @@ class Scene {
     expect(this.areRight(refs)).toEqual(refs.map(() => true));
   }
 
-  /** The log's reads since this was last asked, as `segment: from-to`. */
+  /** Returns and clears the recorded WAL reads, formatted as `segment: from-to`. */
   takeReads(): string[] {
     return this.shelf.reads
       .splice(0)
       .map(({ segment, position, length }) => `${segment}: ${position}-${position + length}`);
   }
 
-  /** `count` entries one after another, each with one body, from `position` of the segment on. */
+  /** Adds `count` contiguous entries with one body each, starting at `position` in the segment. */
   row(segment: number, count: number, bytes: number, position = 0): BodyRef[] {
     let at = position;
     return Array.from({ length: count }, () => {
@@ -100,7 +101,7 @@ describe("bodies on the disk", () => {
       `1: 100000-${end(4)}`,
       `2: 20500-${end(5)}`,
     ]);
-    // What was read a moment ago is still there.
+    // A repeated read is served from the cache.
     scene.expectRead(refs);
     expect(scene.takeReads()).toEqual([]);
     expect(scene.reader.cacheBytes).toBeGreaterThan(20_000);
@@ -143,7 +144,7 @@ describe("bodies on the disk", () => {
     expect(scene.shelf.disk.pending).toBe(8);
     scene.shelf.disk.run();
     expect(answers).toMatchObject([{ ok: true }]);
-    // Together they are more than is kept for others.
+    // The bodies exceed the shared cache, yet none is read twice.
     expect(scene.shelf.reads.length).toBe(20);
     expect(scene.reader.cacheBytes).toBeLessThan(10_000 * KIB);
   });
@@ -151,7 +152,7 @@ describe("bodies on the disk", () => {
   test("are read ahead by who reads on where it was, within the segment, and by nobody else", () => {
     const scene = new Scene();
     const refs = scene.row(1, 40, 2 * KIB);
-    // An entry that left the map is passed over.
+    // Read-ahead skips an index that is not in the map.
     scene.shelf.last += 1;
     const behind = scene.row(1, 20, 2 * KIB, 41 * (2 * KIB + 12));
     const next = scene.row(2, 20, 2 * KIB);
@@ -218,7 +219,7 @@ describe("bodies in memory", () => {
     }
     expect(scene.ask(refs)).toMatchObject([{ ok: true }]);
     expect(scene.takeReads()).toEqual([]);
-    // What another node's disk had lost came over the network as it was.
+    // An entry from another leader may arrive with bodies that were corrupt on that node's disk.
     scene.cache.ownTerm = OWN;
     for (const index of [1, 2]) scene.cache.get(index)?.data.fill(0, 30, 40);
     expect(scene.areRight(refs)).toEqual([true, true, false, true]);

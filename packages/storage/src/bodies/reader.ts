@@ -1,7 +1,7 @@
 /**
- * Reads message bodies: from the newest entries in memory, else from their segments, neighbours together
- * and ahead when the reading is sequential. Entries are read whole, and what comes from a disk is checked
- * against its entry's checksum, which the node has in memory, before it is given out. What is damaged is mended first.
+ * Reads message bodies from the entry cache or from their segments. Neighbouring entries are read together, and
+ * sequential access triggers read-ahead. Entries are read whole and verified against the checksum in the entry map
+ * before any body is returned. Corrupt entries are repaired first.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import {
@@ -19,14 +19,15 @@ import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
 import { IN_MEMORY } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
-/** Missing ranges closer than this are read as one. */
+/** Missing ranges closer together than this are merged into one read. */
 const MERGE_GAP = 16 * 1024;
-/** Reads of one request that are under way at a time. */
+/** Maximum number of concurrent disk reads per request. */
 const READS_MAX = 8;
-/** Entries looked at to find out how far to read ahead. */
+/** Maximum number of entries examined to size a read-ahead. */
 const AHEAD_ENTRIES_MAX = 256;
 const STOPPED: StoreFailure = { code: "closed", message: "damaged bodies are mended no more" };
 
+/** Dependencies of `BodyReader`. */
 export interface ReaderPorts {
   readonly map: EntryMap;
   readonly cache: EntryCache;
@@ -40,18 +41,19 @@ interface Request {
   readonly refs: readonly BodyRef[];
   readonly records: (Uint8Array | undefined)[];
   readonly done: StoreDone<readonly Uint8Array[]>;
-  /** Places in `refs` that have no record yet. */
+  /** Positions in `refs` whose record has not been found yet. */
   pending: number[];
-  /** What was read for this request, whatever the shared cache keeps of it. */
+  /** The data read for this request, kept here in case the shared cache evicts it. */
   runs: SegmentRun[];
-  /** Entries for which everything was done that can be: what is still damaged of them is lost. */
+  /** Entries whose repair has been attempted. Bodies in them that are still corrupt are lost. */
   readonly mended: Set<LogIndex>;
 }
 
+/** Serves body reads for one group and tracks which are in flight. */
 export class BodyReader {
   readonly #ports: ReaderPorts;
   readonly #recent = new RunCache();
-  /** Requests under way by number; the map's order is their age. */
+  /** In-flight requests by number, oldest first. */
   readonly #active = new Map<number, Request>();
   #lastNumber = 0;
 
@@ -59,18 +61,18 @@ export class BodyReader {
     this.#ports = ports;
   }
 
-  /** Number of the newest request: for `isPast`. */
+  /** The number of the latest request, for use with `isPast`. */
   get lastNumber(): number {
     return this.#lastNumber;
   }
 
-  /** Whether every request up to `number` was answered. */
+  /** Whether every request up to `number` has completed. */
   isPast(number: number): boolean {
     for (const oldest of this.#active.keys()) return oldest > number;
     return true;
   }
 
-  /** Where the bodies of the entry begin that requests under way still wait for. They may have died since. */
+  /** Offsets of the entry's bodies that in-flight requests are waiting for. Those bodies may have died since. */
   wantedOf(entry: LogIndex): readonly number[] {
     const offsets: number[] = [];
     for (const { refs, pending } of this.#active.values()) {
@@ -86,13 +88,13 @@ export class BodyReader {
     return this.#recent.bytes;
   }
 
-  /** What was read before is not what is on the disk any more. */
+  /** Invalidates all cached reads, because the data on disk has changed. */
   forget(): void {
     this.#recent.clear();
     for (const request of this.#active.values()) request.runs = [];
   }
 
-  /** The records of `refs`, in their order, `LOST_BODY` for what is lost; before it returns if all are in memory. */
+  /** Reads the records in order, with `LOST_BODY` for lost ones. Completes synchronously if all are in memory. */
   read(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
     const pending: number[] = [];
     const records: (Uint8Array | undefined)[] = [];
@@ -120,7 +122,7 @@ export class BodyReader {
     return term === cache.ownTerm || framing.verify(record, crc32) ? record : undefined;
   }
 
-  /** Takes from memory what is there now and reads the rest, then has mended what is damaged. */
+  /** Takes the records that are in memory, reads the missing ones, and then repairs the corrupt ones. */
   #advance(number: number, request: Request): void {
     const bytesAt: PlaceBytes = (place) => this.#inMemory(request, place);
     const still: number[] = [];
@@ -148,7 +150,7 @@ export class BodyReader {
     else this.#finish(number, request);
   }
 
-  /** Of an entry that could not be mended on the disk. */
+  /** After a repair attempt, returns the record that repair holds in memory, or `LOST_BODY`. */
   #lastResort(request: Request, ref: BodyRef): Uint8Array | undefined {
     if (!request.mended.has(ref.entry)) return undefined;
     return this.#ports.mender.kept(ref) ?? LOST_BODY;
@@ -162,7 +164,7 @@ export class BodyReader {
         request.mended.add(entry);
         open -= 1;
         if (open > 0) return;
-        // What nobody was asked for is not lost.
+        // A stopped repairer has not asked any peer, so the bodies must not be reported as lost.
         if (mender.isStopped) this.#fail(number, request, STOPPED);
         else this.#advance(number, request);
       };
@@ -186,7 +188,7 @@ export class BodyReader {
     return run === undefined ? "missing" : run.take(place, this.#ports);
   }
 
-  /** Reads some of the ranges, then goes on: what was read may already be enough. */
+  /** Reads the first few ranges and then re-evaluates the request, since read-ahead may cover the rest. */
   #fetch(number: number, request: Request, ranges: readonly Missing[]): void {
     const now = ranges.slice(0, READS_MAX);
     let open = now.length;
@@ -210,7 +212,7 @@ export class BodyReader {
     }
   }
 
-  /** The end of a read: further than asked when the entries behind it will be wanted next. */
+  /** Returns the end of a read, extended over the following entries if access is sequential. */
   #withAhead(request: Request, range: Missing): number {
     const { segment, start, end } = range;
     if (!this.#recent.isSequential(segment, start)) return end;
@@ -222,7 +224,7 @@ export class BodyReader {
       if (place === undefined) continue;
       const placeEnd = place.position + place.length;
       if (place.segment !== segment || placeEnd - start > RUN_BYTES_MAX) break;
-      // An entry that is not durable yet has no place, so nothing is read that may still change.
+      // An entry has no disk location until it is durable, so read-ahead never covers bytes that may change.
       ahead = Math.max(ahead, placeEnd);
     }
     return ahead;
@@ -240,7 +242,7 @@ export class BodyReader {
   }
 }
 
-/** Sorts and joins ranges that nearly touch, up to the size of a run. */
+/** Sorts the ranges and merges nearby ones, up to the maximum size of a run. */
 function mergeMissing(missing: readonly Missing[]): Missing[] {
   const sorted = [...missing].sort((a, b) => a.segment - b.segment || a.start - b.start);
   const merged: Missing[] = [];

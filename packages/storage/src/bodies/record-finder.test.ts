@@ -1,3 +1,4 @@
+/** Tests `findRecord` on entry data and on body segment blocks. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
@@ -15,7 +16,7 @@ const DATA = encodeToyEntry(
 );
 const [FIRST = 0, SECOND = 0, THIRD = 0] = TOY_FRAMING.records(DATA) ?? [];
 
-/** A block with the second record of entry 9 alone. */
+/** A block that holds only the second record of entry 9. */
 const BLOCK = new Uint8Array([
   ...encodeBlockTable(9, [{ offset: SECOND, length: THIRD - SECOND }], crc32),
   ...DATA.subarray(SECOND, THIRD),

@@ -1,6 +1,6 @@
 /**
- * Finds a body record in bytes that are in memory, or says which bytes of which segment are missing.
- * Pure: the reader fetches what is missing and asks again.
+ * Finds a body record in data that is already in memory, or reports which segment bytes must be read first. It does no
+ * I/O: the caller reads the missing bytes and calls again.
  */
 import type { Crc32 } from "@kqueuey/base";
 import type { BodyFraming, BodyRef } from "../store-types.ts";
@@ -16,33 +16,35 @@ export interface Missing {
   readonly end: number;
 }
 
+/** The result of `findRecord`. */
 export type Found =
   | { readonly kind: "record"; readonly record: Uint8Array }
   | { readonly kind: "damaged"; readonly what: string }
   | Missing;
 
-/** The whole of what is at an entry's place, and what is known of it. */
+/** The data read at an entry's location, with the result of verifying it. */
 export interface PlaceRead {
   readonly bytes: Uint8Array;
-  /** It is what the entry's checksum says. */
+  /** True if the data matches the entry's checksum. */
   readonly isWhole: boolean;
-  /** Where records begin in it that are damaged, all else being sound; undefined when nothing of it can be trusted. */
+  /** Positions of the corrupt records if everything else is intact. Undefined if none of the data can be trusted. */
   readonly damaged: ReadonlySet<number> | undefined;
-  /** Of a block in a body segment, decoded once for all of its records; undefined if it is damaged. */
+  /** For a block in a body segment, its table, decoded once for all records. Undefined if the table is corrupt. */
   readonly table: BlockTable | undefined;
 }
 
-/** What is at the place, as far as it is in memory. */
+/** Returns the data at a location if it is in memory. */
 export type PlaceBytes = (place: EntryPlace) => PlaceRead | "missing";
 
+/** Dependencies of `findRecord`. */
 export interface RecordPorts {
   readonly framing: BodyFraming;
   readonly crc32: Crc32;
 }
 
 /**
- * The record at `ref`, whose entry is at `place`. Its own checksum is not enough: a record that is good by that may be
- * another entry's, where the disk put a write in the wrong place. What is around it must be proven too.
+ * Finds the record `ref` in the entry at `location`. The record's own checksum is not sufficient, because a misdirected
+ * write can leave a valid record of another entry there. The surrounding data must be verified too.
  */
 export function findRecord(
   ports: RecordPorts,
@@ -68,7 +70,7 @@ export function findRecord(
   return cutRecord(ports, { bytes: bytes.subarray(0, end), damaged }, found.position);
 }
 
-/** The record that begins at `start`. */
+/** Extracts and verifies the record that starts at `start`. */
 function cutRecord(
   ports: RecordPorts,
   read: Pick<PlaceRead, "bytes" | "damaged">,

@@ -1,3 +1,4 @@
+/** Tests eviction, lookup and sequential-read detection of `RunCache`. */
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";

@@ -1,7 +1,7 @@
 /**
- * Stretches of segments read lately, a few MiB: queues are read in the order of the log, so what follows
- * the last read is most often what is asked for next. Segments change where they were read only when damage is mended:
- * then everything here is let go. Their numbers are never given again, so nothing else goes stale.
+ * Caches a few MiB of recently read segment ranges ("runs"). Queues are consumed in log order, so the next read usually
+ * follows the previous one. Cached bytes change on disk only through repair, which clears the whole cache. Segment
+ * numbers are never reused, so nothing else can make a run stale.
  */
 import { BlockTable, decodeBlockTable } from "./body-block.ts";
 import type { EntryPlace } from "./entry-map.ts";
@@ -9,12 +9,12 @@ import { damagedRecords, type ProofPorts } from "./proof.ts";
 import type { PlaceRead } from "./record-finder.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 
-/** Bytes of one segment in memory. */
+/** A contiguous range of one segment, held in memory. */
 export class SegmentRun {
   readonly segment: SegmentRef;
   readonly start: number;
   readonly bytes: Uint8Array;
-  /** What was found at the positions of entries in it. */
+  /** Verification results, by entry position. */
   readonly #checked = new Map<number, PlaceRead>();
 
   constructor(segment: SegmentRef, start: number, bytes: Uint8Array) {
@@ -28,7 +28,7 @@ export class SegmentRun {
     return this.segment === segment && inside;
   }
 
-  /** What is at the place, which the run must cover. Summed once, however many of its records are taken. */
+  /** Returns the verified data at a location that the run covers. Each entry is checksummed only once. */
   take(place: EntryPlace, ports: ProofPorts): PlaceRead {
     const known = this.#checked.get(place.position);
     if (known !== undefined) return known;
@@ -41,7 +41,7 @@ export class SegmentRun {
 
 const NONE: ReadonlySet<number> = new Set();
 
-/** Judges the bytes that were read at a place. */
+/** Verifies the bytes that were read at a location, and locates any corruption in them. */
 export function checkPlace(ports: ProofPorts, place: EntryPlace, bytes: Uint8Array): PlaceRead {
   const decoded = isBodySegment(place.segment) ? decodeBlockTable(bytes, ports.crc32) : undefined;
   const table = decoded instanceof BlockTable ? decoded : undefined;
@@ -49,13 +49,15 @@ export function checkPlace(ports: ProofPorts, place: EntryPlace, bytes: Uint8Arr
   return { bytes, isWhole: false, damaged: damagedRecords(ports, place, bytes), table };
 }
 
-/** Runs held, their bytes but for the newest one's, and bytes up to which a run is read ahead. */
+/** Maximum number of cached runs, and their total size. The newest run is kept even if it is larger. */
 const RUNS_MAX = 16;
 const BYTES_MAX = 8 * 1024 * 1024;
+/** Maximum size of a merged read or a read-ahead. */
 export const RUN_BYTES_MAX: number = 256 * 1024;
-/** A read this close behind an earlier one counts as going on with it. */
+/** A read that starts within this distance after a cached run counts as sequential. */
 const SEQUENTIAL_GAP = 64 * 1024;
 
+/** A small first-in, first-out cache of segment runs. */
 export class RunCache {
   /** Most recently read last. */
   #runs: SegmentRun[] = [];
@@ -64,12 +66,12 @@ export class RunCache {
     return this.#runs.reduce((sum, run) => sum + run.bytes.length, 0);
   }
 
-  /** A run that covers the segment's bytes from `start` to `end`, if one is here. */
+  /** Returns a cached run that covers the segment from `start` to `end`, if there is one. */
   find(segment: SegmentRef, start: number, end: number): SegmentRun | undefined {
     return this.#runs.findLast((run) => run.covers(segment, start, end));
   }
 
-  /** Whether reading at `position` goes on where an earlier read ended. */
+  /** Whether a read at `position` continues an earlier read. */
   isSequential(segment: SegmentRef, position: number): boolean {
     return this.#runs.some((run) => {
       const end = run.start + run.bytes.length;

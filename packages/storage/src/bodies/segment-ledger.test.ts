@@ -1,3 +1,4 @@
+/** Tests segment references and the usage accounting of `SegmentLedger`. */
 import { expect, test } from "vitest";
 import { bodySegmentRef, isBodySegment, SegmentLedger, segmentNumber } from "./segment-ledger.ts";
 

@@ -1,44 +1,46 @@
-/** How much of each segment is still referred to: decides what is compacted and what may go. */
+/** Accounts for the live data in each segment, which decides what is compacted and what can be reclaimed. */
 import { assert } from "@kqueuey/base";
 
 /**
- * A segment as the entry map names it: a segment of the log by its id, a body segment by its id plus
- * 2^32. Both ids are 1 … 2^32 - 1.
+ * Identifies a segment in the entry map: a WAL segment by its id, a body segment by its id plus 2^32. Both kinds of id
+ * are 1 … 2^32 - 1.
  */
 export type SegmentRef = number;
 
-/** Stands for the place of an entry that is not durable yet: it is in the entry cache. */
+/** The pseudo-segment of an entry that is not durable yet and exists only in the entry cache. */
 export const IN_MEMORY: SegmentRef = 0;
 
 const BODY_BASE = 0x1_0000_0000;
 
+/** Returns the reference to the body segment with this id. */
 export function bodySegmentRef(id: number): SegmentRef {
   return BODY_BASE + id;
 }
 
+/** Whether the reference names a body segment instead of a WAL segment. */
 export function isBodySegment(ref: SegmentRef): boolean {
   return ref >= BODY_BASE;
 }
 
-/** The id within its kind, 1 … 2^32 - 1. */
+/** Returns the id of the WAL segment or body segment, 1 … 2^32 - 1. */
 export function segmentNumber(ref: SegmentRef): number {
   return ref >= BODY_BASE ? ref - BODY_BASE : ref;
 }
 
-/** What is referred to in one segment. */
+/** The referenced data in one segment. */
 export interface SegmentUse {
   /** Entries whose bodies the newest durable checkpoint or the state machine may refer to. */
   bodyEntries: number;
-  /** Estimated bytes of bodies alive: each entry's length times the living share of its bodies. */
+  /** Estimated live bytes: each entry's length times the fraction of its bodies that are live. */
   liveBytes: number;
 }
 
-/** Counts per segment; a segment that nothing refers to has no row. */
+/** Usage per segment. A segment that nothing references has no row. */
 export class SegmentLedger {
   readonly #uses = new Map<SegmentRef, SegmentUse>();
   #allLiveBytes = 0;
 
-  /** Changes a segment's counts; a row appears and disappears by itself. */
+  /** Adjusts a segment's usage, creating or deleting its row as needed. */
   add(ref: SegmentRef, bodyEntries: number, liveBytes: number): void {
     let use = this.#uses.get(ref);
     if (use === undefined) {
@@ -63,7 +65,7 @@ export class SegmentLedger {
     return this.#uses.get(ref)?.liveBytes ?? 0;
   }
 
-  /** Of all segments. */
+  /** Total live bytes of all segments. */
   get allLiveBytes(): number {
     return this.#allLiveBytes;
   }

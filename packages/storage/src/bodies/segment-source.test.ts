@@ -1,3 +1,4 @@
+/** Tests `SegmentSource`: reads, the limit on open files, pinning and deletion of segments. */
 import { crc32 } from "node:zlib";
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -14,9 +15,9 @@ const BYTES = 200;
 class Scene {
   readonly shelf = new Shelf(crc32);
   readonly source = this.shelf.source;
-  /** What the disk was asked for, in order. */
+  /** Disk requests, in order. */
   readonly requests: string[] = [];
-  /** Files open now, and the most there were. */
+  /** The current and the peak number of open files. */
   open = 0;
   openMost = 0;
 
@@ -31,7 +32,7 @@ class Scene {
     };
   }
 
-  /** A file under the name of segment `number`, with the header of `as`. */
+  /** Writes body segment `number`. `as` overrides fields of its header. */
   write(number: number, as: { readonly number?: number; readonly group?: number } = {}): void {
     const { disk, group } = this.shelf;
     const identity = {

@@ -1,6 +1,6 @@
 /**
- * Reads any segment that the entry map names: the log's own and this group's body segments. A segment
- * that is being read, or that a snapshot needs, is held until that is over.
+ * Reads from any segment that the entry map references: WAL segments and this group's body segments. A segment is
+ * pinned while it is being read or a snapshot needs it.
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../disk.ts";
@@ -16,7 +16,7 @@ import {
 import type { SegmentId, Wal } from "../wal/types.ts";
 import { isBodySegment, type SegmentRef, segmentNumber } from "./segment-ledger.ts";
 
-/** Body segment files open at a time. */
+/** Maximum number of open body segment files. */
 const OPEN_FILES_MAX = 16;
 
 /** A range of one segment's bytes. */
@@ -28,36 +28,38 @@ export interface SegmentBytes {
 
 interface BodySegment {
   readonly number: number;
-  /** Bytes that count: what a manifest may name. */
+  /** The durable length, which is what a manifest may reference. */
   bytes: number;
   pins: number;
-  /** First manifest that does not need it any more, as far as moves are concerned. */
+  /** After entries are moved out, the segment is kept until the manifest with this sequence number is durable. */
   heldUntil: number;
   handle: FileHandle | undefined;
   /** Completions waiting for the file to open. */
   opening: ((result: StoreResult<FileHandle>) => void)[] | undefined;
 }
 
+/** Dependencies of `SegmentSource`. */
 export interface SegmentPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly wal: Pick<Wal, "has" | "read" | "pin" | "unpin">;
   readonly group: GroupId;
-  /** The folder with the body segments. */
+  /** The directory that contains the body segments. */
   readonly folder: string;
 }
 
+/** Reads and pins segments of both kinds, and manages the group's body segment files. */
 export class SegmentSource {
   readonly #ports: SegmentPorts;
   readonly #bodies = new Map<number, BodySegment>();
-  /** First manifest that no longer needs a segment of the log, as far as moves are concerned. */
+  /** For WAL segments that entries were moved out of, the first manifest that no longer needs them. */
   readonly #walHeld = new Map<SegmentRef, number>();
-  /** First manifest that surely says where everything is that was ever moved. */
+  /** The first manifest that is certain to reflect every move so far. */
   #movedUntil = 0;
   #nextNumber: number;
   #closed = false;
 
-  /** `nextNumber`: above that of every body segment file in the folder. */
+  /** `nextNumber` must be greater than the number of every body segment file in the directory. */
   constructor(ports: SegmentPorts, nextNumber = 1) {
     this.#ports = ports;
     this.#nextNumber = nextNumber;
@@ -71,7 +73,7 @@ export class SegmentSource {
     return `${this.#ports.folder}/${numberedName("bodies", number)}`;
   }
 
-  /** A body segment of which the first `bytes` bytes are durable; called again as it grows. */
+  /** Registers a body segment whose first `bytes` bytes are durable. Call it again as the segment grows. */
   addBodySegment(number: number, bytes: number): void {
     const known = this.#bodies.get(number);
     if (known !== undefined) {
@@ -109,9 +111,9 @@ export class SegmentSource {
     return this.#ports.wal.has(segmentNumber(ref) as SegmentId);
   }
 
-  /** Exactly the bytes asked for; fewer on disk is damage. */
+  /** Reads exactly the requested bytes. A short read is reported as corruption. */
   read(range: SegmentBytes, done: StoreDone<Uint8Array>): void {
-    // Who was reading when a snapshot took the state's place may go on to segments that were given back since.
+    // A read that started before a snapshot was installed may continue into segments that were reclaimed since.
     if (this.#closed) done({ ok: false, failure: GIVEN_UP });
     else if (isBodySegment(range.segment)) this.#readBodies(range, done);
     else this.#readLog(range, done);
@@ -132,43 +134,43 @@ export class SegmentSource {
     segment.pins -= 1;
   }
 
-  /** An entry was moved out: the segment stays until manifest `sequence` is durable. */
+  /** Keeps a segment that an entry was moved out of until manifest `sequence` is durable. */
   holdUntil(ref: SegmentRef, sequence: number): void {
     this.#movedUntil = Math.max(this.#movedUntil, sequence);
     if (isBodySegment(ref)) this.#body(ref).heldUntil = sequence;
     else this.#walHeld.set(ref, sequence);
   }
 
-  /** Whether, with manifest `sequence` durable, no move keeps the segment any more. */
+  /** Whether a move still requires the segment to be kept, given that manifest `sequence` is durable. */
   isHeld(ref: SegmentRef, sequence: number): boolean {
     const until = isBodySegment(ref) ? this.#body(ref).heldUntil : (this.#walHeld.get(ref) ?? 0);
     return until > sequence;
   }
 
-  /** Whether something was moved that manifest `sequence` may still name at its old place. */
+  /** Whether manifest `sequence` may still reference a moved entry at its old location. */
   hasMovedSince(sequence: number): boolean {
     return this.#movedUntil > sequence;
   }
 
-  /** The log takes the segment back. */
+  /** Called when a WAL segment is reclaimed. */
   forgetLogSegment(ref: SegmentRef): void {
     this.#walHeld.delete(ref);
   }
 
-  /** Removes a body segment that nothing refers to; false while somebody reads it. */
+  /** Deletes an unreferenced body segment. Returns false if it is still pinned or being opened. */
   removeBodySegment(ref: SegmentRef): boolean {
     const segment = this.#body(ref);
     if (segment.pins > 0 || segment.opening !== undefined) return false;
     this.#bodies.delete(segment.number);
     const { disk } = this.#ports;
     const remove = (): void => disk.remove(this.path(segment.number), () => undefined);
-    // What fails here is removed at the next start: no manifest names it.
+    // Errors are ignored: no manifest references the file, so the next start deletes it.
     if (segment.handle === undefined) remove();
     else disk.close(segment.handle, remove);
     return true;
   }
 
-  /** Closes every file, those being read when that is over. Nothing new is read. */
+  /** Closes every file, waiting for reads in flight. Later reads fail with `closed`. */
   close(): void {
     this.#closed = true;
     for (const segment of this.#bodies.values()) if (segment.pins === 0) this.#closeFile(segment);
@@ -221,7 +223,7 @@ export class SegmentSource {
 
   #open(segment: BodySegment, done: StoreDone<FileHandle>): void {
     if (segment.handle !== undefined) {
-      // Moved to the end: the map's order is the order of last use.
+      // Reinsert the segment, because the map's order is the LRU order.
       this.#bodies.delete(segment.number);
       this.#bodies.set(segment.number, segment);
       done({ ok: true, value: segment.handle });
@@ -275,7 +277,7 @@ export class SegmentSource {
     });
   }
 
-  /** Closes files that nobody reads until a new one may be opened. */
+  /** Closes unpinned files, least recently used first, until another one may be opened. */
   #closeIdle(): void {
     let open = 0;
     for (const segment of this.#bodies.values()) if (segment.handle !== undefined) open += 1;

@@ -1,50 +1,49 @@
-/** What a transfer of a group's whole state looks like from outside. */
+/** The interfaces through which a replica sends and installs a snapshot, which is a group's complete state. */
 import type { CheckpointMeta, StoreDone } from "../store-types.ts";
 
-/** Largest piece of a snapshot, in bytes. */
+/** Maximum size of a snapshot chunk, in bytes. */
 export const PIECE_BYTES_MAX: number = 1024 * 1024;
 
 /**
- * A group's state at one index as a list of immutable pieces. What it is made of stays on disk until
- * `release`, or until nothing was read from it for the configured time.
+ * A group's state at one log index, as a list of immutable chunks. The underlying files stay on disk until `release` is
+ * called or the snapshot has been idle for the configured time.
  */
 export interface SnapshotSender {
   readonly meta: CheckpointMeta;
-  /** Names the snapshot: 16 bytes over everything that is in it. */
+  /** A 16-byte digest that identifies the snapshot's contents. */
   readonly id: Uint8Array;
-  /** Says what the pieces are; about 16 bytes a piece. Sent before any piece. */
+  /** Describes the chunks, at about 16 bytes each. It is sent before the first chunk. */
   readonly manifest: Uint8Array;
   readonly pieceCount: number;
-  /** All pieces together, in bytes. */
+  /** Total size of all chunks. */
   readonly bytes: number;
   /**
-   * Reads piece `number`, 0 … pieceCount - 1: 1 … PIECE_BYTES_MAX bytes, checked against its digest. May
-   * complete before it returns. `closed` when the snapshot was let go: begin again with a new one.
+   * Reads chunk `number` (0 … chunkCount - 1) and verifies its digest. A chunk has 1 … SNAPSHOT_CHUNK_BYTES_MAX bytes.
+   * May complete synchronously. Fails with `closed` if the snapshot was released; the caller then creates a new one.
    */
   readPiece(number: number, done: StoreDone<Uint8Array>): void;
   release(): void;
 }
 
-/** Takes a snapshot's pieces in any order and survives restarts with those that it has. */
+/** Receives a snapshot's chunks in any order. Chunks that were received survive a restart. */
 export interface SnapshotInstaller {
   readonly meta: CheckpointMeta;
   readonly id: Uint8Array;
   readonly pieceCount: number;
-  /** Pieces still to come. */
+  /** Number of chunks that have not been received yet. */
   readonly missingCount: number;
-  /** The first piece at or after `from` that is not here; undefined if there is none. */
+  /** Returns the first missing chunk at or after `from`, or undefined if there is none. */
   nextMissing(from: number): number | undefined;
   /**
-   * Writes one piece. A piece that is here already is fine; one that is not what the manifest says is
-   * refused with `accepted: false` and nothing changed. The caller keeps the bytes until `done`, which may
-   * be called before it returns.
+   * Writes one chunk. A duplicate is accepted. A chunk that does not match the manifest is rejected with `accepted:
+   * false` and changes nothing. The caller must not modify the bytes until `done`, which may be called synchronously.
    */
   accept(number: number, bytes: Uint8Array, done: StoreDone<{ readonly accepted: boolean }>): void;
   /**
-   * With nothing missing: makes the snapshot durable, writes it into the log and makes it this group's
-   * state. Afterwards load it with `GroupStore.loadCheckpoint`. After `no-space` pieces may be missing again.
+   * Makes the fully received snapshot durable, records it in the WAL and makes it the group's state. The caller then
+   * loads it with `GroupStore.loadCheckpoint`. After a `no-space` failure some chunks may be missing again.
    */
   install(done: StoreDone<CheckpointMeta>): void;
-  /** Gives up and removes what was received. */
+  /** Cancels the transfer and deletes what was received. */
   abort(): void;
 }

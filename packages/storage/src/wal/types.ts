@@ -1,11 +1,11 @@
 /**
- * The write-ahead log as its users see it. One log a node, shared by all Raft groups on it.
+ * Public types of the write-ahead log (WAL). A node has one WAL, shared by all of its Raft groups.
  *
- * - Appends become durable in the order in which they were made; what arrives while a write is in flight
- *   is the next write group.
- * - Bodies stay where the log wrote them, so a finished append says where each entry's data lies.
- * - A segment goes back to the log (`reclaim`) when its owner needs neither its entries nor its bodies.
- * - A failed write or sync is final: every waiter is told, nothing is tried again, the process stops.
+ * - Appends become durable in the order in which they were made. Appends that arrive while a write is in flight form
+ *   the next write group.
+ * - Message bodies stay where the WAL wrote them, so a completed append reports the location of each entry's data.
+ * - The caller reclaims a segment when it needs neither the segment's entries nor its bodies.
+ * - A failed write or fsync is fatal: every pending append fails, nothing is retried, and the process stops.
  */
 import type {
   Crc32,
@@ -22,134 +22,140 @@ import type { Placements, SegmentId } from "./placements.ts";
 
 export type { SegmentId } from "./placements.ts";
 
+/** Dependencies of the WAL. */
 export interface WalPorts {
-  /** Free room that belongs to a reserve which is not on the disk now. */
+  /** Free bytes that new segments must leave, because the reserve file is missing and will need them. */
   readonly owedBytes?: (() => number) | undefined;
   readonly disk: Disk;
   readonly crc32: Crc32;
-  /** Salts segments, so that no message body can be taken for a write group. */
+  /** Salts segments, so that a message body cannot be mistaken for a write group. */
   readonly random: Random;
-  /** Told once when the log dies, before or after the appends that wait for it. */
+  /** Called once when the WAL fails, either before or after the pending appends are failed. */
   readonly failed?: (failure: WalFailure) => void;
 }
 
+/** Settings of the WAL. */
 export interface WalConfig {
-  /** The log's folder in the data directory. Default "wal". */
+  /** The WAL's directory within the data directory. Default "wal". */
   readonly directory: string;
   /** Length of a new segment file, a multiple of 4 KiB, 64 KiB … 1 GiB. Default 64 MiB. */
   readonly segmentBytes: number;
-  /** Segments made before they are needed. Default 3. */
+  /** Number of segments that are preallocated. Default 3. */
   readonly aheadSegments: number;
-  /** Reclaimed segments kept for reuse on top of those; the rest is removed. Default 2. */
+  /** Number of additional reclaimed segments that are kept for reuse. Any others are deleted. Default 2. */
   readonly spareSegments: number;
-  /** A write group takes no further entry past this many bytes. Default 4 MiB. */
+  /** Size limit of a write group. Only its first entry may exceed it. Default 4 MiB. */
   readonly groupBytesMax: number;
-  /** `append` answers "full" while this many bytes wait for the disk. Default 64 MiB. */
+  /** `append` returns "full" while at least this many bytes are queued. Default 64 MiB. */
   readonly queuedBytesMax: number;
-  /** An unconfirmed last write is confirmed by an empty group after this long. Default 50. */
+  /** After this much idle time, an empty write group confirms that the last one is durable. Default 50. */
   readonly idleMs: number;
-  /** How long after a full disk the next try to make a segment. Default 1,000. */
+  /** Delay before segment allocation is retried on a full disk. Default 1,000. */
   readonly spaceRetryMs: number;
-  /** `dsync`: one O_DSYNC write a group. `fdatasync`: a write, then a sync. Measured at start. */
+  /** `dsync`: one O_DSYNC write per write group. `fdatasync`: a write, then an fsync. Measured at startup. */
   readonly syncMode: SyncMode;
-  /** Segment files open at a time, the active one not counted. Default 64. */
+  /** Maximum number of open segment files, excluding the active one. Default 64. */
   readonly openFilesMax: number;
 }
 
+/** How a write group is made durable. */
 export type SyncMode = "dsync" | "fdatasync";
 
-/** A point of a log: an entry's index and its term. */
+/** A position in a Raft log: an entry's index and term. */
 export interface LogPoint {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** A stretch of the log with one term: entries from `from` up to the next run have `term`. */
+/** A run of entries with the same term. It extends from `from` to the start of the next run. */
 export interface TermRun {
   readonly from: LogIndex;
   readonly term: Term;
 }
 
-/** A snapshot that was installed: the group's state lives in `directory`, its log begins after the point. */
+/** Records an installed snapshot: the group's state is in `directory`, and its log starts after this point. */
 export interface SnapshotMarker extends LogPoint {
-  /** Path of the folder in the data directory, up to 1,024 bytes of UTF-8. */
+  /** Path relative to the data directory, up to 1,024 bytes of UTF-8. */
   readonly directory: string;
 }
 
-/** What to make durable for one group, in this order; whatever is absent stays as it is. */
+/** Changes to one Raft group, made durable in the order of the fields. Omitted fields change nothing. */
 export interface WalAppend {
   readonly hardState?: HardState | undefined;
-  /** A snapshot's folder is complete and synced: the log becomes empty and begins after it. */
+  /** Empties the log and restarts it after this snapshot, whose directory must be complete and fsynced. */
   readonly snapshotMarker?: SnapshotMarker | undefined;
-  /** The log becomes empty and begins after this point, without a new folder. */
+  /** Empties the log and restarts it after this point, without a snapshot directory. */
   readonly resetTo?: LogPoint | undefined;
-  /** Entries from this index on are void. */
+  /** Removes the entries from this index on. */
   readonly truncateFrom?: LogIndex | undefined;
   /**
-   * Consecutive, following the log's last entry; a first index at or below it voids the old suffix.
-   * Their data is written by reference and must not change before the completion. One entry's data
-   * is at most half a segment.
+   * Consecutive entries that continue the log. If the first index is already in the log, the log is truncated from
+   * there. The data is written by reference and must not change until the append completes. One entry's data may be at
+   * most half a segment.
    */
   readonly entries?: readonly Entry[] | undefined;
   /**
-   * Ends with `no-space`, along with what follows it, where it would have to wait for the disk to have room again: maybe
-   * before `append` returns. For who can't call `tick`.
+   * If the append would have to wait for disk space, it and all later queued appends fail with `no-space`, possibly
+   * synchronously. For callers that cannot call `tick`.
    */
   readonly failsWhenFull?: boolean | undefined;
 }
 
-/** A finished append. */
+/** The result of a completed append. */
 export interface WalAppended {
-  /** Where the data of the append's entries lies, in their order. */
+  /** The locations of the appended entries' data, in entry order. */
   readonly placements: Placements;
 }
 
-/** Why the log can't go on, or can't now. */
+/** Why a WAL operation failed. */
 export interface WalFailure {
   /**
-   * - `io`: a write, sync or another request failed: the log is dead, the process must stop.
-   * - `no-space`: from `openWal`: not even one segment could be made. From an append: see `failsWhenFull`.
-   * - `closed`: the log was closed before the append was written.
+   * - `io`: a write, fsync or other request failed. The WAL is unusable and the process must stop.
+   * - `no-space`: `openWal` could not allocate even one segment, or an append with `failsWhenFull` did not fit.
+   * - `closed`: the WAL was closed before the append was written.
    */
   readonly code: "io" | "no-space" | "closed";
   readonly message: string;
   readonly cause?: DiskError;
 }
 
+/** The value of a successful WAL operation, or its failure. */
 export type WalResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly failure: WalFailure };
 
+/** Completion callback of a WAL operation. */
 export type WalDone<T> = (result: WalResult<T>) => void;
 
-/** `full`: too much waits for the disk; nothing was taken. `failed`: the log is dead. */
+/** Whether an append was queued. `full`: the queue is at its limit. `failed`: the WAL has failed or is closed. */
 export type WalAdmission = "accepted" | "full" | "failed";
 
-/** What a segment holds. */
+/** Describes a segment and its contents. */
 export interface SegmentInfo {
   readonly id: SegmentId;
-  /** `active` is being written, `sealed` only read, `reclaiming` waits for its readers. */
+  /** `active` is being written, `sealed` is read-only, and `reclaiming` is waiting for its readers to finish. */
   readonly state: "active" | "sealed" | "reclaiming";
   /** Length of the file in bytes. */
   readonly bytes: number;
   /** Bytes of entry data written into it, truncated ones included. */
   readonly dataBytes: number;
-  /** Readers that hold it. */
+  /** Number of pins that keep the segment's file in place. */
   readonly pins: number;
-  /** Per group the highest entry index in it that is still part of the group's log. */
+  /** For each Raft group, the highest index in this segment that is still part of the group's log. */
   readonly lastIndexes: ReadonlyMap<GroupId, LogIndex>;
 }
 
+/** Statistics of the WAL. */
 export interface WalStats {
   readonly state: "open" | "failed" | "closed";
   /**
-   * `full`: a segment could not be made. The log goes on with what it has; refuse what grows the
-   * data, go on with what shrinks it. Recovers by itself.
+   * `full` means that a segment could not be allocated. The WAL continues with the segments that it has, and the caller
+   * should accept only operations that shrink the data. The condition clears when space is available.
    */
   readonly space: "ample" | "full";
   /** Bytes of appends that are accepted and not yet durable. */
   readonly queuedBytes: number;
-  /** Write groups written since the log was opened, and bytes of their entries. */
+  /** Write groups written since the WAL was opened, and the bytes of entry data in them. */
   readonly groupsWritten: number;
   readonly dataBytesWritten: number;
   /** Bytes sent to the disk, padding included. */
@@ -157,13 +163,13 @@ export interface WalStats {
   readonly syncs: number;
   readonly segments: number;
   readonly aheadSegments: number;
-  /** Bytes of all segment files, prepared ones included. */
+  /** Bytes of all segment files, including preallocated ones. */
   readonly diskBytes: number;
-  /** Since when the write in flight is under way, by `tick`'s clock; undefined when idle. */
+  /** When the write in flight started, on the clock of `tick`. Undefined when idle. */
   readonly writingSinceMs: MonotonicMs | undefined;
 }
 
-/** Where bytes of a segment begin. */
+/** A byte position within a segment. */
 export interface SegmentPlace {
   readonly segment: SegmentId;
   readonly position: number;
@@ -174,101 +180,105 @@ export interface SegmentRange extends SegmentPlace {
   readonly length: number;
 }
 
+/** An open write-ahead log. */
 export interface Wal {
-  /** Queues an append. `done` is called once if it was accepted, in order of the appends, never from inside. */
+  /** Queues an append. If it is accepted, `done` is called once, asynchronously and in append order. */
   append(group: GroupId, request: WalAppend, done: WalDone<WalAppended>): WalAdmission;
-  /** Time passes: confirms an idle log's last write, tries again to find space. Every 10 to 50 ms. */
+  /** Confirms the last write of an idle WAL and retries allocation on a full disk. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void;
 
-  /** Bytes of a segment that were reported durable; holds the segment meanwhile. It must not be reclaimed. */
+  /** Reads bytes that were reported durable, pinning the segment meanwhile. The segment must not be reclaimed. */
   read(range: SegmentRange, done: WalDone<Uint8Array>): void;
   /**
-   * Writes durable bytes again that the disk has lost: exactly those that were written there. Of a segment that was
-   * given back meanwhile nobody needs them, and nothing is done; nor is anything once the log is closed.
+   * Overwrites corrupt bytes in place. `bytes` must be exactly what was originally written there. Does nothing if the
+   * segment has been reclaimed or the WAL is closed.
    */
   mend(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void;
-  /** Holds a segment's file until `unpin`. It must not be reclaimed. */
+  /** Keeps a segment's file until `unpin`. The segment must not have been reclaimed. */
   pin(segment: SegmentId): void;
   unpin(segment: SegmentId): void;
-  /** False once it was given to `reclaim`, or was never there. */
+  /** Whether the segment exists and has not been passed to `reclaim`. */
   has(segment: SegmentId): boolean;
 
-  /** Segments in use, ascending, those given to `reclaim` no longer counted when their file is free. */
+  /** Lists the segments in use, ascending. A reclaimed segment is listed until its file has been freed. */
   segments(): readonly SegmentInfo[];
-  /** A durable checkpoint holds everything of `group` up to `index`. Only grows. */
+  /** Records that a durable checkpoint covers `group` up to `index`. A lower index is ignored. */
   cover(group: GroupId, index: LogIndex): void;
-  /** Sealed segments whose every log entry is covered. Bodies in them are their owners' business. */
+  /** Lists the sealed segments whose entries are all covered by checkpoints. They may still hold live bodies. */
   coveredSegments(): readonly SegmentId[];
   /**
-   * Gives a sealed segment back: nobody reads it from now on, except those who hold it. Each group's
-   * log then begins after the segment's last entry of the group, so raft must have compacted that far.
+   * Frees a sealed segment. From now on only holders of a pin may read it. Each group's log then starts after its last
+   * entry in the segment, so Raft must have compacted that far.
    */
   reclaim(segment: SegmentId): void;
 
-  /** The group's log begins after this point (0, 0 at first); older entries may be in segments for their bodies. */
+  /** The point after which the group's log starts, initially (0, 0). Older entries may remain for their bodies. */
   compacted(group: GroupId): LogPoint;
-  /** The disk has no room for more. Asked at every turn of the engine; `stats` adds up all segments. */
+  /** Whether the disk is too full for another segment. Cheap enough for every loop iteration, unlike `stats`. */
   readonly isFull: boolean;
   /**
-   * Bytes of entries that are sure to be written without another segment, behind what waits. Some blocks are left
-   * over then, for votes and for a snapshot's marker. Below 0 once those are being used.
+   * Bytes of entries that are guaranteed to fit, after the queued appends, without allocating a segment. A few blocks
+   * are set aside for votes and a snapshot marker; the result is negative once those are in use.
    */
   roomBytes(): number;
   stats(): WalStats;
-  /** Waits for what was accepted, then closes every file. Later appends fail. */
+  /** Finishes the accepted appends, then closes every file. Later appends fail. */
   close(done: WalDone<undefined>): void;
 }
 
-/** A stretch of entries whose data is in the log. Runs of a group ascend and do not overlap. */
+/** A run of consecutive entries whose data is in the WAL. A group's runs ascend and do not overlap. */
 export interface PlacementRun {
   readonly from: LogIndex;
   readonly placements: Placements;
 }
 
-/** What the log held of one group. */
+/** The state of one Raft group that was recovered from the WAL. */
 export interface RecoveredGroup {
   readonly group: GroupId;
-  /** The newest one; undefined if none was ever written. */
+  /** The latest hard state, or undefined if none was ever written. */
   readonly hardState: HardState | undefined;
   /** The newest installed snapshot, if any. */
   readonly snapshotMarker: SnapshotMarker | undefined;
-  /** The log begins after it. */
+  /** The log starts after this point. */
   readonly compacted: LogPoint;
   /** Equal to `compacted` when the log is empty. */
   readonly last: LogPoint;
   /** Runs covering `compacted.index + 1 … last.index`, ascending; empty for an empty log. */
   readonly termRuns: readonly TermRun[];
   /**
-   * Every entry with data in a live segment; none from before an installed snapshot. Up to `compacted`
-   * only those that the state still refers to, and that no body segment has, mean anything: an older,
-   * overwritten entry of the same index may stand there.
+   * Every entry that has data in a live segment, except those from before an installed snapshot. At or below
+   * `compacted`, a placement is meaningful only if the state still references the entry and no body segment holds it.
+   * Otherwise it may belong to an older, overwritten entry with the same index.
    */
   readonly placements: readonly PlacementRun[];
-  /** Of those, ascending: entries whose data is damaged. Their place, length and checksum are as they were written. */
+  /** The entries in `placements` whose data is corrupt, ascending. Their location, length and checksum are intact. */
   readonly lacking: readonly LogIndex[];
 }
 
+/** The result of WAL recovery. */
 export interface WalRecovered {
   readonly groups: ReadonlyMap<GroupId, RecoveredGroup>;
-  /** Nothing was ever written about any group. */
+  /** True if no record was ever written for any group. */
   readonly fresh: boolean;
-  /** A write that a crash tore was cut; none of it had been reported durable. */
+  /** True if recovery truncated a torn write. None of it had been reported durable. */
   readonly tornTail: boolean;
 }
 
-/** Where the log's bytes are not those that were written. */
+/** The location of corruption in the WAL. */
 export interface WalDamage {
   readonly segment: SegmentId;
   readonly position: number;
-  /** For the log: what was expected and what was there. */
+  /** What was expected and what was found, for the log output. */
   readonly message: string;
 }
 
 /**
- * - `open`: the log can be used, and what it recovered is durable.
- * - `damaged`: nothing was changed on the disk. `recovered` is what stands before the damage: a hint
- *   for the hard state, nothing to vote on. Go on with `quarantineWal`, then open again, in probation.
- * - `newer-format`: written by a later version; nothing was changed.
+ * The result of `openWal`:
+ * - `open`: the WAL is usable, and everything that it recovered is durable.
+ * - `damaged`: the WAL is corrupt, and nothing on disk was modified. `recovered` holds what precedes the corruption; it
+ *   is a hint for the hard state and no basis for voting. Call `quarantineWal`, then reopen in probation.
+ * - `newer-format`: a newer version wrote the WAL. Nothing was modified.
+ * - `failed`: an I/O error or a full disk prevented opening.
  */
 export type OpenWalResult =
   | { readonly kind: "open"; readonly wal: Wal; readonly recovered: WalRecovered }
@@ -276,7 +286,7 @@ export type OpenWalResult =
   | { readonly kind: "newer-format"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly failure: WalFailure };
 
-/** Moves a damaged log's folder aside (`<directory>.damaged-1`, …), so that a new one can begin. */
+/** Renames a corrupt WAL's directory to `<directory>.damaged-N`, so that a new WAL can be created. */
 export type QuarantineWal = (
   ports: WalPorts,
   config: Partial<WalConfig>,
