@@ -59,7 +59,7 @@ export interface Copies {
    * Sends the request to the peers. Completes with undefined once all of them have replied that they lack the data or,
    * unless the request is required, after a timeout if some are unreachable. Never completes synchronously.
    */
-  ask(ask: Ask, done: (bytes: Uint8Array | undefined) => void): void;
+  ask(fetch: Ask, done: (bytes: Uint8Array | undefined) => void): void;
   /** Sets the function that serves the peers' repair requests from now on. */
   lendFrom(lender: Lender): void;
 }

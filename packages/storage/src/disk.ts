@@ -97,7 +97,7 @@ export interface Disk {
  */
 export function assertDiskPath(path: string, kind: "file" | "directory"): void {
   if (path === "") {
-    assert(kind === "directory", "a file needs a name");
+    assert(kind === "directory", "a file path must not be empty");
     return;
   }
   for (const part of path.split("/")) {

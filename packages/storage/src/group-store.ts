@@ -119,7 +119,7 @@ export interface GroupStore {
    * `fullFollowerIndex` is where followers with a full disk need it from; that part is retained only while it is
    * smaller than a snapshot.
    */
-  setNeededFrom(index: LogIndex, lacked?: LogIndex): void;
+  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void;
   /** See `Wal.headroomBytes`. */
   logRoomBytes(): number;
   /** The first readable index of the log. When it advances, call `raft.compact` with the index before it. */

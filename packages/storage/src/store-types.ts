@@ -163,9 +163,9 @@ export function diskFailure(error: DiskError, path: string): StoreFailure {
 export type Wrong = string | NewerFormat;
 
 /** Builds the failure for an unusable file: corruption, or `newer-format` if a newer version wrote it. */
-export function damage(path: string, wrong: Wrong): StoreFailure {
-  if (typeof wrong === "string") return { code: "damaged", message: `${path}: ${wrong}` };
-  return newerFailure({ ...wrong, what: `${path}: ${wrong.what}` });
+export function damage(path: string, problem: Wrong): StoreFailure {
+  if (typeof problem === "string") return { code: "damaged", message: `${path}: ${problem}` };
+  return newerFailure({ ...problem, what: `${path}: ${problem.what}` });
 }
 
 /** Builds the failure for data that a newer version wrote. */

@@ -9,8 +9,8 @@ const RANGES = [
   { offset: 1000, length: 200 },
 ];
 
-describe("a block's table", () => {
-  test("reads back, and says how much of the block it needs", () => {
+describe("BlockTable", () => {
+  test("a block table round-trips, and decoding a prefix reports how many bytes are needed", () => {
     const bytes = encodeBlockTable(77, RANGES, crc32);
     const table = decodeBlockTable(bytes, crc32);
     if (!(table instanceof BlockTable)) throw new Error("a table");
@@ -21,7 +21,7 @@ describe("a block's table", () => {
     expect(decodeBlockTable(bytes.subarray(0, 30), crc32)).toEqual({ needed: bytes.length });
   });
 
-  test("finds the bytes of the entry that are in the block, and no others", () => {
+  test("find locates offsets inside the block's ranges and no others", () => {
     const table = new BlockTable(1, RANGES);
     const start = table.tableBytes;
     expect(table.find(10)).toEqual({ position: start, available: 5 });
@@ -31,27 +31,27 @@ describe("a block's table", () => {
     for (const offset of [0, 9, 15, 39, 41, 999, 1200]) expect(table.find(offset)).toBeUndefined();
   });
 
-  test("finds them without a look at all that stands before them", () => {
-    let looks = 0;
+  test("find uses binary search instead of scanning the preceding ranges", () => {
+    let accesses = 0;
     const ranges = Array.from({ length: 1_000 }, (_, at) => ({
       offset: at * 10,
       get length(): number {
-        looks += 1;
+        accesses += 1;
         return 5;
       },
     }));
     const table = new BlockTable(1, ranges);
-    looks = 0;
+    accesses = 0;
     expect(table.find(9_991)).toEqual({ position: table.tableBytes + 4_996, available: 4 });
-    expect(looks).toBeLessThan(10);
+    expect(accesses).toBeLessThan(10);
   });
 
-  test("stands alone in a block of an entry of which nothing was left", () => {
+  test("a block table with no ranges round-trips", () => {
     const bytes = encodeBlockTable(77, [], crc32);
     expect(decodeBlockTable(bytes, crc32)).toEqual(new BlockTable(77, []));
   });
 
-  test("is known to be damaged before all of it is there", () => {
+  test("an impossible length or range count is reported as corrupt from the header alone", () => {
     const bytes = encodeBlockTable(77, RANGES, crc32).subarray(0, 20);
     /** Decodes the header after overwriting its block length and range count. */
     const decoded = (length: number, ranges: number): unknown => {
@@ -63,11 +63,11 @@ describe("a block's table", () => {
     };
     const most = 20 + 8 * 65_535;
     expect(decoded(most + 9, 65_535)).toEqual({ needed: most });
-    expect(decoded(most + 9, 65_536)).toBe("damaged");
-    expect(decoded(most - 1, 65_535)).toBe("damaged");
+    expect(decoded(most + 9, 65_536)).toBe("corrupt");
+    expect(decoded(most - 1, 65_535)).toBe("corrupt");
   });
 
-  test("has ranges that ascend and do not touch", () => {
+  test("encoding rejects adjacent ranges", () => {
     const encoded = (offset: number) => () =>
       encodeBlockTable(
         1,
@@ -81,7 +81,7 @@ describe("a block's table", () => {
     expect(encoded(5)).toThrow("ascend");
   });
 
-  test("is damaged by any flipped bit", () => {
+  test("any flipped bit makes a block table fail to decode", () => {
     const bytes = encodeBlockTable(77, RANGES, crc32);
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = bytes.slice();

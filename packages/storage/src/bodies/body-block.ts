@@ -36,7 +36,10 @@ export function encodeBlockTable(
   let length = blockTableBytes(ranges.length);
   let end = -1;
   for (const range of ranges) {
-    assert(range.offset > end && range.length > 0, "ranges ascend and do not touch");
+    assert(
+      range.offset > end && range.length > 0,
+      "block ranges must ascend and must not be adjacent",
+    );
     end = range.offset + range.length;
     length += range.length;
   }
@@ -98,20 +101,20 @@ export class BlockTable {
 export function decodeBlockTable(
   bytes: Uint8Array,
   crc32: Crc32,
-): BlockTable | { readonly needed: number } | "damaged" {
+): BlockTable | { readonly needed: number } | "corrupt" {
   if (bytes.length < BLOCK_FIXED_BYTES) return { needed: BLOCK_FIXED_BYTES };
   const reader = new ByteReader(bytes);
   const length = reader.u32();
   const crc = reader.u32();
   const index = reader.u53();
   const count = reader.u32();
-  if (!reader.ok || count > RANGES_MAX) return "damaged";
+  if (!reader.ok || count > RANGES_MAX) return "corrupt";
   const tableBytes = blockTableBytes(count);
-  if (length < tableBytes) return "damaged";
+  if (length < tableBytes) return "corrupt";
   if (bytes.length < tableBytes) return { needed: tableBytes };
-  if (crc32(bytes.subarray(8, tableBytes)) !== crc) return "damaged";
+  if (crc32(bytes.subarray(8, tableBytes)) !== crc) return "corrupt";
   const ranges: DataRange[] = [];
   for (let at = 0; at < count; at++) ranges.push({ offset: reader.u32(), length: reader.u32() });
   const table = new BlockTable(index, ranges);
-  return table.blockBytes === length ? table : "damaged";
+  return table.blockBytes === length ? table : "corrupt";
 }

@@ -86,13 +86,13 @@ class Scene {
 
   /** Repairs the entries and returns how many of the calls completed. */
   mend(...indexes: readonly number[]): number {
-    let answered = 0;
+    let completed = 0;
     for (const index of indexes)
       this.mender.mend(logIndex(index), () => {
-        answered += 1;
+        completed += 1;
       });
     this.shelf.disk.run();
-    return answered;
+    return completed;
   }
 
   /** Returns, for each body, whether it can be served to peers intact. */
@@ -114,8 +114,8 @@ class Scene {
   }
 }
 
-describe("a damaged body", () => {
-  test("comes back with its whole entry, into its place in the log", () => {
+describe("repair of a corrupt body", () => {
+  test("a corrupt body is repaired in place in the WAL when a peer has the whole entry", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     expect(scene.areRight(refs)).toEqual([false, true, true]);
@@ -123,14 +123,18 @@ describe("a damaged body", () => {
     const place = shelf.map.locate(hurt.entry);
     expect(scene.mend(2, 2)).toBe(2);
     expect(shelf.asked).toMatchObject([
-      { where: "log segment 1 at 1000", isVital: false, wanted: { kind: "entry", entry: 2 } },
+      {
+        where: "WAL segment 1 at offset 1000",
+        isVital: false,
+        wanted: { kind: "entry", entry: 2 },
+      },
     ]);
     expect(scene.areRight(refs)).toEqual([true, true, true]);
     expect(shelf.map.locate(hurt.entry)).toEqual(place);
     expect([scene.changes, mender.lost(), shelf.source.bodyCount]).toEqual([1, [], 0]);
   });
 
-  test("comes back alone if nobody has the entry, and goes elsewhere with what is alive around it", () => {
+  test("if no peer has the entry, the body is fetched alone and moved with its live neighbours", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     const [, second, third] = refs;
@@ -140,8 +144,8 @@ describe("a damaged body", () => {
     scene.others = ({ kind }) => kind === "body";
     expect(scene.mend(2)).toBe(1);
     expect(shelf.asked.map(({ wanted, where, isVital }) => ({ wanted, where, isVital }))).toEqual([
-      expect.objectContaining({ where: "log segment 1 at 1000" }),
-      { wanted: { kind: "body", ...hurt }, where: "log segment 1 at 1000", isVital: false },
+      expect.objectContaining({ where: "WAL segment 1 at offset 1000" }),
+      { wanted: { kind: "body", ...hurt }, where: "WAL segment 1 at offset 1000", isVital: false },
     ]);
     expect(shelf.map.locate(2)?.segment).toBe(mender.writing);
     expect(shelf.map.counts(2)).toEqual({ born: 2, live: 2 });
@@ -159,7 +163,7 @@ describe("a damaged body", () => {
     expect(scene.areRight([first, third])).toEqual([true, true]);
   });
 
-  test("in a body segment is asked for by itself, since no log has what stands around it there", () => {
+  test("a corrupt body in a body segment is fetched alone, not as part of its entry", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf } = scene;
     shelf.advance(logIndex(3));
@@ -171,13 +175,13 @@ describe("a damaged body", () => {
     file[position + length - 1] = 77;
     expect(scene.areRight(refs)).toEqual([true, true, false]);
     scene.mend(2);
-    expect(shelf.asked).toMatchObject([{ where: `body segment 1 at ${position}` }]);
+    expect(shelf.asked).toMatchObject([{ where: `body segment 1 at offset ${position}` }]);
     expect(scene.takeAsked()).toEqual(["body 2"]);
     expect(scene.areRight(refs)).toEqual([true, true, true]);
     expect(hurt.entry).toBe(2);
   });
 
-  test("stays in memory while its entry is still in the log", () => {
+  test("a repaired body is held in memory while its entry is still in the log", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { mender, shelf } = scene;
     shelf.advance(logIndex(1));
@@ -195,7 +199,7 @@ describe("a damaged body", () => {
     expect(mender.kept(hurt)).toBeUndefined();
   });
 
-  test("goes from memory to the disk once its entry left the log, though nobody asks for it", () => {
+  test("a held body is written in the background once its entry has left the log", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
@@ -209,21 +213,21 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("leaves memory once its entry was copied elsewhere with it", () => {
+  test("a held body is dropped once compaction has copied it with its entry", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
     scene.mend(2);
     shelf.advance(logIndex(3));
     shelf.write(2, 0, must(shelf.data.get(2), "the entry"));
-    const from = must(shelf.map.locate(2), "its place");
+    const from = must(shelf.map.locate(2), "the entry's location");
     shelf.map.move(2, from.segment, { ...from, segment: 2, position: 0, bodies: refs.length });
     mender.tick(10_000);
     shelf.disk.run();
     expect([mender.kept(hurt), shelf.map.locate(2)?.segment]).toEqual([undefined, 2]);
   });
 
-  test("leaves memory once another replica's whole entry is in its place", () => {
+  test("a held body is dropped once the whole entry has been repaired in place", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
@@ -235,7 +239,7 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("stays in memory while the disk is full", () => {
+  test("a repaired body is held in memory while the disk is full", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
@@ -253,7 +257,7 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("leaves those alone that were mended before the disk was full", () => {
+  test("a repair that hits a full disk leaves earlier repairs readable", () => {
     const { scene, refs } = Scene.damaged();
     const { shelf } = scene;
     const [second] = shelf.add(1, 9_000);
@@ -269,7 +273,7 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("has its entry stay where it is if nothing else of it is alive, and so has none", () => {
+  test("an intact entry and an entry with no recoverable body both stay where they are", () => {
     const scene = new Scene();
     const { shelf } = scene;
     const [whole = [], hurt = []] = [shelf.add(1, 0), shelf.add(1, 1_000)];
@@ -283,7 +287,7 @@ describe("a damaged body", () => {
     expect(scene.areRight([...whole, ...hurt])).toEqual([true, false]);
   });
 
-  test("is durable under a durable name before anybody looks for it there", () => {
+  test("a repaired block and its file name are fsynced before the repair completes", () => {
     const { scene, refs } = Scene.damaged();
     const { shelf } = scene;
     const more = shelf.add(1, 5_000);
@@ -297,7 +301,7 @@ describe("a damaged body", () => {
     expect(scene.areRight([...refs, ...more])).toEqual([true, true, true, true]);
   });
 
-  test("goes into a file of its own once the one before it is full, which may then be removed", () => {
+  test("repairs roll over to a new body segment when one is full, and close an unused one", () => {
     const scene = new Scene(true, 500);
     const { shelf, mender } = scene;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => shelf.add(1, at * 1_000, [body(at, 200)]));
@@ -316,14 +320,14 @@ describe("a damaged body", () => {
     shelf.map.beginCheckpoint();
     expect([shelf.map.markGone(9), shelf.map.settle(9)]).toEqual([true, true]);
     mender.tick(2_000);
-    expect(mender.writing, "nothing refers to the last one").toBe(undefined);
+    expect(mender.writing, "nothing references the last segment").toBe(undefined);
   });
 
-  test("is got back also when its entry is copied elsewhere meanwhile", () => {
+  test("a body is repaired even if its entry is moved while the body is being fetched", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { map, disk } = scene.shelf;
     scene.shelf.advance(logIndex(3));
-    const from = must(map.locate(hurt.entry), "its place");
+    const from = must(map.locate(hurt.entry), "the entry's location");
     const copied = disk.contents("wal/1").slice(from.position, from.position + from.length);
     scene.shelf.write(2, 0, copied);
     let isMoved = false;
@@ -337,11 +341,11 @@ describe("a damaged body", () => {
     expect([isMoved, scene.areRight(refs)]).toEqual([true, [true, true, true]]);
   });
 
-  test("is got back also when its entry is copied without it while others send the entry", () => {
+  test("a body is repaired even if its entry is moved without it while the entry is fetched", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { map, source } = scene.shelf;
     scene.shelf.advance(logIndex(3));
-    const from = must(map.locate(hurt.entry), "its place");
+    const from = must(map.locate(hurt.entry), "the entry's location");
     let isMoved = false;
     scene.others = ({ kind }) => {
       if (kind === "entry" && !isMoved) {
@@ -355,7 +359,7 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("is listed as lost by one look at the state, however many lie side by side", () => {
+  test("lost bodies in neighbouring entries are listed with one scan of the state", () => {
     const scene = new Scene(false);
     const { shelf, mender } = scene;
     const refs = Array.from({ length: 20 }, (_, at) => shelf.add(1, at * 1_000)).flat();
@@ -365,7 +369,7 @@ describe("a damaged body", () => {
     expect([mender.lost(), scene.looks]).toEqual([refs, 1]);
   });
 
-  test("is lost where there is nobody to ask, and its neighbours are not", () => {
+  test("without peers a corrupt body is lost, but its neighbours stay readable", () => {
     const { scene, refs, hurt } = Scene.damaged(false);
     scene.shelf.advance(logIndex(3));
     expect(scene.mend(2)).toBe(1);
@@ -373,7 +377,7 @@ describe("a damaged body", () => {
     expect(scene.areRight(refs)).toEqual([false, true, true]);
   });
 
-  test("is asked for by itself if the disk gives nothing of its entry, and so are its neighbours", () => {
+  test("if an entry cannot be read at all, each of its bodies is fetched separately", () => {
     const { scene, refs } = Scene.damaged();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
@@ -387,7 +391,7 @@ describe("a damaged body", () => {
     expect(mender.lost()).toEqual(refs);
   });
 
-  test("that is dead is left behind by its neighbours", () => {
+  test("live bodies are moved away from a corrupt dead body, which is not fetched", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf } = scene;
     shelf.kill(hurt);
@@ -399,8 +403,8 @@ describe("a damaged body", () => {
   });
 });
 
-describe("a lost body", () => {
-  test("is asked for again ever more rarely, and nobody waits for it twice", () => {
+describe("lost bodies", () => {
+  test("a lost body is retried with exponential backoff, and callers do not wait for it again", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
@@ -429,7 +433,7 @@ describe("a lost body", () => {
     expect(scene.takeAsked()).toEqual([]);
   });
 
-  test("does not keep a neighbour that is damaged later from being asked for", () => {
+  test("a lost body does not prevent the repair of a neighbour that is corrupted later", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     const [, second] = refs;
@@ -450,7 +454,7 @@ describe("a lost body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("is no longer lost when another replica turns out to have its entry", () => {
+  test("a lost body is recovered when a retry finds its entry on a peer", () => {
     const { scene, refs } = Scene.damaged();
     const { shelf, mender } = scene;
     scene.mend(2);
@@ -461,7 +465,7 @@ describe("a lost body", () => {
     expect(scene.areRight(refs)).toEqual([true, true, true]);
   });
 
-  test("is looked after twice a second", () => {
+  test("lost bodies are checked for a due retry every 500 ms", () => {
     const { scene } = Scene.damaged();
     const { shelf, mender } = scene;
     mender.tick(100);
@@ -475,7 +479,7 @@ describe("a lost body", () => {
     expect(asked).toEqual([false, false, false, true]);
   });
 
-  test("is asked for no more once its entry was let go, and in nobody's way", () => {
+  test("lost bodies of removed entries are not retried and do not delay other retries", () => {
     const scene = new Scene();
     const { shelf, mender } = scene;
     const refs = [0, 1, 2, 3, 4].flatMap((at) => shelf.add(1, at * 1_000));
@@ -495,7 +499,7 @@ describe("a lost body", () => {
     expect(scene.takeAsked()).toEqual(["entry 5", "body 5"]);
   });
 
-  test("and what others had of its entry are forgotten when that is let go", () => {
+  test("lost and held records are forgotten when their entry is removed", () => {
     const { scene, refs, hurt } = Scene.damaged();
     const { shelf, mender } = scene;
     const other = shelf.add(1, 5_000);
@@ -509,13 +513,10 @@ describe("a lost body", () => {
     expect([shelf.map.markGone(9), shelf.map.settle(9)]).toEqual([true, true]);
     scene.changes = 0;
     for (let ms = 10_000; ms < 20_000; ms += 500) mender.tick(ms);
-    expect([mender.kept(hurt), scene.changes], "what was read is still good").toEqual([
-      undefined,
-      0,
-    ]);
+    expect([mender.kept(hurt), scene.changes], "cached reads stay valid").toEqual([undefined, 0]);
   });
 
-  test("is forgotten when it dies", () => {
+  test("a lost body is no longer listed or retried after it dies", () => {
     const { scene, hurt } = Scene.damaged();
     scene.mend(2);
     expect(scene.mender.lost()).toEqual([hurt]);
@@ -527,7 +528,7 @@ describe("a lost body", () => {
     expect(scene.takeAsked()).toEqual([]);
   });
 
-  test("does not have all others ask at once", () => {
+  test("at most four lost entries are retried concurrently", () => {
     const scene = new Scene();
     const { shelf, mender } = scene;
     const refs = Array.from({ length: 9 }, (_, at) => shelf.add(1, at * 1_000)).flat();
@@ -547,9 +548,9 @@ describe("a lost body", () => {
 
 test.each([
   ["is still in the log", 0],
-  ["left the log", 3],
+  ["has left the log", 3],
 ])(
-  "a mender that was stopped asks nobody and writes nothing, and who waited knows it: the entry %s",
+  "stop completes pending repairs and ends all fetches and writes when the entry %s",
   (_, base) => {
     for (let steps = 0; steps < 14; steps++) {
       const { scene, refs } = Scene.damaged();
@@ -557,31 +558,31 @@ test.each([
       for (const ref of refs.slice(1)) shelf.damage(ref);
       shelf.advance(logIndex(base));
       scene.others = ({ kind }) => kind === "body";
-      let answered = 0;
+      let completed = 0;
       mender.mend(logIndex(2), () => {
-        answered += 1;
+        completed += 1;
       });
       for (let step = 0; step < steps; step++) shelf.disk.step();
       const state = (): unknown => [shelf.map.locate(2)?.segment, shelf.asked.length];
       const before = state();
       mender.stop();
-      expect([answered, mender.isStopped], `after ${steps} steps`).toEqual([1, true]);
+      expect([completed, mender.isStopped], `after ${steps} steps`).toEqual([1, true]);
       expect(scene.mend(2), `after ${steps} steps`).toBe(1);
-      expect(answered, `after ${steps} steps`).toBe(1);
+      expect(completed, `after ${steps} steps`).toBe(1);
       expect(state(), `after ${steps} steps`).toEqual(before);
       expect(scene.open, `files open after ${steps} steps`).toBe(0);
     }
   },
 );
 
-test("nobody waits for an entry that has no place on the disk yet", () => {
+test("repair completes without a fetch for an entry that is not on disk yet", () => {
   const { scene } = Scene.damaged();
   const { map } = scene.shelf;
   map.place(logIndex(4), { segment: IN_MEMORY, position: 0, length: 9, kind: 0, crc: 0 });
   expect([scene.mend(4, 4, 5), scene.takeAsked()]).toEqual([3, []]);
 });
 
-test("an entry is partly damaged when nothing but its bodies is", () => {
+test("an entry counts as partly corrupt only if the corruption is confined to its bodies", () => {
   const { scene } = Scene.damaged();
   const { shelf, mender } = scene;
   const isPartly = (index: number): boolean | undefined => {

@@ -15,13 +15,13 @@ import { findRecord, type PlaceRead } from "./record-finder.ts";
 import { IN_MEMORY, isBodySegment, type SegmentRef, segmentNumber } from "./segment-ledger.ts";
 
 /** Backoff between attempts to fetch a lost body. It starts at this delay and doubles up to a minute. */
-const ASK_AGAIN_MS = 5_000;
-const ASK_AGAIN_MS_MAX = 60_000;
-const LOOK_EVERY_MS = 500;
+const RETRY_MS = 5_000;
+const RETRY_MS_MAX = 60_000;
+const CHECK_INTERVAL_MS = 500;
 /** Interval between attempts to write repaired records that are only in memory. */
-const WRITE_EVERY_MS = 5_000;
+const WRITE_INTERVAL_MS = 5_000;
 /** Maximum number of entries that background repair works on concurrently. */
-const AGAIN_AT_ONCE = 4;
+const CONCURRENT_RETRIES_MAX = 4;
 
 /** Dependencies of `BodyRepairer`. */
 export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
@@ -38,14 +38,14 @@ export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
 }
 
 /** The records of one entry that no peer had, and when to retry. */
-interface Lost {
+interface LostRecords {
   readonly offsets: ReadonlySet<number>;
   readonly againAtMs: number;
   readonly restMs: number;
 }
 
 /** The available data of an entry: the bytes read from disk, the records held in memory, and the records to write. */
-interface Gathered {
+interface CollectedRecords {
   readonly place: EntryPlace;
   readonly read: PlaceRead | undefined;
   readonly held: readonly PlacedRecord[];
@@ -59,9 +59,9 @@ export class BodyMender {
   readonly #writer: BodyWriter;
   /** Completion callbacks, for each entry that is being repaired. */
   readonly #waiting = new Map<LogIndex, (() => void)[]>();
-  readonly #lost = new Map<LogIndex, Lost>();
+  readonly #lost = new Map<LogIndex, LostRecords>();
   /** Repaired records held in memory, because their entry is still in the log or the disk was full. */
-  readonly #kept = new Map<LogIndex, readonly PlacedRecord[]>();
+  readonly #held = new Map<LogIndex, readonly PlacedRecord[]>();
   #nowMs = 0;
   #nextLookMs = 0;
   #nextWriteMs = 0;
@@ -81,14 +81,14 @@ export class BodyMender {
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
     if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
-    this.#forgetLetGo();
+    this.#nextLookMs = nowMs + CHECK_INTERVAL_MS;
+    this.#forgetRemovedEntries();
     const { writing } = this;
     const isUsed = writing !== undefined && this.#ports.map.ledger.bodyEntries(writing) > 0;
     if (!isUsed) this.#writer.leave();
-    this.#writeKept();
+    this.#flushHeld();
     for (const [index, { againAtMs }] of this.#lost) {
-      if (this.#waiting.size >= AGAIN_AT_ONCE) return;
+      if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
       if (nowMs >= againAtMs && !this.#waiting.has(index)) this.#begin(index, []);
     }
   }
@@ -137,7 +137,7 @@ export class BodyMender {
 
   /** Returns a repaired record that is held in memory because it could not be written to its final location yet. */
   kept(ref: BodyRef): Uint8Array | undefined {
-    return this.#kept.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
+    return this.#held.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
   }
 
   /** Lists the live bodies that no peer had at the last attempt. */
@@ -162,19 +162,19 @@ export class BodyMender {
   }
 
   /** Writes held records whose entries have left the log. Otherwise a restart would have to fetch them again. */
-  #writeKept(): void {
+  #flushHeld(): void {
     if (this.#nowMs < this.#nextWriteMs) return;
-    this.#nextWriteMs = this.#nowMs + WRITE_EVERY_MS;
-    for (const index of this.#kept.keys()) {
-      if (this.#waiting.size >= AGAIN_AT_ONCE) return;
+    this.#nextWriteMs = this.#nowMs + WRITE_INTERVAL_MS;
+    for (const index of this.#held.keys()) {
+      if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
       const isDue = index <= this.#ports.map.logBase && !this.#waiting.has(index);
       if (isDue) this.#begin(index, []);
     }
   }
 
   /** Forgets entries that are no longer in the entry map, since nothing needs them. */
-  #forgetLetGo(): void {
-    for (const entries of [this.#lost, this.#kept]) {
+  #forgetRemovedEntries(): void {
+    for (const entries of [this.#lost, this.#held]) {
       for (const index of entries.keys()) {
         if (this.#ports.map.locate(index) === undefined) entries.delete(index);
       }
@@ -191,18 +191,18 @@ export class BodyMender {
     readPlace(this.#ports, place, (read) => {
       if (this.#stopped) return;
       if (read?.isWhole === true || isBodySegment(place.segment)) {
-        this.#gather(index, place, read);
+        this.#collect(index, place, read);
         return;
       }
       this.entries.fetch({ index, place, isVital: false }, (data) => {
         if (this.#stopped) return;
-        if (data === undefined) this.#gather(index, place, read);
+        if (data === undefined) this.#collect(index, place, read);
         else if (this.#ports.map.locate(index)?.segment !== place.segment) {
           // Compaction moved the entry meanwhile, without its corrupt records, so the fetched data was not stored.
           this.#begin(index, this.#waiting.get(index) ?? []);
         } else {
           this.#lost.delete(index);
-          this.#kept.delete(index);
+          this.#held.delete(index);
           // A previously reassembled copy may lack some of the records.
           this.#ports.map.former.forget(index);
           this.#finish(index);
@@ -215,31 +215,31 @@ export class BodyMender {
    * Reassembles the entry's records from the intact local ones and those that peers can supply. Dead bodies are not
    * fetched, unless a read is waiting for them: that read will continue at the entry's new location.
    */
-  #gather(index: LogIndex, place: EntryPlace, read: PlaceRead | undefined): void {
+  #collect(index: LogIndex, place: EntryPlace, read: PlaceRead | undefined): void {
     const records: PlacedRecord[] = [];
     const missing: number[] = [];
     const wanted = new Set([...this.#liveOffsets(index), ...this.#ports.wantedOf(index)]);
     for (const offset of wanted) {
       const ref = { entry: index, offset };
-      const own =
+      const local =
         read === undefined ? undefined : findRecord(this.#ports, { ref, place }, () => read);
-      const bytes = own?.kind === "record" ? own.record : this.kept(ref);
+      const bytes = local?.kind === "record" ? local.record : this.kept(ref);
       if (bytes === undefined) missing.push(offset);
       else records.push({ offset, bytes });
     }
-    const here = records.length;
-    const held = this.#kept.get(index) ?? [];
+    const localCount = records.length;
+    const held = this.#held.get(index) ?? [];
     const isInMemory = records.some(({ offset, bytes }) => {
       return bytes === this.kept({ entry: index, offset });
     });
     // Nothing depends on the held records any more: compaction copied them along with the entry.
-    if (missing.length === 0 && !isInMemory) this.#kept.delete(index);
+    if (missing.length === 0 && !isInMemory) this.#held.delete(index);
     const lost = new Set<number>();
     const next = (at: number): void => {
       const offset = missing[at];
       if (this.#stopped) return;
       if (offset !== undefined) {
-        this.#askFor(index, { place, offset }, (bytes) => {
+        this.#fetchRecord(index, { place, offset }, (bytes) => {
           if (bytes === undefined) lost.add(offset);
           else records.push({ offset, bytes });
           next(at + 1);
@@ -247,27 +247,28 @@ export class BodyMender {
         return;
       }
       if (lost.size === 0) this.#lost.delete(index);
-      else this.#remember(index, lost);
+      else this.#markLost(index, lost);
       records.sort((a, b) => a.offset - b.offset);
       // Live records are moved away from corrupt neighbours, even dead ones, because a snapshot needs intact blocks.
-      const isLeft =
+      const mustRelocate =
         read?.isWhole !== true && records.length > 0 && index <= this.#ports.map.logBase;
-      const got = { place, read, held, records };
+      const collected = { place, read, held, records };
       const isWanted = isInMemory && (this.#waiting.get(index) ?? []).length > 0;
-      if (records.length > here || isLeft) this.#keep(index, got);
-      else if (isWanted && !this.#ports.map.former.has(index)) this.#setAside(index, got);
+      if (records.length > localCount || mustRelocate) this.#store(index, collected);
+      else if (isWanted && !this.#ports.map.former.has(index))
+        this.#writeTemporaryCopy(index, collected);
       else this.#finish(index);
     };
     next(0);
   }
 
-  #remember(index: LogIndex, offsets: ReadonlySet<number>): void {
+  #markLost(index: LogIndex, offsets: ReadonlySet<number>): void {
     const before = this.#lost.get(index)?.restMs ?? 0;
-    const restMs = Math.min(ASK_AGAIN_MS_MAX, Math.max(ASK_AGAIN_MS, 2 * before));
+    const restMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS, 2 * before));
     this.#lost.set(index, { offsets, restMs, againAtMs: this.#nowMs + restMs });
   }
 
-  #askFor(
+  #fetchRecord(
     index: LogIndex,
     from: { readonly place: EntryPlace; readonly offset: number },
     done: (bytes: Uint8Array | undefined) => void,
@@ -278,8 +279,8 @@ export class BodyMender {
       return;
     }
     const { segment, position } = from.place;
-    const kind = isBodySegment(segment) ? "body segment" : "log segment";
-    const where = `${kind} ${segmentNumber(segment)} at ${position}`;
+    const kind = isBodySegment(segment) ? "body segment" : "WAL segment";
+    const where = `${kind} ${segmentNumber(segment)} at offset ${position}`;
     const wanted = { kind: "body", entry: index, offset: from.offset } as const;
     const isRight = (bytes: Uint8Array): boolean => framing.verify(bytes, crc32);
     copies.ask({ wanted, where, isVital: false, isRight }, done);
@@ -289,13 +290,13 @@ export class BodyMender {
    * Writes a temporary copy of an entry that is still in the log, including its held records, because snapshots read
    * only from disk. The copy is registered as a previous location and stays readable until the next manifest.
    */
-  #setAside(index: LogIndex, got: Gathered): void {
+  #writeTemporaryCopy(index: LogIndex, collected: CollectedRecords): void {
     const { map, source, nextSequence, covered } = this.#ports;
     if (index > covered()) {
       this.#finish(index);
       return;
     }
-    const records = this.#withDead(index, got);
+    const records = this.#withDead(index, collected);
     this.#write({ index, records }, (written) => {
       if (written !== undefined) {
         source.holdUntil(written.segment, nextSequence());
@@ -307,21 +308,21 @@ export class BodyMender {
   }
 
   /** Stores repaired records: on disk if the entry has left the log, and in memory until then. */
-  #keep(index: LogIndex, got: Gathered): void {
+  #store(index: LogIndex, collected: CollectedRecords): void {
     const { map, source, nextSequence } = this.#ports;
-    const { place, records } = got;
+    const { place, records } = collected;
     if (index > map.logBase) {
-      this.#kept.set(index, records);
-      this.#setAside(index, got);
+      this.#held.set(index, records);
+      this.#writeTemporaryCopy(index, collected);
       return;
     }
-    const all = this.#withDead(index, got);
+    const all = this.#withDead(index, collected);
     this.#write({ index, records: all }, (written) => {
       // The disk is full. Hold the records in memory and retry the write later.
-      if (written === undefined) this.#kept.set(index, records);
+      if (written === undefined) this.#held.set(index, records);
       else if (map.move(index, place.segment, { ...written, bodies: all.length })) {
         source.holdUntil(place.segment, nextSequence());
-        this.#kept.delete(index);
+        this.#held.delete(index);
       } else {
         // Compaction moved the entry meanwhile, without the repaired records.
         this.#begin(index, this.#waiting.get(index) ?? []);
@@ -350,8 +351,8 @@ export class BodyMender {
   /**
    * Adds the intact dead records. Bodies that died after the latest checkpoint are live in it, so snapshots need them.
    */
-  #withDead(index: LogIndex, got: Gathered): readonly PlacedRecord[] {
-    const { place, read, held, records } = got;
+  #withDead(index: LogIndex, collected: CollectedRecords): readonly PlacedRecord[] {
+    const { place, read, held, records } = collected;
     if (index > this.#ports.covered()) return records;
     const all = new Map<number, PlacedRecord>();
     const sound = read === undefined ? [] : soundRecords(this.#ports, place, read);

@@ -82,8 +82,8 @@ class Scene {
   }
 
   /** Pumps until the compaction ends, at most `steps` times. */
-  run(turns = 1_000): void {
-    for (let turn = 0; turn < turns && this.compactor.running; turn++) {
+  run(steps = 1_000): void {
+    for (let step = 0; step < steps && this.compactor.running; step++) {
       this.spent += this.compactor.pump();
       this.turns += 1;
       this.shelf.disk.run();
@@ -110,7 +110,7 @@ function filled(scene: Scene, count: number, apart: number, bytes = 100): BodyRe
 }
 
 /** Kills about a third of the bodies and returns the rest. */
-function decimate(scene: Scene, refs: readonly BodyRef[], random: Prng): BodyRef[] {
+function killSome(scene: Scene, refs: readonly BodyRef[], random: Prng): BodyRef[] {
   return refs.filter((ref) => {
     const dies = random.chance(1, 3);
     if (dies) scene.shelf.kill(ref);
@@ -123,7 +123,7 @@ function allRight(scene: Scene, refs: readonly BodyRef[]): boolean {
 }
 
 describe("compaction", () => {
-  test("moves what is alive out of a segment, and out of those that it was moved to", () => {
+  test("compaction moves live bodies out of a WAL segment and later out of body segments", () => {
     const random = new Prng(3);
     const scene = new Scene(2 * KIB);
     const { shelf, compactor } = scene;
@@ -136,7 +136,7 @@ describe("compaction", () => {
       others.push(...shelf.add(2, refs.length * 400));
       shelf.last += random.pick([0, 0, 0, 1, 900, 5_000]);
     }
-    let alive = decimate(scene, refs, random);
+    let alive = killSome(scene, refs, random);
     scene.compact(1);
     expect(scene.spent).toBe(shelf.reads.reduce((sum, { length }) => sum + length, 0));
     expect(shelf.map.ledger.bodyEntries(1)).toBe(0);
@@ -146,7 +146,7 @@ describe("compaction", () => {
     expect(moved.length).toBeGreaterThan(1);
     for (const segment of moved) {
       if (segment === compactor.writing) continue;
-      alive = decimate(scene, alive, random);
+      alive = killSome(scene, alive, random);
       scene.compact(segment);
       expect(shelf.map.ledger.bodyEntries(segment)).toBe(0);
     }
@@ -154,7 +154,7 @@ describe("compaction", () => {
     expect(new Set(others.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([2]));
   });
 
-  test("reads neighbours together, a bounded stretch at a time, and passes over what is elsewhere", () => {
+  test("compaction merges neighbouring entries into bounded reads and skips large gaps", () => {
     const scene = new Scene();
     const { shelf } = scene;
     const bytes = 112;
@@ -185,7 +185,7 @@ describe("compaction", () => {
   });
 
   test.each([1, 4])(
-    "gives each of %i its new place once nobody reads the old one and the copy is durable",
+    "the map points at the copies of %i entries only after fsync and after earlier reads end",
     (count) => {
       const scene = new Scene();
       const refs = filled(scene, count, 50 * KIB);
@@ -212,7 +212,7 @@ describe("compaction", () => {
     },
   );
 
-  test("goes on in a new file when one is full, and in the same one when it is not", () => {
+  test("compaction starts a new body segment only when the current one is full", () => {
     const full = new Scene(2 * KIB);
     const refs = filled(full, 10, 50 * KIB, 1_000);
     full.compact(1);
@@ -233,7 +233,7 @@ describe("compaction", () => {
     expect(allRight(wide, [...first, ...second])).toBe(true);
   });
 
-  test("makes much that it copies durable a few MiB at a time", () => {
+  test("a large compaction fsyncs every few MiB", () => {
     const scene = new Scene(100 * 1024 * KIB);
     for (let at = 0; at < 9; at++) scene.shelf.add(1, at * 1_300 * KIB, [body(at, 1_200 * KIB)]);
     scene.compact(1);
@@ -241,7 +241,7 @@ describe("compaction", () => {
     expect(syncs).toEqual(["sync", "syncDirectory", "sync", "sync"]);
   });
 
-  test("makes what it copies durable when that is 4 MiB, its file's header and tables included", () => {
+  test("compaction fsyncs at exactly 4 MiB, counting the file header and block tables", () => {
     const around = FILE_HEADER_BYTES + 2 * (blockTableBytes(1) + TOY_FRAMING.prefixBytes);
     const syncs = [0, 1].map((less) => {
       const scene = new Scene(100 * 1024 * KIB);
@@ -254,7 +254,7 @@ describe("compaction", () => {
     expect(syncs).toEqual([2, 1]);
   });
 
-  test("goes on until everything was moved, each into a file of its own if need be", () => {
+  test("compaction moves every entry even if each needs its own body segment", () => {
     const scene = new Scene(1);
     const { shelf } = scene;
     const refs = [0, 0, 0, 1_024, 1_024, 1_024].flatMap((apart, at) => {
@@ -273,7 +273,7 @@ describe("compaction", () => {
     );
   });
 
-  test("closes the files that are full", () => {
+  test("compaction closes body segments that are full", () => {
     const scene = new Scene(2 * KIB);
     filled(scene, 5, 50 * KIB, 1_000);
     scene.compact(1);
@@ -283,7 +283,7 @@ describe("compaction", () => {
     expect([scene.compactor.writing, scene.open]).toEqual([undefined, 0]);
   });
 
-  test("takes entries as they lie in the segment, in whatever order they came there", () => {
+  test("compaction reads entries in position order, regardless of their indexes", () => {
     const scene = new Scene();
     const refs = [2_000, 0, 1_000].flatMap((position) => scene.shelf.add(1, position));
     scene.compact(1);
@@ -291,14 +291,14 @@ describe("compaction", () => {
     expect(allRight(scene, refs)).toBe(true);
   });
 
-  test("copies bodies without bytes", () => {
+  test("compaction copies empty bodies", () => {
     const scene = new Scene();
     const refs = scene.shelf.add(1, 0, [body(1, 0), body(2, 9), body(3, 0)]);
     scene.compact(1);
     expect(allRight(scene, refs)).toBe(true);
   });
 
-  test("looks at a few stretches of the map in a turn, and ends if nothing is in the segment", () => {
+  test("compaction scans eight map chunks per step and ends if the segment has no entries", () => {
     const scene = new Scene();
     for (let at = 0; at < 80; at++) {
       scene.shelf.add(2, at * 200);
@@ -310,8 +310,8 @@ describe("compaction", () => {
   });
 });
 
-describe("compaction of damaged entries", () => {
-  function damaged(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
+describe("compaction of corrupt entries", () => {
+  function withCorruptBodies(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
     const scene = new Scene();
     const refs = filled(scene, 5, 1_000);
     const hurt = refs.filter((_, at) => at === 4 || at === 9);
@@ -319,8 +319,8 @@ describe("compaction of damaged entries", () => {
     return { scene, refs, hurt };
   }
 
-  test("has them mended first", () => {
-    const { scene, refs, hurt } = damaged();
+  test("corrupt entries are repaired before they are copied", () => {
+    const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
       for (const ref of hurt) if (ref.entry === entry) scene.shelf.damage(ref);
     };
@@ -330,8 +330,8 @@ describe("compaction of damaged entries", () => {
     expect(isBodySegment(scene.segmentOf({ entry: logIndex(2), offset: 0 }) ?? 0)).toBe(true);
   });
 
-  test("waits until all of them were mended", () => {
-    const { scene, refs } = damaged();
+  test("compaction waits for all repairs of a run before it continues", () => {
+    const { scene, refs } = withCorruptBodies();
     scene.begin(1);
     for (let step = 0; step < 100; step++) {
       scene.compactor.pump();
@@ -341,7 +341,7 @@ describe("compaction of damaged entries", () => {
     expect(scene.shelf.areRight(refs).filter((isRight) => !isRight)).toHaveLength(2);
   });
 
-  test("goes on when the mender took all of them elsewhere", () => {
+  test("compaction continues when repair has moved every entry of the run", () => {
     const scene = new Scene();
     const [hurt] = scene.shelf.add(1, 0);
     scene.shelf.last += 5_000;
@@ -356,7 +356,7 @@ describe("compaction of damaged entries", () => {
     expect([hurt, ...rest].map((ref) => scene.segmentOf(ref))).toEqual([9, bodySegmentRef(1)]);
   });
 
-  test("takes nothing out of one that is damaged around its bodies", () => {
+  test("no body is copied from an entry that is corrupt outside its records", () => {
     const scene = new Scene();
     const refs = filled(scene, 2, 1_000);
     scene.shelf.disk.contents("wal/1")[1] = 9;
@@ -364,8 +364,8 @@ describe("compaction of damaged entries", () => {
     expect(scene.shelf.areRight(refs)).toEqual([false, false, false, true, true, true]);
   });
 
-  test("leaves alone what the mender took elsewhere", () => {
-    const { scene, refs, hurt } = damaged();
+  test("compaction skips entries that repair has moved", () => {
+    const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
       const place = scene.shelf.map.locate(entry);
       if (place !== undefined) scene.shelf.map.place(entry, { ...place, segment: 9 });
@@ -376,10 +376,10 @@ describe("compaction of damaged entries", () => {
     expect(allRight(scene, rest)).toBe(true);
   });
 
-  test("takes what was got back into memory, and loses no neighbour of what was not", () => {
-    const { scene, refs, hurt } = damaged();
+  test("compaction copies records held by repair and keeps the neighbours of a lost record", () => {
+    const { scene, refs, hurt } = withCorruptBodies();
     const [first, second] = hurt;
-    if (first === undefined || second === undefined) throw new Error("two are damaged");
+    if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");
     scene.kept.set(first.entry, scene.shelf.record(first));
     scene.compact(1);
     expect(scene.mended).toEqual([2, 4]);
@@ -388,8 +388,8 @@ describe("compaction of damaged entries", () => {
   });
 });
 
-describe("compaction on a disk", () => {
-  test("that is full leaves everything as it was, and can be tried again", () => {
+describe("compaction with disk failures", () => {
+  test("compaction on a full disk changes nothing and can be retried", () => {
     const scene = new Scene();
     const { shelf } = scene;
     const refs = filled(scene, 5, 50 * KIB);
@@ -412,19 +412,22 @@ describe("compaction on a disk", () => {
   test.each([
     [0, "no-space"],
     [8 * KIB, undefined],
-  ])("keeps room for a manifest: with a reserve of %i bytes it ends with %s", (bytes, code) => {
-    const scene = new Scene(1024 * KIB, 8 * KIB);
-    const refs = filled(scene, 3, 1_000);
-    scene.shelf.disk.spaceBytes = 8 * KIB;
-    scene.reserveBytes = bytes;
-    scene.begin(1);
-    scene.run();
-    expect(scene.ended.map((failure) => failure?.code)).toEqual([code]);
-    expect(scene.shelf.disk.spaceBytes).toBeGreaterThanOrEqual(8 * KIB);
-    expect(allRight(scene, refs)).toBe(true);
-  });
+  ])(
+    "compaction leaves space for a manifest: with a reserve of %i bytes it ends with %s",
+    (bytes, code) => {
+      const scene = new Scene(1024 * KIB, 8 * KIB);
+      const refs = filled(scene, 3, 1_000);
+      scene.shelf.disk.spaceBytes = 8 * KIB;
+      scene.reserveBytes = bytes;
+      scene.begin(1);
+      scene.run();
+      expect(scene.ended.map((failure) => failure?.code)).toEqual([code]);
+      expect(scene.shelf.disk.spaceBytes).toBeGreaterThanOrEqual(8 * KIB);
+      expect(allRight(scene, refs)).toBe(true);
+    },
+  );
 
-  test("that becomes full keeps the file of which the map knows", () => {
+  test("a full disk does not delete a body segment that the map already references", () => {
     const scene = new Scene();
     const { shelf } = scene;
     const refs = filled(scene, 3, 1_000);
@@ -439,7 +442,7 @@ describe("compaction on a disk", () => {
   });
 
   test.each(["read", "write", "sync", "syncDirectory"])(
-    "that refuses a %s is told, once",
+    "an I/O error in %s fails the store once and moves nothing",
     (failing) => {
       const scene = new Scene();
       const refs = filled(scene, 3, 50 * KIB);
@@ -454,7 +457,7 @@ describe("compaction on a disk", () => {
   );
 });
 
-test("a compactor that was stopped moves nothing more and reports nothing", () => {
+test("a stopped compactor moves nothing and reports nothing", () => {
   for (let steps = 0; steps < 16; steps++) {
     const scene = new Scene();
     const refs = filled(scene, 2, 50 * KIB);

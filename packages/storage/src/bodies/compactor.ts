@@ -27,7 +27,7 @@ const READ_BYTES = 256 * 1024;
 /** Entries separated by a larger gap are read separately. */
 const READ_GAP = 32 * 1024;
 /** Chunks of the entry map that are scanned in one step. */
-const CHUNKS_A_TURN = 8;
+const CHUNKS_PER_STEP = 8;
 /** Bytes copied between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
@@ -129,7 +129,7 @@ export class Compactor {
   /** Performs one step and returns the number of bytes that it processes. */
   pump(): number {
     const task = this.#task;
-    if (task === undefined) this.#leaveUnused();
+    if (task === undefined) this.#closeUnusedTarget();
     if (task === undefined || this.#busy || this.#stopped) return 0;
     switch (task.phase) {
       case "collect":
@@ -155,7 +155,7 @@ export class Compactor {
   }
 
   /** Closes the target once nothing references it, even if it is not full, because an open target is never removed. */
-  #leaveUnused(): void {
+  #closeUnusedTarget(): void {
     const { writing } = this;
     if (writing === undefined || this.#ports.map.ledger.bodyEntries(writing) > 0) return;
     this.#target?.appender.close(() => undefined);
@@ -164,7 +164,7 @@ export class Compactor {
 
   #collect(task: Task): void {
     const { map } = this.#ports;
-    for (let turn = 0; turn < CHUNKS_A_TURN && task.entries.length === 0; turn++) {
+    for (let step = 0; step < CHUNKS_PER_STEP && task.entries.length === 0; step++) {
       const number = task.chunks.pop();
       if (number === undefined) {
         task.phase = this.#moves.length > 0 ? "sync" : "move";
@@ -278,7 +278,7 @@ export class Compactor {
     },
   ): void {
     const offsets = [...new Set(io.offsets.get(entry.index))].sort((a, b) => a - b);
-    const records = this.#cutRecords(entry, io.read, offsets);
+    const records = this.#extractRecords(entry, io.read, offsets);
     const ranges: DataRange[] = [];
     const parts: Uint8Array[] = [];
     for (const { offset, bytes } of records) {
@@ -296,7 +296,10 @@ export class Compactor {
     const table = encodeBlockTable(entry.index, ranges, this.#ports.crc32);
     io.chunks.push(table, ...parts);
     const length = parts.reduce((sum, part) => sum + part.length, table.length);
-    assert(table.length === blockTableBytes(ranges.length), "a table's length");
+    assert(
+      table.length === blockTableBytes(ranges.length),
+      "the block table has the expected length",
+    );
     const { index } = entry;
     let crc = this.#ports.crc32(table);
     for (const part of parts) crc = this.#ports.crc32(part, crc);
@@ -308,7 +311,7 @@ export class Compactor {
   /**
    * Extracts the records that are intact or repaired. Some may be absent: a snapshot omits its sender's dead bodies.
    */
-  #cutRecords(
+  #extractRecords(
     entry: BodyEntry,
     read: PlaceRead,
     offsets: readonly number[],
@@ -317,15 +320,15 @@ export class Compactor {
     const isBlock = isBodySegment(entry.place.segment);
     const records: { offset: number; bytes: Uint8Array }[] = [];
     for (const offset of offsets) {
-      const at = isBlock ? read.table?.find(offset) : whole(read.bytes, offset);
-      const sound = at === undefined ? undefined : this.#cutRecord(read, at);
+      const at = isBlock ? read.table?.find(offset) : rangeFrom(read.bytes, offset);
+      const sound = at === undefined ? undefined : this.#extractRecord(read, at);
       const bytes = sound ?? mender.kept({ entry: logIndex(entry.index), offset });
       if (bytes !== undefined) records.push({ offset, bytes });
     }
     return records;
   }
 
-  #cutRecord(
+  #extractRecord(
     read: PlaceRead,
     at: { readonly position: number; readonly available: number },
   ): Uint8Array | undefined {
@@ -356,7 +359,7 @@ export class Compactor {
     if (isNew) this.#shiftMoves(header.length);
     runSteps(
       [
-        (next) => this.#askForRoom(task, chunks, next),
+        (next) => this.#ensureFreeSpace(task, chunks, next),
         (next) => (isNew ? appender.create(next) : next(undefined)),
         (next) => appender.write(isNew ? [header, ...chunks] : chunks, next),
       ],
@@ -375,7 +378,7 @@ export class Compactor {
     );
   }
 
-  #askForRoom(task: Task, chunks: readonly Uint8Array[], done: Outcome): void {
+  #ensureFreeSpace(task: Task, chunks: readonly Uint8Array[], done: Outcome): void {
     const { disk, reserve, leftBytes, folder } = this.#ports;
     if (leftBytes === 0) {
       done(undefined);
@@ -387,8 +390,12 @@ export class Compactor {
       if (!free.ok || free.value >= needed) done(undefined);
       else {
         reserve.giveUp((freed) => {
-          if (freed) this.#askForRoom(task, chunks, done);
-          else done({ code: "no-space", message: `${folder}: no room to move bodies` });
+          if (freed) this.#ensureFreeSpace(task, chunks, done);
+          else
+            done({
+              code: "no-space",
+              message: `${folder}: not enough free disk space for compaction`,
+            });
         });
       }
     });
@@ -474,7 +481,7 @@ export class Compactor {
 }
 
 /** The range from `offset` to the end of an entry's data. */
-function whole(
+function rangeFrom(
   bytes: Uint8Array,
   offset: number,
 ): { readonly position: number; readonly available: number } {

@@ -10,7 +10,7 @@ function entry(index: number, bytes: number): Entry {
   return { index: logIndex(index), term: term(1), kind: "commands", data: new Uint8Array(bytes) };
 }
 
-test("the newest entries are kept, as many as fit and all that are not durable", () => {
+test("the cache keeps the newest entries that fit and every entry that is not durable", () => {
   const random = new Prng(5);
   const cache = new EntryCache(BYTES_MAX);
   let kept: Entry[] = [];
@@ -47,7 +47,7 @@ test("the newest entries are kept, as many as fit and all that are not durable",
   expect([cache.bytes, cache.firstIndex, cache.get(last)]).toEqual([0, undefined, undefined]);
 });
 
-test("as many bytes as the bound says are kept, and not one more, with 256 for each entry", () => {
+test("the cache fills exactly to its limit, counting 256 bytes of overhead per entry", () => {
   const cache = new EntryCache(612);
   for (const index of [1, 2]) cache.push(entry(index, 50));
   cache.evict(2);
@@ -57,7 +57,7 @@ test("as many bytes as the bound says are kept, and not one more, with 256 for e
   expect([cache.firstIndex, cache.bytes]).toEqual([2, 563]);
 });
 
-test("entries that stay are copied no more often than others are let go", () => {
+test("eviction copies no more array slots than the number of entries it evicts", () => {
   const cache = new EntryCache(0);
   for (let index = 1; index <= 8_000; index++) cache.push(entry(index, 1));
   const slice = vi.spyOn(Array.prototype, "slice");

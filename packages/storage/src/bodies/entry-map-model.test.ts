@@ -17,7 +17,7 @@ interface Deaths {
   left: number;
 }
 
-class Life {
+class ModelRun {
   readonly random: Prng;
   map = new EntryMap(0);
   rows = new Map<number, Row>();
@@ -104,13 +104,13 @@ class Life {
   }
 
   /** Takes a checkpoint. If `succeeds` is false, it writes nothing, as on a full disk. */
-  checkpoint(ends: boolean): void {
+  checkpoint(succeeds: boolean): void {
     const upTo = this.applied;
     this.map.beginCheckpoint();
     this.deaths.left = this.deaths.indexes.length;
     this.kill(5);
     while (!this.map.markGone(7));
-    if (!ends) {
+    if (!succeeds) {
       for (const number of this.map.takeDirty()) this.map.markDirty(number);
       return;
     }
@@ -204,7 +204,7 @@ class Life {
 
   #born(index: number, count: number): void {
     const row = this.rows.get(index);
-    if (row === undefined) throw new Error(`entry ${index} is in the model`);
+    if (row === undefined) throw new Error(`entry ${index} is missing from the model`);
     this.map.born(index, count);
     row.born += count;
     row.live += count;
@@ -247,17 +247,17 @@ function bodiesOf(map: EntryMap) {
   return map.chunkNumbers().flatMap((number) => [...map.bodyEntries(number)]);
 }
 
-describe("the entry map", () => {
+describe("EntryMap", () => {
   test.each([1, 2, 3])(
-    "says what a plain model says, and a restart reads it back: life %i",
+    "the entry map matches a simple model across checkpoints and restarts (seed %i)",
     (seed) => {
-      const life = new Life(seed);
+      const run = new ModelRun(seed);
       for (let step = 1; step <= 150; step++) {
-        life.step();
-        if (step % 50 === 0) life.check();
+        run.step();
+        if (step % 50 === 0) run.check();
       }
-      life.check();
-      life.end();
+      run.check();
+      run.end();
     },
   );
 });

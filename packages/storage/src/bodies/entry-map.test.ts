@@ -15,8 +15,8 @@ function checkpoint(map: EntryMap): void {
   while (!map.settle(1));
 }
 
-describe("the entry map", () => {
-  test("finds entries by index, with gaps and out of order", () => {
+describe("EntryMap", () => {
+  test("locate finds entries that were added with gaps and out of order", () => {
     const map = new EntryMap(0);
     for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.place(index, place(index));
     for (const index of [5, 6, 7, 9, 1023, 1024, 3000]) {
@@ -26,7 +26,7 @@ describe("the entry map", () => {
     expect(map.entries).toBe(7);
   });
 
-  test("agrees with a plain map under random use", () => {
+  test("the entry map agrees with a plain Map under random operations", () => {
     const random = new Prng(1);
     const map = new EntryMap(0);
     const plain = new Map<number, EntryPlace>();
@@ -44,7 +44,7 @@ describe("the entry map", () => {
     expect(map.entries).toBe(plain.size);
   });
 
-  test("keeps an entry with bodies until a checkpoint that began after their death is durable", () => {
+  test("an entry stays until a checkpoint that started after its last body died is durable", () => {
     const map = new EntryMap(0);
     map.place(1, place(10));
     map.born(1, 2);
@@ -65,7 +65,7 @@ describe("the entry map", () => {
     expect(map.bytes).toBe(0);
   });
 
-  test("counts an entry with bodies once, in the segment where it lies now", () => {
+  test("the ledger counts a relocated entry only in its current segment", () => {
     const map = new EntryMap(0);
     map.place(1, place(10, 1));
     map.born(1, 2);
@@ -78,7 +78,7 @@ describe("the entry map", () => {
     ]);
   });
 
-  test("drops entries without bodies as soon as the log does not need them", () => {
+  test("entries without bodies are removed as soon as they leave the log", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 2000; index++) map.place(index, place(index));
     map.born(1500, 1);
@@ -86,7 +86,7 @@ describe("the entry map", () => {
     expect(map.entries).toBe(2);
   });
 
-  test("writes chunks that read back equal, without what is gone or above the index", () => {
+  test("an encoded chunk round-trips, omitting gone entries and entries above the index", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 600; index++) {
       map.place(index, place(index, index % 3 === 0 ? 7 : 1));
@@ -111,7 +111,7 @@ describe("the entry map", () => {
     }
   });
 
-  test("moves an entry only from where it was copied", () => {
+  test("move succeeds only if the entry is still in the segment it was copied from", () => {
     const map = new EntryMap(0);
     map.place(1, place(10));
     map.born(1, 4);
@@ -129,7 +129,7 @@ describe("the entry map", () => {
     expect(map.move(2, 1, to)).toBe(false);
   });
 
-  test("costs eight bytes more for an entry whose last body died, until a checkpoint", () => {
+  test("an entry whose last body died uses eight more bytes until the next checkpoint", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
       map.place(index, place(index));
@@ -143,7 +143,7 @@ describe("the entry map", () => {
     expect(map.bytes).toBe(bytes);
   });
 
-  test("lets go of the last entry of a stretch when the log begins behind it", () => {
+  test("advanceLog removes entries correctly at a chunk boundary", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 1_030; index++) map.place(index, place(index));
     for (const base of [1_022, 1_023, 1_024]) {
@@ -152,7 +152,7 @@ describe("the entry map", () => {
     }
   });
 
-  test("gives the entries of each chunk that have bodies", () => {
+  test("bodyEntries yields only the entries that have bodies, chunk by chunk", () => {
     const map = new EntryMap(0);
     for (const index of [3000, 1031, 1030, 7]) map.place(index, place(index));
     for (const index of [7, 1031, 3000]) map.born(index, 2);
@@ -168,7 +168,7 @@ describe("the entry map", () => {
     expect(new Set(map.takeDirty())).toEqual(new Set([0, 1, 2]));
   });
 
-  test("gives no entry of a chunk twice when others have left", () => {
+  test("bodyEntries yields no duplicates after an entry is removed", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
       map.place(index, place(index));
@@ -180,7 +180,7 @@ describe("the entry map", () => {
     expect([...map.bodyEntries(0)].map(({ index }) => index)).toEqual([2, 3]);
   });
 
-  test("forgets whole stretches that are void", () => {
+  test("truncateFrom removes whole chunks above the index", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 3_000; index++) map.place(index, place(index));
     map.truncateFrom(1_020);
@@ -191,7 +191,7 @@ describe("the entry map", () => {
     ]);
   });
 
-  test("costs under 24 bytes an entry when it is full", () => {
+  test("a dense entry map uses under 24 bytes per entry", () => {
     const map = new EntryMap(0);
     for (let index = 1024; index < 1024 * 21; index++) map.place(index, place(index));
     expect(map.bytes / map.entries).toBeLessThan(24);
@@ -199,7 +199,7 @@ describe("the entry map", () => {
   });
 });
 
-describe("the entry map after a restart", () => {
+describe("EntryMap after a restart", () => {
   /** Returns a map restored from a checkpoint of entries 1 and 2, each with one body. */
   function restarted(): EntryMap {
     const before = new EntryMap(0);
@@ -214,7 +214,7 @@ describe("the entry map after a restart", () => {
     return map;
   }
 
-  test("writes a stretch anew if more bodies are alive than the checkpoint says", () => {
+  test("a chunk becomes dirty if more bodies are reported live than the checkpoint recorded", () => {
     const map = restarted();
     expect(map.addLive(1, 1)).toBe(true);
     expect([map.takeDirty(), map.counts(1)]).toEqual([[], { born: 1, live: 1 }]);
@@ -222,7 +222,7 @@ describe("the entry map after a restart", () => {
     expect([map.takeDirty(), map.counts(1)]).toEqual([[0], { born: 2, live: 2 }]);
   });
 
-  test("buries neither what is alive nor what the log brings again", () => {
+  test("the end of a restore does not kill live entries or entries that will be replayed", () => {
     const map = restarted();
     for (const index of [1, 2]) map.addLive(index, 1);
     map.place(3, place(3));
@@ -233,7 +233,7 @@ describe("the entry map after a restart", () => {
     expect([1, 2, 3].map((index) => map.counts(index).born)).toEqual([1, 1, 1]);
   });
 
-  test("buries an entry once, whether its bodies died since or nobody spoke of them", () => {
+  test("an entry is released once, whether its bodies died or were never reported", () => {
     const map = restarted();
     map.addLive(1, 1);
     map.died(1, 1);
@@ -244,7 +244,7 @@ describe("the entry map after a restart", () => {
   });
 });
 
-describe("a stretch of the entry map", () => {
+describe("dirty chunks of the entry map", () => {
   function filled(): EntryMap {
     const map = new EntryMap(0);
     for (const index of [1, 2, 1_500]) {
@@ -255,7 +255,7 @@ describe("a stretch of the entry map", () => {
     return map;
   }
 
-  test("is written again only if it says more than the checkpoint does", () => {
+  test("a chunk stays dirty after encoding only if it has entries above the checkpoint", () => {
     const map = filled();
     const written = (number: number, upTo: number): readonly number[] => {
       map.encodeChunk(number, { upTo, keepGone: true });
@@ -270,7 +270,7 @@ describe("a stretch of the entry map", () => {
     expect(written(7, 9_000)).toEqual([]);
   });
 
-  test("is written again after a checkpoint that was made for an older state kept what is gone", () => {
+  test("a chunk stays dirty after a manifest for an older state kept its gone entries", () => {
     const map = filled();
     map.died(1, 1);
     map.beginCheckpoint();

@@ -77,16 +77,16 @@ export class EntryMap {
   }
 
   /** Sets the location of a log entry, adding the entry if it is new. */
-  place(index: number, place: EntryPlace): void {
+  place(index: number, setLocation: EntryPlace): void {
     const chunk = this.#chunkFor(index);
     const before = chunk.count;
-    const room = chunk.bytes;
+    const bytesBefore = chunk.bytes;
     const row = chunk.insert(index % CHUNK_ENTRIES);
     this.#entries += chunk.count - before;
-    this.#bytes += chunk.bytes - room;
-    this.#charge(chunk, row, -1);
-    chunk.setPlace(row, chunkPlace(place));
-    this.#charge(chunk, row, 1);
+    this.#bytes += chunk.bytes - bytesBefore;
+    this.#account(chunk, row, -1);
+    chunk.setPlace(row, chunkPlace(setLocation));
+    this.#account(chunk, row, 1);
   }
 
   /** Returns the entry's location, or undefined if it is not in the map. */
@@ -107,11 +107,11 @@ export class EntryMap {
   /** Adds `count` live bodies to the entry, which must be in the map. */
   born(index: number, count: number): void {
     const { chunk, row } = this.#find(index);
-    this.#charge(chunk, row, -1);
+    this.#account(chunk, row, -1);
     chunk.setBorn(row, chunk.born(row) + count);
     chunk.setLive(row, chunk.live(row) + count);
     this.#liveBodies += count;
-    this.#charge(chunk, row, 1);
+    this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
   }
 
@@ -119,11 +119,11 @@ export class EntryMap {
   died(index: number, count: number): void {
     const { chunk, row } = this.#find(index);
     const live = chunk.live(row) - count;
-    assert(live >= 0, "a body dies once");
-    this.#charge(chunk, row, -1);
+    assert(live >= 0, "an entry's live body count must not become negative");
+    this.#account(chunk, row, -1);
     chunk.setLive(row, live);
     this.#liveBodies -= count;
-    this.#charge(chunk, row, 1);
+    this.#account(chunk, row, 1);
     if (live === 0 && count > 0) this.#dead.push(index);
   }
 
@@ -132,7 +132,7 @@ export class EntryMap {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
     if (chunk === undefined || row < 0) return false;
-    this.#charge(chunk, row, -1);
+    this.#account(chunk, row, -1);
     const live = chunk.live(row) + count;
     if (chunk.born(row) < live) {
       chunk.setBorn(row, live);
@@ -140,7 +140,7 @@ export class EntryMap {
     }
     this.#liveBodies += count;
     chunk.setLive(row, live);
-    this.#charge(chunk, row, 1);
+    this.#account(chunk, row, 1);
     return true;
   }
 
@@ -164,13 +164,13 @@ export class EntryMap {
     const chunk = this.#chunks.get(Math.floor(index / CHUNK_ENTRIES));
     const row = chunk === undefined ? -1 : chunk.find(index % CHUNK_ENTRIES);
     if (chunk === undefined || row < 0 || chunk.born(row) === 0) return false;
-    assert(index <= this.#logBase, "only what left the log is moved");
+    assert(index <= this.#logBase, "only an entry that has left the log may be moved");
     if (segmentOf(chunk, row) !== from) return false;
-    this.#charge(chunk, row, -1);
+    this.#account(chunk, row, -1);
     // The block omits bodies that died before the copy, so the live fraction is reset.
     chunk.setBorn(row, Math.max(1, to.bodies, chunk.live(row)));
     chunk.setPlace(row, chunkPlace(to));
-    this.#charge(chunk, row, 1);
+    this.#account(chunk, row, 1);
     this.#dirty.add(chunk.number);
     return true;
   }
@@ -183,7 +183,7 @@ export class EntryMap {
       if (chunk === undefined || number < first) continue;
       for (let row = chunk.count - 1; row >= 0; row--) {
         if (number * CHUNK_ENTRIES + chunk.slot(row) < index) break;
-        assert(chunk.born(row) === 0, "an applied entry is never voided");
+        assert(chunk.born(row) === 0, "an applied entry must not be truncated");
         this.#remove(chunk, row);
       }
     }
@@ -191,7 +191,7 @@ export class EntryMap {
 
   /** Moves the start of the log to after `index`, and removes the entries up to there that have no bodies. */
   advanceLog(index: number): void {
-    assert(index >= this.#logBase, "the log's beginning only moves forward");
+    assert(index >= this.#logBase, "the start of the log must not move backwards");
     const first = Math.floor((this.#logBase + 1) / CHUNK_ENTRIES);
     const last = Math.floor(index / CHUNK_ENTRIES);
     this.#logBase = index;
@@ -207,7 +207,7 @@ export class EntryMap {
 
   /** Starts a checkpoint. It will omit the entries whose bodies are all dead at this point. */
   beginCheckpoint(): void {
-    assert(this.#settled === 0, "the last checkpoint was settled");
+    assert(this.#settled === 0, "the previous checkpoint's dead entries were released");
     this.#goneTarget = this.#dead.length;
   }
 
@@ -232,7 +232,7 @@ export class EntryMap {
     for (let at = this.#settled; at < end; at++) {
       const { chunk, row } = this.#find(must(this.#dead[at], "dead entry"));
       const index = chunk.number * CHUNK_ENTRIES + chunk.slot(row);
-      this.#charge(chunk, row, -1);
+      this.#account(chunk, row, -1);
       chunk.setBorn(row, 0);
       chunk.setGone(row, false);
       if (index <= this.#logBase) this.#remove(chunk, row);
@@ -287,7 +287,7 @@ export class EntryMap {
     this.#chunks.set(number, chunk);
     this.#entries += chunk.count;
     this.#bytes += chunk.bytes;
-    for (let row = 0; row < chunk.count; row++) this.#charge(chunk, row, 1);
+    for (let row = 0; row < chunk.count; row++) this.#account(chunk, row, 1);
     return true;
   }
 
@@ -303,8 +303,8 @@ export class EntryMap {
     for (let row = 0; row < chunk.count; row++) {
       if (chunk.born(row) === 0) continue;
       const index = number * CHUNK_ENTRIES + chunk.slot(row);
-      const place = placeOf(chunk, row);
-      yield { index, place, born: chunk.born(row), live: chunk.live(row) };
+      const setLocation = placeOf(chunk, row);
+      yield { index, place: setLocation, born: chunk.born(row), live: chunk.live(row) };
     }
   }
 
@@ -330,18 +330,18 @@ export class EntryMap {
   }
 
   #remove(chunk: MapChunk, row: number): void {
-    assert(chunk.born(row) === 0, "an entry with bodies stays");
-    const room = chunk.bytes;
+    assert(chunk.born(row) === 0, "an entry with bodies must not be removed");
+    const bytesBefore = chunk.bytes;
     chunk.remove(row);
     this.#entries -= 1;
-    this.#bytes += chunk.bytes - room;
+    this.#bytes += chunk.bytes - bytesBefore;
     if (chunk.count > 0) return;
     this.#bytes -= chunk.bytes;
     this.#chunks.delete(chunk.number);
   }
 
   /** Adds (1) or subtracts (-1) the row's contribution to its segment's usage in the ledger. */
-  #charge(chunk: MapChunk, row: number, sign: 1 | -1): void {
+  #account(chunk: MapChunk, row: number, sign: 1 | -1): void {
     const born = chunk.born(row);
     if (born === 0) return;
     const share = Math.floor((chunk.length(row) * chunk.live(row)) / born);

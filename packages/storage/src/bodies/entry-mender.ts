@@ -63,7 +63,7 @@ export class EntryMender {
       return;
     }
     const segment = segmentNumber(place.segment) as SegmentId;
-    const where = `log segment ${segment} at ${position}`;
+    const where = `WAL segment ${segment} at offset ${position}`;
     const isRight = (data: Uint8Array): boolean => data.length === length && crc32(data) === crc;
     const entry = { kind: "entry", entry: index, length, crc } as const;
     copies.ask({ wanted: entry, where, isVital, isRight }, (data) => {

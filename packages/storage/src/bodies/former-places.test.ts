@@ -7,7 +7,7 @@ function placeIn(segment: number): EntryPlace {
   return { segment, position: 0, length: 100, kind: 1, crc: 7 };
 }
 
-test("the first place that an entry left counts until a checkpoint is durable that began later", () => {
+test("an entry's first previous location is kept until a later checkpoint is durable", () => {
   const former = new FormerPlaces<EntryPlace>();
   const segments = (): unknown => [...former.all()].map(([index, { segment }]) => [index, segment]);
   former.note(1, placeIn(1));

@@ -4,40 +4,41 @@
  * read the old location. Temporary copies that repair writes for corrupt log entries are recorded here too. The
  * locations stay readable until the next manifest is durable.
  */
+/** Previous entry locations, tracked separately for the latest and the running checkpoint. */
 export class FormerPlaces<Place> {
   /** Locations recorded since the latest durable checkpoint started, and since the running one started. */
-  #ofNewest = new Map<number, Place>();
-  #ofRunning = new Map<number, Place>();
+  #sinceLatest = new Map<number, Place>();
+  #sinceRunning = new Map<number, Place>();
 
   /** Records that the entry was moved from `location` and left some bodies behind. An earlier record wins. */
   note(index: number, place: Place): void {
-    for (const places of [this.#ofNewest, this.#ofRunning])
+    for (const places of [this.#sinceLatest, this.#sinceRunning])
       if (!places.has(index)) places.set(index, place);
   }
 
   has(index: number): boolean {
-    return this.#ofNewest.has(index);
+    return this.#sinceLatest.has(index);
   }
 
   /** Discards the entry's previous location, whose data is no longer usable. */
   forget(index: number): void {
-    this.#ofNewest.delete(index);
-    this.#ofRunning.delete(index);
+    this.#sinceLatest.delete(index);
+    this.#sinceRunning.delete(index);
   }
 
   /** Called when a new manifest is started. */
   begin(): void {
-    this.#ofRunning = new Map();
+    this.#sinceRunning = new Map();
   }
 
   /** Called when that manifest is durable. */
   published(): void {
-    this.#ofNewest = this.#ofRunning;
-    this.#ofRunning = new Map();
+    this.#sinceLatest = this.#sinceRunning;
+    this.#sinceRunning = new Map();
   }
 
   /** Returns the locations that the latest checkpoint needs, by entry index. */
   all(): ReadonlyMap<number, Place> {
-    return new Map(this.#ofNewest);
+    return new Map(this.#sinceLatest);
   }
 }

@@ -16,7 +16,7 @@ import { bodySegmentRef } from "./segment-ledger.ts";
 const COVERED = 2;
 
 /** Creates four entries. The checkpoint covers the first two, and the last one is also cached. */
-function scene() {
+function setUp() {
   const shelf = new Shelf(crc32);
   const cache = new EntryCache(10_000);
   const refs = [0, 1, 2, 3].map((at) => shelf.add(1, at * 1_000, [body(at), body(at + 9)]));
@@ -24,7 +24,7 @@ function scene() {
   cache.push({ index: logIndex(4), term: term(1), kind: "commands", data });
   const { map, source } = shelf;
   const ports = { map, source, cache, framing: TOY_FRAMING, crc32, covered: () => COVERED };
-  const lend = (wanted: Wanted): Lent => {
+  const serve = (wanted: Wanted): Lent => {
     const answers: Lent[] = [];
     makeLender(ports)(wanted, (lent) => answers.push(lent));
     shelf.disk.run();
@@ -35,21 +35,21 @@ function scene() {
     const bytes = shelf.data.get(index) ?? new Uint8Array();
     const { length } = bytes;
     const exact = { kind: "entry", entry: logIndex(index), length, crc: crc32(bytes) } as const;
-    return lend({ ...exact, ...changes });
+    return serve({ ...exact, ...changes });
   };
   const bodyAt = (index: number, at: number): BodyRef => {
     const ref = refs[index - 1]?.[at];
     if (ref === undefined) throw new Error("a body");
     return ref;
   };
-  const lendBody = (index: number, at: number): Lent =>
-    lend({ kind: "body", ...bodyAt(index, at) });
-  return { shelf, ports, lend, entry, bodyAt, lendBody };
+  const serveBody = (index: number, at: number): Lent =>
+    serve({ kind: "body", ...bodyAt(index, at) });
+  return { shelf, ports, lend: serve, entry, bodyAt, lendBody: serveBody };
 }
 
-describe("a replica that lacks an entry", () => {
-  test("is given it from the disk or from memory, and no other of the same index", () => {
-    const { shelf, entry } = scene();
+describe("serving an entry to a peer", () => {
+  test("an entry is served from disk or cache only if its length and checksum match", () => {
+    const { shelf, entry } = setUp();
     for (const index of [1, 3, 4]) {
       expect(entry(index)).toEqual(shelf.data.get(index));
       expect(entry(index, { crc: 5 })).toBeUndefined();
@@ -61,16 +61,16 @@ describe("a replica that lacks an entry", () => {
     expect(entry(4)).toEqual(shelf.data.get(4));
   });
 
-  test("is told that it is lost here too, unless a snapshot can take its place", () => {
-    const { shelf, entry, bodyAt } = scene();
+  test("a corrupt entry is reported as lost unless the checkpoint covers it", () => {
+    const { shelf, entry, bodyAt } = setUp();
     for (const index of [1, 2, 3]) shelf.damage(bodyAt(index, 0));
     expect([1, 2, 3].map((index) => entry(index))).toEqual([undefined, undefined, "lost"]);
   });
 
-  test("gets nothing from what is not on the disk yet, or was moved", () => {
-    const { shelf, entry } = scene();
+  test("an entry that is not yet durable or was moved to a body segment is not served", () => {
+    const { shelf, entry } = setUp();
     const place = shelf.map.locate(3);
-    if (place === undefined) throw new Error("a place");
+    if (place === undefined) throw new Error("expected a location");
     for (const segment of [0, bodySegmentRef(1)]) {
       shelf.map.place(3, { ...place, segment });
       expect(entry(3)).toBeUndefined();
@@ -78,48 +78,48 @@ describe("a replica that lacks an entry", () => {
   });
 });
 
-describe("a replica that lacks a body", () => {
-  test("is given it, damaged neighbours or not", () => {
-    const { shelf, bodyAt, lendBody } = scene();
+describe("serving a body to a peer", () => {
+  test("an intact body is served even if a neighbour is corrupt", () => {
+    const { shelf, bodyAt, lendBody: serveBody } = setUp();
     shelf.damage(bodyAt(1, 0));
-    expect(lendBody(1, 0)).toBeUndefined();
+    expect(serveBody(1, 0)).toBeUndefined();
     for (const [index, at] of [
       [1, 1],
       [3, 0],
       [4, 1],
     ] as const)
-      expect(lendBody(index, at)).toEqual(shelf.record(bodyAt(index, at)));
+      expect(serveBody(index, at)).toEqual(shelf.record(bodyAt(index, at)));
   });
 
-  test("gets none of what was not applied, is not on the disk yet or can't be read", () => {
-    const { shelf, lend, lendBody, bodyAt } = scene();
+  test("a body is not served if it is unapplied, not yet durable or unreadable", () => {
+    const { shelf, lend: serve, lendBody: serveBody, bodyAt } = setUp();
     const place = shelf.map.locate(3);
-    if (place === undefined) throw new Error("a place");
+    if (place === undefined) throw new Error("expected a location");
     shelf.map.place(3, { ...place, segment: 0 });
-    expect(lendBody(3, 0)).toBeUndefined();
+    expect(serveBody(3, 0)).toBeUndefined();
     shelf.disk.fault = () => ({ code: "io", message: "cable out" });
-    expect(lendBody(1, 0)).toBeUndefined();
+    expect(serveBody(1, 0)).toBeUndefined();
     shelf.disk.fault = undefined;
     // Entry 5 is in the log but not applied, so it could still be overwritten.
     shelf.map.place(5, place);
     const { offset } = bodyAt(3, 0);
     const unknown = [5, 6, 5_000].map((index) =>
-      lend({ kind: "body", entry: logIndex(index), offset }),
+      serve({ kind: "body", entry: logIndex(index), offset }),
     );
     expect(unknown).toEqual([undefined, undefined, undefined]);
   });
 
-  test("is given the only one of its entry", () => {
-    const { shelf, lend } = scene();
+  test("the only body of an entry is served", () => {
+    const { shelf, lend: serve } = setUp();
     const [ref] = shelf.add(1, 9_000);
     if (ref === undefined) throw new Error("a body");
-    expect(lend({ kind: "body", ...ref })).toEqual(shelf.record(ref));
+    expect(serve({ kind: "body", ...ref })).toEqual(shelf.record(ref));
   });
 });
 
-describe("an entry of the log", () => {
+describe("EntryRepairer.salvage", () => {
   function salvage(others: boolean, harm: (shelf: Shelf, ref: BodyRef) => void, index = 3) {
-    const { shelf, ports, bodyAt } = scene();
+    const { shelf, ports, bodyAt } = setUp();
     harm(shelf, bodyAt(index, 0));
     const copies = shelf.copies(() => others);
     const answers: (Uint8Array | undefined)[] = [];
@@ -128,31 +128,63 @@ describe("an entry of the log", () => {
     shelf.disk.run();
     expect(answers.length).toBe(1);
     const isRight = answers[0] !== undefined && crc32(answers[0]) === shelf.map.locate(index)?.crc;
-    const asked = shelf.asked.map(({ isVital }) => (isVital ? "vital" : "wanted"));
+    const asked = shelf.asked.map(({ isVital }) => (isVital ? "required" : "optional"));
     const isMended = shelf.areRight([bodyAt(index, 0)])[0];
     return { isThere: answers[0] !== undefined, isRight, asked, isMended };
   }
-  const hurtBody = (shelf: Shelf, ref: BodyRef): void => shelf.damage(ref);
-  const hurtHead = (shelf: Shelf, ref: BodyRef): void => {
+  const corruptBody = (shelf: Shelf, ref: BodyRef): void => shelf.damage(ref);
+  const corruptHeader = (shelf: Shelf, ref: BodyRef): void => {
     shelf.disk.contents("wal/1")[(shelf.map.locate(ref.entry)?.position ?? 0) + 1] = 9;
   };
 
   test.each([
-    ["is read if it is whole", true, () => undefined, 3, [], true, true],
-    ["is got back from others", true, hurtBody, 3, ["wanted"], true, true],
-    ["is taken as it is if only bodies are damaged", false, hurtBody, 3, ["wanted"], true, false],
-    ["is vital if the state needs it", true, hurtHead, 3, ["vital"], true, true],
-    ["is not vital if the checkpoint has it", true, hurtHead, 2, ["wanted"], true, true],
-    ["is given up when nobody has it", false, hurtHead, 3, ["vital"], false, false],
+    ["an intact entry is read without a repair request", true, () => undefined, 3, [], true, true],
+    ["a corrupt entry is repaired from a peer", true, corruptBody, 3, ["optional"], true, true],
+    [
+      "an unrepairable entry is returned if only bodies are corrupt",
+      false,
+      corruptBody,
+      3,
+      ["optional"],
+      true,
+      false,
+    ],
+    [
+      "repair is required for an entry above the checkpoint",
+      true,
+      corruptHeader,
+      3,
+      ["required"],
+      true,
+      true,
+    ],
+    [
+      "repair is optional for an entry that the checkpoint covers",
+      true,
+      corruptHeader,
+      2,
+      ["optional"],
+      true,
+      true,
+    ],
+    [
+      "salvage fails when no peer has an entry with a corrupt header",
+      false,
+      corruptHeader,
+      3,
+      ["required"],
+      false,
+      false,
+    ],
   ] as const)("%s", (_, others, harm, index, asked, isThere, isRight) => {
     const result = salvage(others, harm, index);
     expect(result).toEqual({ isThere, isRight, asked, isMended: isRight });
   });
 });
 
-describe("an entry of the log that nobody else has", () => {
+describe("EntryRepairer.salvage without peers", () => {
   function salvage(change: (shelf: Shelf) => void, index = 3): Uint8Array | undefined {
-    const { shelf, ports, bodyAt } = scene();
+    const { shelf, ports, bodyAt } = setUp();
     shelf.damage(bodyAt(3, 0));
     change(shelf);
     const answers: (Uint8Array | undefined)[] = [];
@@ -162,24 +194,24 @@ describe("an entry of the log that nobody else has", () => {
     expect(answers.length).toBe(1);
     return answers[0];
   }
-  const placed =
+  const relocated =
     (change: Partial<EntryPlace>) =>
     ({ map }: Shelf): void => {
       const place = map.locate(3);
       if (place !== undefined) map.place(3, { ...place, ...change });
     };
 
-  test("is taken as it is where there are no others, if it is there and brings commands", () => {
+  test("without peers, only a commands entry in the WAL is returned with its corrupt bodies", () => {
     expect(salvage(() => undefined)).toBeDefined();
-    expect(salvage(placed({ kind: entryKindCode("membership") }))).toBeUndefined();
-    expect(salvage(placed({ segment: 0 }))).toBeUndefined();
-    expect(salvage(placed({ segment: bodySegmentRef(1) }))).toBeUndefined();
+    expect(salvage(relocated({ kind: entryKindCode("membership") }))).toBeUndefined();
+    expect(salvage(relocated({ segment: 0 }))).toBeUndefined();
+    expect(salvage(relocated({ segment: bodySegmentRef(1) }))).toBeUndefined();
     expect(salvage(() => undefined, 99)).toBeUndefined();
   });
 });
 
-test("other data of the same length is not taken for an entry's", () => {
-  const { shelf, ports, bodyAt } = scene();
+test("a repair request rejects data with the wrong checksum or length", () => {
+  const { shelf, ports, bodyAt } = setUp();
   shelf.damage(bodyAt(3, 0));
   const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.copies(() => true) });
   mender.salvage(logIndex(3), () => undefined);
@@ -193,11 +225,11 @@ test("other data of the same length is not taken for an entry's", () => {
   ]);
 });
 
-test("an entry that got another place while others were asked is not written to its old one", () => {
-  const { shelf, ports, bodyAt } = scene();
+test("an entry that moved during the fetch is not written to its old location", () => {
+  const { shelf, ports, bodyAt } = setUp();
   shelf.damage(bodyAt(3, 0));
   const place = shelf.map.locate(3);
-  if (place === undefined) throw new Error("a place");
+  if (place === undefined) throw new Error("expected a location");
   const mender = new EntryMender({ ...ports, wal: shelf.log, copies: shelf.copies(() => true) });
   const before = shelf.disk.contents("wal/1").slice();
   for (const moved of [{ segment: 2 }, { position: 5_000 }]) {

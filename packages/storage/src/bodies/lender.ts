@@ -23,8 +23,8 @@ type Done = (lent: Lent) => void;
 /** Creates the function that serves repair requests from the local data. */
 export function makeLender(ports: LenderPorts): Lender {
   return (wanted, done) => {
-    if (wanted.kind === "entry") lendEntry(ports, wanted, done);
-    else lendBody(ports, wanted, done);
+    if (wanted.kind === "entry") serveEntry(ports, wanted, done);
+    else serveBody(ports, wanted, done);
   };
 }
 
@@ -39,7 +39,7 @@ export function readPlace(
   );
 }
 
-function lendEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
+function serveEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
   const { entry, length, crc } = wanted;
   const cached = ports.cache?.get(entry)?.data;
   if (cached !== undefined) {
@@ -59,7 +59,7 @@ function lendEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
   });
 }
 
-function lendBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
+function serveBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
   const { entry, offset } = wanted;
   const place = ports.map.locate(entry);
   // Only applied entries are identical on every replica.
@@ -67,7 +67,7 @@ function lendBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
     done(undefined);
     return;
   }
-  const give = (read: PlaceRead | undefined, at: EntryPlace): void => {
+  const respond = (read: PlaceRead | undefined, at: EntryPlace): void => {
     const ref = { entry, offset };
     const found =
       read === undefined ? undefined : findRecord(ports, { ref, place: at }, () => read);
@@ -76,7 +76,7 @@ function lendBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
   const cached = ports.cache?.get(entry)?.data;
   if (cached !== undefined) {
     const read = { bytes: cached, isWhole: true, damaged: new Set<number>(), table: undefined };
-    give(read, { ...place, segment: IN_MEMORY });
+    respond(read, { ...place, segment: IN_MEMORY });
   } else if (place.segment === IN_MEMORY) done(undefined);
-  else readPlace(ports, place, (read) => give(read, place));
+  else readPlace(ports, place, (read) => respond(read, place));
 }

@@ -77,7 +77,7 @@ class Scene {
 }
 
 function unused(): never {
-  throw new Error("mending needs no more of the log than its bytes");
+  throw new Error("repair must only read and rewrite WAL bytes");
 }
 
 const UNUSED: Wal = {
@@ -86,8 +86,8 @@ const UNUSED: Wal = {
   ...{ compacted: unused, roomBytes: unused, stats: unused, close: unused, isFull: false },
 };
 
-describe("a log with damaged entries", () => {
-  test("is whole once others gave what it lacks", () => {
+describe("repairLog", () => {
+  test("corrupt entries are rewritten in place with the data from peers", () => {
     const scene = new Scene().harm(1, 3, 5, 6);
     scene.others = ({ kind }) => kind === "entry";
     expect(scene.mend([1, 3, 5, 6])).toEqual([{ ok: true, value: 0 }]);
@@ -99,7 +99,7 @@ describe("a log with damaged entries", () => {
     }
   });
 
-  test("is mended a few entries at a time, and all of it", () => {
+  test("all corrupt entries are repaired, eight at a time", () => {
     const scene = new Scene();
     for (let at = 6; at < 20; at++) scene.shelf.add(1, at * 1_000);
     const all = Array.from({ length: 20 }, (_, at) => at + 1);
@@ -108,23 +108,23 @@ describe("a log with damaged entries", () => {
     expect([scene.atOnce, scene.asked()]).toEqual([8, all]);
   });
 
-  test("begins after the last one that nobody has and that the state is past", () => {
+  test("the log starts after the last unrepairable entry that the checkpoint covers", () => {
     const scene = new Scene().harm(1, 2, 3);
     expect(scene.mend([1, 2])).toEqual([{ ok: true, value: 2 }]);
     expect(scene.mend([3, 2, 1])).toEqual([{ ok: true, value: 3 }]);
   });
 
-  test("can't be gone on with if the state needs one of them, and the first is named", () => {
+  test("repair fails and names the first unrepairable entry above the checkpoint", () => {
     const scene = new Scene().harm(2, 4, 5);
-    const message = "log segment 1 at 3000: entry 4 is damaged, and no other replica has it";
+    const message = "WAL segment 1 at offset 3000: entry 4 is corrupt, and no other replica has it";
     expect(scene.mend([2, 4, 5])).toEqual([{ ok: false, failure: { code: "damaged", message } }]);
   });
 
-  test("is mended where it is read: not before its beginning, nor what body segments have", () => {
+  test("entries before the start of the log or in body segments are not repaired", () => {
     const scene = new Scene().harm(1, 2, 4);
     const { map } = scene.shelf;
     const place = map.locate(4);
-    if (place === undefined) throw new Error("a place");
+    if (place === undefined) throw new Error("expected a location");
     map.place(4, { ...place, segment: bodySegmentRef(1) });
     expect(scene.mend([1, 2, 4, 99], 2)).toEqual([{ ok: true, value: 2 }]);
     expect(scene.asked()).toEqual([]);
@@ -132,14 +132,14 @@ describe("a log with damaged entries", () => {
     expect(scene.asked()).toEqual([2]);
   });
 
-  test("is mended alone where there are no others", () => {
+  test("without peers, repair succeeds only if the checkpoint covers the corrupt entries", () => {
     const scene = new Scene().harm(2);
     scene.hasOthers = false;
     expect(scene.mend([2])).toEqual([{ ok: true, value: 2 }]);
     expect(scene.harm(4).mend([4])).toMatchObject([{ ok: false }]);
   });
 
-  test("is answered for once, also if all of it is at hand", () => {
+  test("repair completes exactly once even if all reads complete synchronously", () => {
     const scene = new Scene();
     scene.shelf.log.read = ({ position, length }, done) => {
       const value = scene.shelf.disk.contents("wal/1").slice(position, position + length);
@@ -149,7 +149,7 @@ describe("a log with damaged entries", () => {
     expect(scene.mend([])).toEqual([{ ok: true, value: 0 }]);
   });
 
-  test("gives others what it has, and tells them of what is lost here too", () => {
+  test("during startup, intact entries are served to peers and uncovered corrupt ones are lost", () => {
     const scene = new Scene().harm(2, 5);
     scene.mend([]);
     const lent = [1, 2, 5].map((index) => {

@@ -20,7 +20,7 @@ import { isBodySegment, segmentNumber } from "./segment-ledger.ts";
 import type { SegmentSource } from "./segment-source.ts";
 
 /** Maximum number of concurrent entry repairs. Each entry is at most 8 MiB. */
-const AT_ONCE = 8;
+const CONCURRENT_REPAIRS_MAX = 8;
 
 /** A group's log as recovery found it, before repair. */
 export interface RecoveredLog {
@@ -37,9 +37,9 @@ export interface RecoveredLog {
 export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<LogIndex>): void {
   const { map, source, log, stateIndex } = found;
   const { framing, crc32, wal, copies } = ports;
-  const lending = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
-  copies?.lendFrom(makeLender(lending));
-  const mender = new EntryMender({ ...lending, wal, copies });
+  const sourceDeps = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
+  copies?.lendFrom(makeLender(sourceDeps));
+  const mender = new EntryMender({ ...sourceDeps, wal, copies });
   const wanted = log.lacking.filter((index) => {
     const place = map.locate(index);
     return index > found.base && place !== undefined && !isBodySegment(place.segment);
@@ -48,7 +48,7 @@ export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<
   let damaged: LogIndex | undefined;
   let open = 0;
   const next = (): void => {
-    while (open < AT_ONCE) {
+    while (open < CONCURRENT_REPAIRS_MAX) {
       const index = wanted.shift();
       if (index === undefined) break;
       open += 1;
@@ -69,6 +69,7 @@ export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<
 
 function lostEntry(map: EntryMap, index: LogIndex): ReturnType<typeof damage> {
   const place = map.locate(index);
-  const where = place === undefined ? "" : ` ${segmentNumber(place.segment)} at ${place.position}`;
-  return damage(`log segment${where}`, `entry ${index} is damaged, and no other replica has it`);
+  const where =
+    place === undefined ? "" : ` ${segmentNumber(place.segment)} at offset ${place.position}`;
+  return damage(`WAL segment${where}`, `entry ${index} is corrupt, and no other replica has it`);
 }

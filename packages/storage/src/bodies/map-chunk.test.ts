@@ -15,7 +15,7 @@ function chunkOf(slots: readonly number[]): MapChunk {
   return chunk;
 }
 
-test("a chunk takes memory for what is in it", () => {
+test("a chunk's memory use follows its number of rows", () => {
   const chunk = chunkOf(Array.from({ length: CHUNK_ENTRIES }, (_, slot) => slot));
   expect(chunk.bytes).toBe(CHUNK_ENTRIES * 23);
   while (chunk.count > 100) chunk.remove(chunk.count >> 1);
@@ -28,24 +28,27 @@ test("a chunk takes memory for what is in it", () => {
 
 test("a chunk's memory doubles when it is full, and halves when less than a quarter is in use", () => {
   const chunk = new MapChunk(5);
-  const rooms = new Map([[chunk.bytes / 23, chunk.count]]);
+  const capacities = new Map([[chunk.bytes / 23, chunk.count]]);
   const note = (): void => {
-    const room = chunk.bytes / 23;
-    if (!rooms.has(room)) rooms.set(room, chunk.count);
+    const capacity = chunk.bytes / 23;
+    if (!capacities.has(capacity)) capacities.set(capacity, chunk.count);
   };
   for (let slot = 0; slot < CHUNK_ENTRIES; slot++) {
     chunk.insert(slot);
     note();
   }
-  expect([...rooms]).toEqual(
-    [16, 32, 64, 128, 256, 512, 1024].map((room) => [room, room === 16 ? 0 : room / 2 + 1]),
+  expect([...capacities]).toEqual(
+    [16, 32, 64, 128, 256, 512, 1024].map((capacity) => [
+      capacity,
+      capacity === 16 ? 0 : capacity / 2 + 1,
+    ]),
   );
-  rooms.clear();
+  capacities.clear();
   while (chunk.count > 0) {
     chunk.remove(0);
     note();
   }
-  expect([...rooms]).toEqual([
+  expect([...capacities]).toEqual([
     [1024, 1023],
     [512, 255],
     [256, 127],
@@ -57,7 +60,7 @@ test("a chunk's memory doubles when it is full, and halves when less than a quar
 test.each([
   ["dense", [0, 1, 2]],
   ["sparse", [1, 2, 3]],
-])("what was removed from a %s chunk is found no more, and can come again", (_, slots) => {
+])("a row removed from a %s chunk is not found and can be inserted again", (_, slots) => {
   const chunk = chunkOf(slots);
   const last = slots[2] ?? 0;
   chunk.remove(2);
@@ -67,7 +70,7 @@ test.each([
   expect([chunk.insert(last), chunk.count, chunk.find(last)]).toEqual([2, 3, 2]);
 });
 
-test("a chunk has nothing that is gone once all of it was let go", () => {
+test("hasGone is false once every gone row is removed or cleared", () => {
   const chunk = chunkOf([1, 2]);
   for (const row of [0, 1]) chunk.setGone(row, true);
   chunk.remove(0);
@@ -76,20 +79,20 @@ test("a chunk has nothing that is gone once all of it was let go", () => {
   expect(chunk.hasGone()).toBe(false);
 });
 
-test("a chunk has one row for a slot, in the order of the slots", () => {
+test("a chunk keeps one row per slot, in slot order", () => {
   const chunk = chunkOf([9, 5, 9]);
   expect([chunk.count, chunk.slot(0), chunk.slot(1)]).toEqual([2, 5, 9]);
   const one = chunkOf([9]).encode(CHUNK_ENTRIES - 1, false);
   expect(one && MapChunk.decode(5, one)?.find(9)).toBe(0);
 });
 
-test("a chunk tells a gap from what stands behind it", () => {
+test("find returns -1 for a gap between slots", () => {
   const chunk = chunkOf([0, 2, 3, 7]);
   const found = [0, 1, 2, 3, 4, 7, 8].map((slot) => chunk.find(slot));
   expect(found).toEqual([0, -1, 1, 2, -1, 3, -1]);
 });
 
-test("a chunk that was read takes what comes between its rows", () => {
+test("a decoded chunk accepts a new row between existing rows", () => {
   const bytes = chunkOf([5, 9, 12]).encode(CHUNK_ENTRIES - 1, false);
   const chunk = MapChunk.decode(5, bytes ?? new Uint8Array());
   if (chunk === undefined) throw new Error("a chunk");
@@ -98,7 +101,7 @@ test("a chunk that was read takes what comes between its rows", () => {
   expect([5, 7, 9, 12].map((slot) => chunk.find(slot))).toEqual([0, 1, 2, 3]);
 });
 
-test("a full chunk reads back, and what is no chunk does not", () => {
+test("a full chunk round-trips, and malformed bytes are rejected", () => {
   const all = chunkOf(Array.from({ length: CHUNK_ENTRIES }, (_, slot) => slot));
   const whole = all.encode(CHUNK_ENTRIES - 1, false);
   if (whole === undefined) throw new Error("a chunk");

@@ -82,13 +82,13 @@ export class MapChunk {
   /** Returns the row of `slot`, inserting an empty one if there is none. */
   insert(slot: number): number {
     const last = this.#count - 1;
-    if (last < 0 || (this.#slots[last] ?? 0) < slot) return this.#open(this.#count, slot);
+    if (last < 0 || (this.#slots[last] ?? 0) < slot) return this.#insertRow(this.#count, slot);
     const row = this.lowerBound(slot);
-    return this.#slots[row] === slot ? row : this.#open(row, slot);
+    return this.#slots[row] === slot ? row : this.#insertRow(row, slot);
   }
 
   remove(row: number): void {
-    assert(row >= 0 && row < this.#count, "row of the entry map");
+    assert(row >= 0 && row < this.#count, "entry map row is in range");
     for (const column of this.#columns()) column.copyWithin(row, row + 1, this.#count);
     this.#count -= 1;
     const capacity = this.#slots.length;
@@ -96,7 +96,7 @@ export class MapChunk {
   }
 
   setPlace(row: number, place: ChunkPlace): void {
-    assert(place.length <= LENGTH_MASK, "entry length");
+    assert(place.length <= LENGTH_MASK, "entry length fits in 28 bits");
     this.#segments[row] = place.segment;
     this.#positions[row] = place.position;
     this.#lengths[row] = (place.length | (place.kind << 28)) >>> 0;
@@ -138,7 +138,7 @@ export class MapChunk {
     return this.#live[row] ?? 0;
   }
   setLive(row: number, count: number): void {
-    assert(count >= 0 && count <= this.born(row), "no more bodies live than were born");
+    assert(count >= 0 && count <= this.born(row), "live bodies do not exceed the entry's total");
     this.#live[row] = count;
   }
   /** Whether all of the entry's bodies died before the checkpoint started, so that its manifest omits the entry. */
@@ -204,8 +204,8 @@ export class MapChunk {
     return reader.ok && reader.remaining === 0 ? chunk : undefined;
   }
 
-  #open(row: number, slot: number): number {
-    assert(slot >= 0 && slot < CHUNK_ENTRIES, "slot of the entry map");
+  #insertRow(row: number, slot: number): number {
+    assert(slot >= 0 && slot < CHUNK_ENTRIES, "entry map slot is in range");
     const capacity = this.#slots.length;
     if (this.#count === capacity) this.#resize(Math.min(CHUNK_ENTRIES, capacity * 2));
     for (const column of this.#columns()) {

@@ -21,7 +21,7 @@ function recordWith(at: number, records: readonly number[], bytes: Uint8Array): 
   });
 }
 
-function expectProven(
+function expectCorruptionLocated(
   whole: Uint8Array,
   place: { readonly segment: number; readonly crc: number },
   records: readonly number[],
@@ -36,12 +36,12 @@ function expectProven(
   }
 }
 
-describe("what is sound of a damaged entry", () => {
-  test("is all but the record that is hurt, or nothing if it is hurt around its records", () => {
-    expectProven(ENTRY, { segment: 1, crc: crc32(ENTRY) }, RECORDS);
+describe("locating corruption in an entry", () => {
+  test("a flipped bit is attributed to its record, or invalidates the entry if outside all records", () => {
+    expectCorruptionLocated(ENTRY, { segment: 1, crc: crc32(ENTRY) }, RECORDS);
   });
 
-  test("is found in a block of records, and in one with all of an entry", () => {
+  test("corruption is located in a block of single records and in a block of a whole entry", () => {
     const [first = 0, second = 0, third = 0] = RECORDS;
     const some = [
       { offset: first, length: second - first },
@@ -55,11 +55,11 @@ describe("what is sound of a damaged entry", () => {
         ranges === some
           ? [table.length, table.length + second - first]
           : RECORDS.map((record) => record + table.length);
-      expectProven(block, { segment: bodySegmentRef(1), crc: crc32(block) }, records);
+      expectCorruptionLocated(block, { segment: bodySegmentRef(1), crc: crc32(block) }, records);
     }
   });
 
-  test("can be taken out with its places in the entry, wherever that lies", () => {
+  test("intact records are extracted with their entry offsets from the WAL and from blocks", () => {
     const [first = 0, second = 0, third = 0] = RECORDS;
     const whole = { offset: 0, length: ENTRY.length };
     const outer = [
@@ -88,7 +88,7 @@ describe("what is sound of a damaged entry", () => {
     }
   });
 
-  test("is found around a record of any length", () => {
+  test("corruption is located in a record of any length", () => {
     for (const length of [0, 65_536, 200_000]) {
       const data = encodeToyEntry(
         { kills: [], bodies: [new Uint8Array(length), ...BODIES] },
@@ -103,7 +103,7 @@ describe("what is sound of a damaged entry", () => {
     }
   });
 
-  test("is found in a block with a body of no bytes", () => {
+  test("corruption is located in a block that contains an empty body", () => {
     const data = encodeToyEntry({ kills: [], bodies: [new Uint8Array(0), ...BODIES] }, crc32);
     const [start = 0, second = 0] = TOY_FRAMING.records(data) ?? [];
     const table = encodeBlockTable(9, [{ offset: start, length: data.length - start }], crc32);
@@ -114,7 +114,7 @@ describe("what is sound of a damaged entry", () => {
     expect(damagedRecords(PORTS, place, block)).toEqual(new Set([hurt]));
   });
 
-  test("is nothing of a block that holds no records where it says so", () => {
+  test("a block whose record lengths do not fit its table is entirely corrupt", () => {
     const table = encodeBlockTable(9, [{ offset: 4, length: 20 }], crc32);
     for (const claimed of [0, 7, 21]) {
       const block = new Uint8Array([...table, claimed, ...new Uint8Array(19)]);
@@ -123,7 +123,7 @@ describe("what is sound of a damaged entry", () => {
     }
   });
 
-  test("is nothing of an entry over which another one was written, though its records are whole", () => {
+  test("an entry overwritten by another entry is entirely corrupt, even with valid records", () => {
     const other = encodeToyEntry(
       { kills: [{ entry: logIndex(7), offset: 5 }], bodies: BODIES },
       crc32,

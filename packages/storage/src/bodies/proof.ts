@@ -45,7 +45,7 @@ export function damagedRecords(
     if (start < at || end < contents || end > bytes.length) return undefined;
     const stated = framing.statedCrc(bytes, start);
     if (crc32(bytes.subarray(contents, end)) !== stated) damaged.add(start);
-    crc = joined(crc32, crc32(bytes.subarray(at, contents), crc), {
+    crc = combineCrcs(crc32, crc32(bytes.subarray(at, contents), crc), {
       crc: stated,
       length: end - contents,
     });
@@ -85,7 +85,7 @@ export function soundRecords(
 }
 
 /** Combines CRC `before` with the CRC and length of the bytes that follow, giving the CRC of the concatenation. */
-function joined(
+function combineCrcs(
   crc32: Crc32,
   before: number,
   next: { readonly crc: number; readonly length: number },

@@ -84,8 +84,8 @@ class Scene {
   }
 }
 
-describe("bodies on the disk", () => {
-  test("come in the order that they were asked for, neighbours with one read", () => {
+describe("reading bodies from disk", () => {
+  test("bodies are returned in request order, and neighbours share one disk read", () => {
     const scene = new Scene();
     const near = [0, 5_000, 20_000].flatMap((at) => scene.shelf.add(1, at));
     const far = scene.shelf.add(1, 100_000, [body(1), body(2), body(3)]);
@@ -107,7 +107,7 @@ describe("bodies on the disk", () => {
     expect(scene.reader.cacheBytes).toBeGreaterThan(20_000);
   });
 
-  test("are read as one while little lies between them and the whole is not long", () => {
+  test("reads are merged up to a gap of 16 KiB and a total of 256 KiB", () => {
     const scene = new Scene();
     const bytes = 112;
     const near = scene.shelf.add(1, 0);
@@ -125,7 +125,7 @@ describe("bodies on the disk", () => {
     ]);
   });
 
-  test("are read in stretches of bounded length; a longer entry is read alone and once", () => {
+  test("reads are limited in size, and an oversized entry is read alone and once", () => {
     const scene = new Scene();
     const refs = [...scene.row(1, 7, 100 * KIB), ...scene.row(2, 3, 300 * KIB)];
     refs.push(...scene.shelf.add(3, 0, [body(1, 200 * KIB), body(2, 100 * KIB)]));
@@ -135,7 +135,7 @@ describe("bodies on the disk", () => {
       if (segment === 1) expect(length).toBeLessThanOrEqual(RUN_BYTES_MAX);
   });
 
-  test("that lie apart are read a few at a time, however many and long they are", () => {
+  test("scattered bodies are read eight at a time, regardless of their number and size", () => {
     const scene = new Scene();
     const refs = Array.from({ length: 20 }, (_, at) =>
       scene.shelf.add(1, at * 1_500 * KIB, [body(at, 1_200 * KIB)]),
@@ -149,7 +149,7 @@ describe("bodies on the disk", () => {
     expect(scene.reader.cacheBytes).toBeLessThan(10_000 * KIB);
   });
 
-  test("are read ahead by who reads on where it was, within the segment, and by nobody else", () => {
+  test("read-ahead applies only to sequential reads and stays within the segment", () => {
     const scene = new Scene();
     const refs = scene.row(1, 40, 2 * KIB);
     // Read-ahead skips an index that is not in the map.
@@ -163,7 +163,7 @@ describe("bodies on the disk", () => {
     expect(scene.takeReads()).toEqual([`2: ${10 * (2 * KIB + 12)}-${11 * (2 * KIB + 12)}`]);
   });
 
-  test("are read ahead by a stretch at a time", () => {
+  test("read-ahead covers at most 256 KiB", () => {
     const scene = new Scene();
     const around = 4 + TOY_FRAMING.prefixBytes;
     for (const ref of scene.row(1, 250, 4 * KIB - around)) scene.expectRead([ref]);
@@ -171,13 +171,13 @@ describe("bodies on the disk", () => {
     expect(lengths).toEqual([4, 256, 256, 256, 228]);
   });
 
-  test("are read ahead by a number of entries that can be looked up in a moment", () => {
+  test("read-ahead covers at most 256 entries", () => {
     const scene = new Scene();
     for (const ref of scene.row(1, 300, 10)) scene.expectRead([ref]);
     expect(scene.shelf.reads.map(({ length }) => length / 22)).toEqual([1, 256, 43]);
   });
 
-  test("that the disk does not give end the request with its failure, once", () => {
+  test("an I/O error fails the request exactly once", () => {
     const scene = new Scene();
     const refs = [0, 1, 2].flatMap((at) => scene.shelf.add(1, at * 100_000));
     scene.shelf.disk.fault = () => ({ code: "io", message: "cable out" });
@@ -189,7 +189,7 @@ describe("bodies on the disk", () => {
     scene.expectRead(refs);
   });
 
-  test("are wanted until the request for them was answered", () => {
+  test("isPast becomes true only when all requests up to that number have completed", () => {
     const scene = new Scene();
     const [first = [], second = []] = [scene.shelf.add(1, 0), scene.shelf.add(2, 0)];
     const { reader } = scene;
@@ -209,8 +209,8 @@ describe("bodies on the disk", () => {
   });
 });
 
-describe("bodies in memory", () => {
-  test("come before the read returns, and are checked unless this node itself made the entry", () => {
+describe("reading cached bodies", () => {
+  test("cached bodies are returned synchronously and verified unless this leader wrote them", () => {
     const scene = new Scene();
     const refs = [1, 2].flatMap((at) => scene.shelf.add(1, at * 1_000, [body(at), body(at + 7)]));
     for (const [index, data] of scene.shelf.data) {
@@ -227,8 +227,8 @@ describe("bodies in memory", () => {
   });
 });
 
-describe("damaged bodies", () => {
-  function damaged(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
+describe("reading corrupt bodies", () => {
+  function withCorruptBodies(): { scene: Scene; refs: BodyRef[]; hurt: BodyRef[] } {
     const scene = new Scene();
     const refs = [0, 1, 2, 3].flatMap((at) => {
       return scene.shelf.add(1, at * 1_000, [body(at), body(at + 50)]);
@@ -238,23 +238,23 @@ describe("damaged bodies", () => {
     return { scene, refs, hurt };
   }
 
-  test("are mended before they are given out, each entry once", () => {
-    const { scene, refs, hurt } = damaged();
+  test("corrupt bodies are repaired before they are returned, once per entry", () => {
+    const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
       for (const ref of hurt) if (ref.entry === entry) scene.shelf.damage(ref);
       scene.reader.forget();
     };
     scene.expectRead(refs);
     expect(scene.mended).toEqual([2, 3]);
-    expect(scene.wanted, "sound neighbours are not in need of it").toEqual(hurt);
+    expect(scene.wanted, "intact neighbours are not repaired").toEqual(hurt);
     scene.expectRead(refs);
     expect(scene.mended).toEqual([2, 3]);
   });
 
-  test("are given from memory if they could not be put back, or as lost; their neighbours are there", () => {
-    const { scene, refs, hurt } = damaged();
+  test("a body that is still corrupt after repair comes from memory or is reported as lost", () => {
+    const { scene, refs, hurt } = withCorruptBodies();
     const [first, second] = hurt;
-    if (first === undefined || second === undefined) throw new Error("two are damaged");
+    if (first === undefined || second === undefined) throw new Error("expected two corrupt bodies");
     scene.kept.set(first.entry, scene.shelf.record(first));
     const records = scene.read(refs);
     const expected = refs.map((ref) => (ref === second ? LOST_BODY : scene.shelf.record(ref)));
@@ -262,7 +262,7 @@ describe("damaged bodies", () => {
     expect(records[5]).toBe(LOST_BODY);
   });
 
-  test("have no place when their entry is gone, or is not on the disk yet", () => {
+  test("a body is reported as lost if its entry is missing or not yet on disk", () => {
     const scene = new Scene();
     const [ref] = scene.shelf.add(1, 0);
     if (ref === undefined) throw new Error("a body");
@@ -271,7 +271,7 @@ describe("damaged bodies", () => {
     expect(scene.mended).toEqual([1, 99]);
   });
 
-  test("of a body segment that is not there end the request", () => {
+  test("reading from a missing body segment fails the request with corruption", () => {
     const scene = new Scene();
     const [ref] = scene.shelf.add(1, 0);
     if (ref === undefined) throw new Error("a body");

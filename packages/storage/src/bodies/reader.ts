@@ -25,7 +25,10 @@ const MERGE_GAP = 16 * 1024;
 const READS_MAX = 8;
 /** Maximum number of entries examined to size a read-ahead. */
 const AHEAD_ENTRIES_MAX = 256;
-const STOPPED: StoreFailure = { code: "closed", message: "damaged bodies are mended no more" };
+const STOPPED: StoreFailure = {
+  code: "closed",
+  message: "cannot repair a corrupt body: the store has stopped",
+};
 
 /** Dependencies of `BodyReader`. */
 export interface ReaderPorts {
@@ -125,7 +128,7 @@ export class BodyReader {
   /** Takes the records that are in memory, reads the missing ones, and then repairs the corrupt ones. */
   #advance(number: number, request: Request): void {
     const bytesAt: PlaceBytes = (place) => this.#inMemory(request, place);
-    const still: number[] = [];
+    const stillPending: number[] = [];
     const missing: Missing[] = [];
     const damaged = new Map<LogIndex, number[]>();
     for (const at of request.pending) {
@@ -135,23 +138,23 @@ export class BodyReader {
         request.records[at] = found.record;
         continue;
       }
-      const last = found.kind === "damaged" ? this.#lastResort(request, ref) : undefined;
+      const last = found.kind === "corrupt" ? this.#heldOrLost(request, ref) : undefined;
       if (last !== undefined) {
         request.records[at] = last;
         continue;
       }
-      still.push(at);
+      stillPending.push(at);
       if (found.kind === "missing") missing.push(found);
       else damaged.set(ref.entry, [...(damaged.get(ref.entry) ?? []), ref.offset]);
     }
-    request.pending = still;
+    request.pending = stillPending;
     if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
     else if (damaged.size > 0) this.#mend(number, request, damaged);
     else this.#finish(number, request);
   }
 
   /** After a repair attempt, returns the record that repair holds in memory, or `LOST_BODY`. */
-  #lastResort(request: Request, ref: BodyRef): Uint8Array | undefined {
+  #heldOrLost(request: Request, ref: BodyRef): Uint8Array | undefined {
     if (!request.mended.has(ref.entry)) return undefined;
     return this.#ports.mender.kept(ref) ?? LOST_BODY;
   }
@@ -175,7 +178,7 @@ export class BodyReader {
   #find(ref: BodyRef, bytesAt: PlaceBytes): Found {
     const place = this.#ports.map.locate(ref.entry);
     if (place === undefined || place.segment === IN_MEMORY) {
-      return { kind: "damaged", what: "it is not on the disk" };
+      return { kind: "corrupt", what: "the entry is not on disk" };
     }
     return findRecord(this.#ports, { ref, place }, bytesAt);
   }
@@ -195,7 +198,7 @@ export class BodyReader {
     let failed = false;
     for (const range of now) {
       const { segment, start } = range;
-      const length = this.#withAhead(request, range) - start;
+      const length = this.#readAheadEnd(request, range) - start;
       this.#ports.source.read({ segment, position: start, length }, (result) => {
         open -= 1;
         if (failed) return;
@@ -213,7 +216,7 @@ export class BodyReader {
   }
 
   /** Returns the end of a read, extended over the following entries if access is sequential. */
-  #withAhead(request: Request, range: Missing): number {
+  #readAheadEnd(request: Request, range: Missing): number {
     const { segment, start, end } = range;
     if (!this.#recent.isSequential(segment, start)) return end;
     let index = 0;

@@ -32,7 +32,7 @@ function find(bytes: Uint8Array, segment: number, ref: { entry: number; offset: 
   );
 }
 
-test("a record is found in its entry and in a block, by where it began in the entry", () => {
+test("a record is found by its entry offset, both in entry data and in a block", () => {
   const first = { kind: "record", record: DATA.subarray(FIRST, SECOND) };
   const second = { kind: "record", record: DATA.subarray(SECOND, THIRD) };
   const third = { kind: "record", record: DATA.subarray(THIRD) };
@@ -44,22 +44,22 @@ test("a record is found in its entry and in a block, by where it began in the en
 
 test.each([
   ["another entry's block", BLOCK, bodySegmentRef(1), { entry: 8, offset: SECOND }],
-  ["a block without it", BLOCK, bodySegmentRef(1), { entry: 9, offset: FIRST }],
-  ["what is no block", DATA, bodySegmentRef(1), { entry: 9, offset: SECOND }],
-  ["a block's beginning", BLOCK.subarray(0, 10), bodySegmentRef(1), { entry: 9, offset: SECOND }],
+  ["a block that omits the record", BLOCK, bodySegmentRef(1), { entry: 9, offset: FIRST }],
+  ["data that is not a block", DATA, bodySegmentRef(1), { entry: 9, offset: SECOND }],
+  ["a truncated block", BLOCK.subarray(0, 10), bodySegmentRef(1), { entry: 9, offset: SECOND }],
   [
-    "a block with something behind it",
+    "a block with trailing bytes",
     new Uint8Array([...BLOCK, 0]),
     bodySegmentRef(1),
     { entry: 9, offset: SECOND },
   ],
   ["the last bytes of an entry", DATA, 1, { entry: 9, offset: DATA.length - 5 }],
-  ["bytes inside of a record", DATA, 1, { entry: 9, offset: SECOND + 9 }],
-])("no record is taken from %s", (_, bytes, segment, ref) => {
-  expect(find(bytes, segment, ref)).toMatchObject({ kind: "damaged" });
+  ["an offset inside a record", DATA, 1, { entry: 9, offset: SECOND + 9 }],
+])("findRecord reports corruption for %s", (_, bytes, segment, ref) => {
+  expect(find(bytes, segment, ref)).toMatchObject({ kind: "corrupt" });
 });
 
-test("what is not in memory is named by its place", () => {
+test("findRecord returns the range to read when the data is not in memory", () => {
   const place = { segment: 4, position: 500, length: 60, kind: 1, crc: 1 };
   const found = findRecord(
     PORTS,
@@ -69,7 +69,7 @@ test("what is not in memory is named by its place", () => {
   expect(found).toEqual({ kind: "missing", segment: 4, start: 500, end: 560 });
 });
 
-test("a block's table is read once, however many of its records are found", () => {
+test("a block's table is decoded once, however many of its records are looked up", () => {
   const bodies = Array.from({ length: 200 }, (_, at) => body(at, 10));
   const data = encodeToyEntry({ kills: [], bodies }, crc32);
   const all = TOY_FRAMING.records(data) ?? [];

@@ -19,7 +19,7 @@ export interface Missing {
 /** The result of `findRecord`. */
 export type Found =
   | { readonly kind: "record"; readonly record: Uint8Array }
-  | { readonly kind: "damaged"; readonly what: string }
+  | { readonly kind: "corrupt"; readonly what: string }
   | Missing;
 
 /** The data read at an entry's location, with the result of verifying it. */
@@ -58,32 +58,33 @@ export function findRecord(
     return { kind: "missing", segment, start: position, end: position + length };
   }
   const { bytes, damaged, table } = read;
-  if (damaged === undefined) return { kind: "damaged", what: "an entry's checksum" };
-  if (!isBodySegment(segment)) return cutRecord(ports, read, ref.offset);
+  if (damaged === undefined) return { kind: "corrupt", what: "entry checksum mismatch" };
+  if (!isBodySegment(segment)) return extractRecord(ports, read, ref.offset);
   if (table === undefined || table.blockBytes !== length) {
-    return { kind: "damaged", what: "a block's table" };
+    return { kind: "corrupt", what: "invalid block table" };
   }
-  if (table.index !== ref.entry) return { kind: "damaged", what: "a block of another entry" };
+  if (table.index !== ref.entry) return { kind: "corrupt", what: "block belongs to another entry" };
   const found = table.find(ref.offset);
-  if (found === undefined) return { kind: "damaged", what: "a block without the record" };
+  if (found === undefined) return { kind: "corrupt", what: "block does not contain the record" };
   const end = found.position + found.available;
-  return cutRecord(ports, { bytes: bytes.subarray(0, end), damaged }, found.position);
+  return extractRecord(ports, { bytes: bytes.subarray(0, end), damaged }, found.position);
 }
 
 /** Extracts and verifies the record that starts at `start`. */
-function cutRecord(
+function extractRecord(
   ports: RecordPorts,
   read: Pick<PlaceRead, "bytes" | "damaged">,
   start: number,
 ): Found {
   const { framing, crc32 } = ports;
-  if (read.damaged?.has(start) === true) return { kind: "damaged", what: "a record's contents" };
+  if (read.damaged?.has(start) === true)
+    return { kind: "corrupt", what: "corrupt record contents" };
   const rest = read.bytes.subarray(start);
   const length = rest.length < framing.prefixBytes ? 0 : framing.recordLength(rest, 0);
   if (length < framing.prefixBytes || length > rest.length) {
-    return { kind: "damaged", what: "a record's length" };
+    return { kind: "corrupt", what: "invalid record length" };
   }
   const record = rest.subarray(0, length);
-  if (!framing.verify(record, crc32)) return { kind: "damaged", what: "a record's checksum" };
+  if (!framing.verify(record, crc32)) return { kind: "corrupt", what: "record checksum mismatch" };
   return { kind: "record", record };
 }

@@ -10,7 +10,7 @@ function run(segment: number, start: number, bytes: number): SegmentRun {
   return new SegmentRun(segment, start, new Uint8Array(bytes));
 }
 
-test("the last few stretches that were read are kept, by their number and their bytes", () => {
+test("the cache keeps the newest runs, limited by count and by bytes", () => {
   const cache = new RunCache();
   for (let at = 0; at < 20; at++) cache.add(run(1, at * 100, 100));
   const found = Array.from({ length: 20 }, (_, at) => cache.find(1, at * 100, at * 100 + 100));
@@ -27,7 +27,7 @@ test("the last few stretches that were read are kept, by their number and their 
   expect(cache.bytes).toBe(0);
 });
 
-test("a stretch has the bytes between its ends, of its own segment", () => {
+test("a run is found only for ranges that it covers in its own segment", () => {
   const cache = new RunCache();
   cache.add(run(1, 1_000, 500));
   const asked = [
@@ -46,7 +46,7 @@ test("a stretch has the bytes between its ends, of its own segment", () => {
   ]);
 });
 
-test("reading goes on where it was: at or soon behind what was read of the segment", () => {
+test("a read is sequential if it starts in or shortly after a cached run", () => {
   const cache = new RunCache();
   cache.add(run(1, 1_000, 500));
   const asked = [
@@ -67,7 +67,7 @@ test("reading goes on where it was: at or soon behind what was read of the segme
   ]);
 });
 
-test("an entry is summed once, however many of its records are taken", () => {
+test("an entry is checksummed once, however many of its records are read", () => {
   let sums = 0;
   const counting = (bytes: Uint8Array, seed?: number): number => {
     sums += 1;

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { bodySegmentRef, isBodySegment, SegmentLedger, segmentNumber } from "./segment-ledger.ts";
 
-test("segments of the log and body segments have names of their own, whatever their ids", () => {
+test("WAL segments and body segments with the same id have distinct references", () => {
   const last = 2 ** 32 - 1;
   for (const id of [1, 7, last]) {
     expect([isBodySegment(id), segmentNumber(id)]).toEqual([false, id]);
@@ -11,7 +11,7 @@ test("segments of the log and body segments have names of their own, whatever th
   }
 });
 
-test("a segment counts while entries with bodies are in it", () => {
+test("the ledger lists a segment only while it holds entries with bodies", () => {
   const ledger = new SegmentLedger();
   const uses = (): unknown => [1, 2].map((ref) => [ledger.bodyEntries(ref), ledger.liveBytes(ref)]);
   ledger.add(1, 0, 0);

@@ -52,7 +52,7 @@ export class SegmentLedger {
     this.#allLiveBytes += liveBytes;
     assert(use.bodyEntries >= 0 && use.liveBytes >= 0, "a segment's counts are never negative");
     if (use.bodyEntries === 0) {
-      assert(use.liveBytes === 0, "no bytes live without an entry");
+      assert(use.liveBytes === 0, "a segment without entries has no live bytes");
       this.#uses.delete(ref);
     }
   }

@@ -62,8 +62,8 @@ class Scene {
   }
 }
 
-describe("a body segment", () => {
-  test("gives exactly the bytes asked for, up to those that count", () => {
+describe("body segments", () => {
+  test("a read returns exactly the requested bytes and fails beyond the durable length", () => {
     const scene = new Scene(1);
     const all = { position: 0, length: FILE_HEADER_BYTES + BYTES };
     const read = scene.read(1, all);
@@ -80,9 +80,9 @@ describe("a body segment", () => {
       (scene: Scene) => scene.shelf.disk.remove(scene.source.path(1), () => undefined),
     ],
     ["belongs to group 4", (scene: Scene) => scene.write(1, { group: 4 })],
-    ["is file 2 under another name", (scene: Scene) => scene.write(1, { number: 2 })],
+    ["has file number 2", (scene: Scene) => scene.write(1, { number: 2 })],
     [
-      "header is damaged",
+      "header is corrupt",
       ({ shelf, source }: Scene) => shelf.disk.contents(source.path(1)).fill(9),
     ],
     [
@@ -94,19 +94,22 @@ describe("a body segment", () => {
           shelf.disk.close(opened.value, () => undefined);
         }),
     ],
-  ])("that %s is damaged, and whoever reads it is told which", (what, harm) => {
-    const scene = new Scene(1);
-    harm(scene);
-    scene.shelf.disk.run();
-    const open = openFilesOf(scene.shelf.disk);
-    const read = scene.read(1);
-    expect(read).toMatchObject({ ok: false, failure: { code: "damaged" } });
-    expect(JSON.stringify(read)).toContain(what);
-    expect(JSON.stringify(read)).toContain(scene.source.path(1));
-    expect(open()).toEqual([]);
-  });
+  ])(
+    "reading a bad body segment reports corruption with the path and the reason: %s",
+    (what, harm) => {
+      const scene = new Scene(1);
+      harm(scene);
+      scene.shelf.disk.run();
+      const open = openFilesOf(scene.shelf.disk);
+      const read = scene.read(1);
+      expect(read).toMatchObject({ ok: false, failure: { code: "damaged" } });
+      expect(JSON.stringify(read)).toContain(what);
+      expect(JSON.stringify(read)).toContain(scene.source.path(1));
+      expect(open()).toEqual([]);
+    },
+  );
 
-  test("that the disk does not give now is no damage", () => {
+  test("an I/O error on a body segment is not reported as corruption", () => {
     for (const failing of ["open", "read"]) {
       const scene = new Scene(1);
       scene.shelf.disk.fault = (request) =>
@@ -117,7 +120,7 @@ describe("a body segment", () => {
     }
   });
 
-  test("is opened once, and few are open at a time: those that were read last", () => {
+  test("a body segment is opened once, and only the 16 most recently used stay open", () => {
     const scene = new Scene(40);
     const answers = Array.from({ length: 3 }, () => scene.ask(1));
     scene.shelf.disk.run();
@@ -134,7 +137,7 @@ describe("a body segment", () => {
     expect(scene.open).toBe(0);
   });
 
-  test("that is held stays open while others are read", () => {
+  test("a pinned body segment stays open while others are read", () => {
     const scene = new Scene(20);
     scene.source.pin(bodySegmentRef(1));
     for (let number = 1; number <= 20; number++) scene.read(number);
@@ -142,7 +145,7 @@ describe("a body segment", () => {
     expect(closed).toEqual([2, 3, 4, 5].map((number) => `close ${scene.source.path(number)}`));
   });
 
-  test("that is being read stays open until it was read", () => {
+  test("close waits for reads in flight before it closes their files", () => {
     const scene = new Scene(20);
     scene.read(1);
     const answers = Array.from({ length: 20 }, (_, at) => scene.ask(at + 1));
@@ -154,10 +157,10 @@ describe("a body segment", () => {
     expect(scene.open).toBe(0);
   });
 
-  test("is not read once all were closed, and neither is the log, which may have taken its back", () => {
+  test("after close, reads of both body segments and WAL segments fail with closed", () => {
     const scene = new Scene(1);
     scene.shelf.add(1, 0);
-    const inLog = must(scene.shelf.map.locate(scene.shelf.last), "a place in the log");
+    const inLog = must(scene.shelf.map.locate(scene.shelf.last), "a location in the WAL");
     scene.source.close();
     const answers = scene.ask(1);
     scene.source.read(inLog, (answer) => answers.push(answer));
@@ -166,7 +169,7 @@ describe("a body segment", () => {
     expect([answers, scene.shelf.reads]).toMatchObject([[closed, closed], []]);
   });
 
-  test("is removed once nobody reads or holds it", () => {
+  test("a body segment is deleted only when it has no readers or pins", () => {
     const scene = new Scene(2);
     const ref = bodySegmentRef(1);
     const path = scene.source.path(1);
@@ -191,7 +194,7 @@ describe("a body segment", () => {
     expect([scene.source.bodyCount, scene.source.bodyBytes]).toEqual([0, 0]);
   });
 
-  test("counts with what of it is durable, and its number is never given again", () => {
+  test("body segments count their durable bytes, and their numbers are never reused", () => {
     const scene = new Scene(2);
     const { source } = scene;
     expect(source.bodyBytes).toBe(2 * (FILE_HEADER_BYTES + BYTES));
@@ -209,11 +212,11 @@ describe("a body segment", () => {
   });
 });
 
-describe("a segment of either kind", () => {
+describe("WAL segments and body segments", () => {
   test.each([
-    ["log", 7],
-    ["bodies", bodySegmentRef(1)],
-  ])("of the %s is held after a move until the manifest after it", (_, ref) => {
+    ["WAL", 7],
+    ["body", bodySegmentRef(1)],
+  ])("after a move, a %s segment is held until the given manifest is durable", (_, ref) => {
     const scene = new Scene(1);
     const { source } = scene;
     expect(source.isHeld(ref, 0)).toBe(false);
@@ -221,7 +224,7 @@ describe("a segment of either kind", () => {
     expect([4, 5, 6].map((sequence) => source.isHeld(ref, sequence))).toEqual([true, false, false]);
   });
 
-  test("is held by its owner: one of the log by the log", () => {
+  test("pinning a WAL segment is delegated to the WAL", () => {
     const { shelf } = new Scene();
     const held: string[] = [];
     shelf.log.pin = (segment) => held.push(`pin ${segment}`);
@@ -231,7 +234,7 @@ describe("a segment of either kind", () => {
     expect(held).toEqual(["pin 7", "unpin 7"]);
   });
 
-  test("of the log is the log's, which may take it back", () => {
+  test("WAL segments are read through the WAL, and a reclaimed one is no longer held", () => {
     const scene = new Scene();
     const { source, shelf } = scene;
     shelf.add(7, 0, [body(1, 100)]);

@@ -177,7 +177,7 @@ export class SegmentSource {
   }
 
   #body(ref: SegmentRef): BodySegment {
-    return must(this.#bodies.get(segmentNumber(ref)), "a body segment that is there");
+    return must(this.#bodies.get(segmentNumber(ref)), "the body segment exists");
   }
 
   #readLog(range: SegmentBytes, done: StoreDone<Uint8Array>): void {
@@ -190,7 +190,7 @@ export class SegmentSource {
       } else if (result.value.length < length) {
         done({
           ok: false,
-          failure: damage(`log segment ${segment}`, `ends before ${position + length}`),
+          failure: damage(`WAL segment ${segment}`, `ends before offset ${position + length}`),
         });
       } else {
         done({ ok: true, value: result.value });
@@ -202,7 +202,10 @@ export class SegmentSource {
     const segment = this.#body(range.segment);
     const path = this.path(segment.number);
     if (range.position + range.length > segment.bytes) {
-      done({ ok: false, failure: damage(path, `has no byte ${range.position + range.length}`) });
+      done({
+        ok: false,
+        failure: damage(path, `ends before offset ${range.position + range.length}`),
+      });
       return;
     }
     segment.pins += 1;
