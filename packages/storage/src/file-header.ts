@@ -1,11 +1,11 @@
-/** The first 16 bytes of every file of a group's store: what it is, of which format, group and number. */
+/** The 16-byte header of every file in a group's store, which records its kind, format, group and number. */
 import { ByteReader, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
 import type { Wrong } from "./store-types.ts";
 
 /** Bytes of the header: magic u32, format u16, group u16, number u32, CRC-32 of those. */
 export const FILE_HEADER_BYTES = 16;
 
-/** Format of everything in a group's folder. A file of a later one is refused. */
+/** Format version of all files in a group's directory. A file with a newer version is rejected. */
 export const STORE_FORMAT = 1;
 
 /** "KQPG", "KQBS", "KQMF", "KQSN", "KQCU": read as little-endian words. */
@@ -17,14 +17,17 @@ export const FILE_MAGIC = {
   current: 0x5543514b,
 } as const;
 
+/** The kinds of file that start with this header. */
 export type FileKind = keyof typeof FILE_MAGIC;
 
+/** The fields of a header that identify a file. */
 export interface FileIdentity {
   readonly kind: FileKind;
   readonly group: GroupId;
   readonly number: number;
 }
 
+/** Encodes the header of a file in the current format. */
 export function encodeFileHeader(identity: FileIdentity, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter(FILE_HEADER_BYTES);
   writer.u32(FILE_MAGIC[identity.kind]);
@@ -35,7 +38,7 @@ export function encodeFileHeader(identity: FileIdentity, crc32: Crc32): Uint8Arr
   return writer.take();
 }
 
-/** What is wrong with a header, or undefined if it is the one of `identity`. A later format is no damage. */
+/** Returns the problem with a header, or undefined if it matches `identity`. A newer format is not corruption. */
 export function checkFileHeader(
   bytes: Uint8Array,
   identity: FileIdentity,
@@ -59,12 +62,12 @@ export function checkFileHeader(
   return undefined;
 }
 
-/** `bodies-00000007` and the like. */
+/** Builds a name such as `bodies-00000007`. */
 export function numberedName(kind: "pages" | "bodies" | "gen", number: number): string {
   return `${kind}-${String(number).padStart(8, "0")}`;
 }
 
-/** The number in such a name, or undefined. */
+/** Parses the number from such a name, or returns undefined if the name does not match. */
 export function numberInName(kind: "pages" | "bodies" | "gen", name: string): number | undefined {
   const digits = name.startsWith(`${kind}-`) ? name.slice(kind.length + 1) : "";
   return /^\d{8,10}$/.test(digits) ? Number(digits) : undefined;

@@ -1,3 +1,4 @@
+/** Tests atomic file writes, `FileAppender`, file headers, and file names and paths. */
 import { crc32 } from "node:zlib";
 import { groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -16,7 +17,7 @@ import { type DiskRequest, MemoryDisk } from "./testing/memory-disk.ts";
 
 const CABLE = { code: "io", message: "cable out" } as const;
 
-/** What a request came to. */
+/** Runs a request to completion and returns its only result. */
 function outcome<T>(disk: MemoryDisk, request: (done: (answer: T) => void) => void): T {
   const answers: T[] = [];
   request((answer) => answers.push(answer));
@@ -34,7 +35,7 @@ function read(disk: MemoryDisk, path: string): StoreResult<Uint8Array | undefine
   return outcome(disk, (done) => readWholeFile(disk, path, done));
 }
 
-/** A disk that notes what it is asked for, and how many files are open. */
+/** Creates a disk that records its requests and counts its open files. */
 function watched(): { disk: MemoryDisk; requests: string[]; open: () => number } {
   const disk = new MemoryDisk();
   disk.makeDirectory("a", () => undefined);
@@ -210,7 +211,7 @@ describe("the header of a file", () => {
   const identity = { kind: "pages", group: groupId(5), number: 77 } as const;
   const bytes = encodeFileHeader(identity, crc32);
 
-  /** A header with another format in it, sound otherwise. */
+  /** Returns an otherwise valid header with the given format version. */
   function ofFormat(format: number): Uint8Array {
     const header = new DataView(bytes.slice().buffer);
     header.setUint16(4, format, true);

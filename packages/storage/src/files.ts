@@ -1,15 +1,12 @@
-/**
- * Small state machines over the `Disk` port that more than one part needs: whole files written so that
- * they are there entirely or not at all, files that only grow, reads that must be complete.
- */
+/** File operations built on the `Disk` port: atomic whole-file writes, append-only files and exact-length reads. */
 import { assert, must } from "@kqueuey/base";
 import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
 import { damage, diskFailure, type StoreDone, type StoreFailure } from "./store-types.ts";
 
-/** Something went wrong, or undefined. */
+/** Completion callback that receives the failure, or undefined on success. */
 export type Outcome = (failure: StoreFailure | undefined) => void;
 
-/** One step of a sequence of disk requests: told where to report. */
+/** One asynchronous step in a sequence of disk requests. */
 type Step = (next: Outcome) => void;
 
 /** Runs `steps` one after another and stops at the first failure. */
@@ -32,23 +29,23 @@ export function failureOf(result: DiskResult<unknown>, path: string): StoreFailu
   return result.ok ? undefined : diskFailure(result.error, path);
 }
 
-/** The folder of a path; "" for a name in the data directory itself. */
+/** Returns the parent directory of a path, or "" for the data directory itself. */
 export function folderOf(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash < 0 ? "" : path.slice(0, slash);
 }
 
 /**
- * Where a full disk's last bytes come from. `giveUp` frees a reserve and calls back with true, or with
- * false when there is none to give.
+ * Disk space that is set aside for when the disk is full. `release` frees it and calls back with true, or with false if
+ * there is none left to free.
  */
 export interface SpaceReserve {
   giveUp(done: (freed: boolean) => void): void;
 }
 
 /**
- * Puts `bytes` at `path`, replacing what is there: durable and whole when done, or not there at all. A `reserve` is given
- * up for it on a full disk.
+ * Atomically and durably replaces the file at `path` with `bytes`. If the disk is full, `reserve` is released to make
+ * space.
  */
 export function writeWholeFile(
   disk: Disk,
@@ -77,7 +74,7 @@ export function writeWholeFile(
   );
 }
 
-/** Renames within one folder and syncs the folder. */
+/** Renames a file within its directory and fsyncs the directory. */
 export function renameDurably(
   disk: Disk,
   names: { readonly from: string; readonly to: string },
@@ -90,7 +87,7 @@ export function renameDurably(
   });
 }
 
-/** The whole file, or undefined if it is not there. */
+/** Reads a whole file, or returns undefined if it does not exist. */
 export function readWholeFile(
   disk: Disk,
   path: string,
@@ -111,7 +108,7 @@ export function readWholeFile(
   });
 }
 
-/** Exactly `length` bytes; a file that ends before is damaged. */
+/** Reads exactly `length` bytes. A file that ends sooner is reported as corrupt. */
 export function readExactly(
   disk: Disk,
   range: {
@@ -138,7 +135,7 @@ export function readExactly(
   });
 }
 
-/** Exactly `length` bytes of a file that is not open. */
+/** Opens a file, reads exactly `length` bytes and closes it. */
 export function readFileRange(
   disk: Disk,
   range: { readonly path: string; readonly position: number; readonly length: number },
@@ -159,10 +156,10 @@ export function readFileRange(
   });
 }
 
-/** What a request is told whose file was closed under it. */
+/** The failure of a request whose file was closed while the request was in flight. */
 export const GIVEN_UP: StoreFailure = { code: "closed", message: "the file was given up" };
 
-/** A new file that only grows; one request at a time. It can be closed under one, which then ends with `closed`. */
+/** A new append-only file that takes one request at a time. Closing it fails the request in flight with `closed`. */
 export class FileAppender {
   readonly path: string;
   readonly #disk: Disk;
@@ -170,10 +167,10 @@ export class FileAppender {
   #handle: FileHandle | undefined;
   #length = 0;
   #busy = false;
-  /** Who closed it while a request was under way. */
+  /** The callback of a `close` that was called while a request was in flight. */
   #closing: Outcome | undefined;
 
-  /** With a `reserve`, a file or a write that a full disk has no room for is tried once more after it was given up. */
+  /** If `reserve` is given, a create or write that fails on a full disk releases it and is retried once. */
   constructor(disk: Disk, path: string, reserve?: SpaceReserve) {
     this.#disk = disk;
     this.path = path;
@@ -197,7 +194,7 @@ export class FileAppender {
   create(done: Outcome): void {
     this.#begin();
     this.#withRoom<FileHandle>(
-      // Some hosts have no room for a name, either, on a full disk.
+      // On some file systems even creating an empty file fails on a full disk.
       (opened) => this.#disk.open(this.path, { mode: "create" }, opened),
       (opened) => {
         if (opened.ok) this.#handle = opened.value;
@@ -222,7 +219,7 @@ export class FileAppender {
     this.#disk.sync(this.handle, (result) => this.#finish(result, done));
   }
 
-  /** Closes the file, after what is under way; a failure to close says nothing about synced bytes. */
+  /** Closes the file after the request in flight. A close error is ignored, because it cannot affect fsynced data. */
   close(done: Outcome): void {
     if (this.#busy) {
       assert(this.#closing === undefined, "a file is closed once");
@@ -235,7 +232,7 @@ export class FileAppender {
     else this.#disk.close(handle, () => done(undefined));
   }
 
-  /** Closes and removes the file, whatever became of it. */
+  /** Closes and deletes the file, ignoring errors. */
   discard(done: () => void): void {
     this.close(() => this.#disk.remove(this.path, () => done()));
   }

@@ -1,4 +1,4 @@
-/** One group's store as its replica uses it: what it counts, keeps and gives up. */
+/** Tests `GroupEngine` through the replica's interface: statistics, log retention, caching and space reclamation. */
 import { crc32 } from "node:zlib";
 import { groupId, logIndex, must, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -34,7 +34,7 @@ describe("a group's store", () => {
     expect(node.store.stats()).toMatchObject({ checkpointIndex: 6, uncheckpointedBytes: 0 });
     expect(beginCheckpoint(node)).toBe(true);
     expect(node.store.stats().checkpointRunning).toBe(true);
-    // It has to wait: one is running.
+    // A second checkpoint is rejected while one is running.
     expect(beginCheckpoint(node)).toBe(false);
     node.add([body(1)]);
     node.run(1_000);
@@ -128,7 +128,7 @@ describe("a group's store", () => {
     node.run(3_000);
     expect(segments()).toBeLessThan(before);
     expect(areReadable(node, alive)).toBe(true);
-    // What was read last stays in memory for a while.
+    // Recently read data stays cached.
     expect(node.store.stats().cacheBytes).toBeGreaterThan(0);
     node.start();
     expect(node.machine.refs()).toEqual(alive);
@@ -140,7 +140,7 @@ describe("a group's store", () => {
     const alive = sparse(node);
     node.checkpoint();
     node.run(2_000);
-    // The map now says where the bodies went; their old segments are still there.
+    // The checkpoint records the new locations while the old segments still exist.
     node.checkpoint();
     node.start();
     const { firstIndex, lastIndex } = node.store.stats();
@@ -224,7 +224,7 @@ describe("a group's store", () => {
       node.disk.run();
     }
     expect(wantsMore.length).toBeGreaterThan(15);
-    // It waits for the disk first. Later there are turns that need none.
+    // The first step waits for the disk. Some later steps need no I/O.
     expect([wantsMore[0], wantsMore.includes(true)]).toEqual([false, true]);
     expect(node.store.latestCheckpoint()?.index).toBe(200);
   });

@@ -1,6 +1,6 @@
 /**
- * One group's store: joins the log's tail, the entry map, reader, compactor, checkpointer and snapshots,
- * and decides what may be given up. See group-store.ts for what it promises.
+ * The implementation of `GroupStore`. It wires together the log tail, entry map, body reader, repair, compactor,
+ * checkpointer and snapshots, and decides what may be reclaimed. See group-store.ts for the contract.
  */
 import {
   assert,
@@ -45,14 +45,14 @@ import type {
   StoreResult,
 } from "./store-types.ts";
 
-/** Bytes of a checkpoint that `tick` itself copies when nobody calls `pump`. */
+/** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */
 const TICK_BYTES = 64 * 1024;
-/** How long background work rests after the disk was full. */
+/** How long background work pauses after hitting a full disk. */
 const NO_SPACE_REST_MS = 1_000;
-/** Moved bodies wait this long for the replica's next checkpoint before the map is written alone. */
+/** How long moved bodies wait for the replica's next checkpoint before the entry map is written on its own. */
 const MAINTENANCE_MS = 5_000;
 
-/** What is built anew when a snapshot replaces the group's state. */
+/** The components that are rebuilt when a snapshot replaces the group's state. */
 interface Parts {
   readonly generation: Generation;
   readonly map: EntryMap;
@@ -63,6 +63,7 @@ interface Parts {
   readonly mender: BodyMender;
 }
 
+/** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
   readonly #ports: GroupPorts;
@@ -78,10 +79,10 @@ export class GroupEngine implements GroupStore {
   #nowMs = 0;
   #restUntilMs = 0;
   #noSpace = false;
-  /** Since when moved bodies wait for a manifest. */
+  /** When moved bodies started waiting for a manifest. */
   #movedAtMs: number | undefined;
   #uncheckpointedBytes = 0;
-  /** Of those, what the running checkpoint will have. */
+  /** The part of the uncheckpointed bytes that the running checkpoint will cover. */
   #bytesToCover = 0;
   #stopped = false;
 
@@ -187,7 +188,7 @@ export class GroupEngine implements GroupStore {
     }
     assert(meta.index >= (generation.meta?.index ?? 0), "checkpoints go forward");
     assert(tail.termAt(meta.index) === meta.term, "a checkpoint is of an entry of the log");
-    // A restart would still apply what follows `meta.index`.
+    // A restart would still replay the entries after `meta.index`.
     const behind = this.#dataBytes(meta.index, tail.last.index);
     this.#bytesToCover = Math.max(0, this.#uncheckpointedBytes - behind);
     const { index, term, membership } = meta;
@@ -286,7 +287,7 @@ export class GroupEngine implements GroupStore {
     };
   }
 
-  // What the node's storage asks.
+  // The following methods are called by the node's storage.
 
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
@@ -298,13 +299,13 @@ export class GroupEngine implements GroupStore {
     this.#installations.tick();
     this.pump(TICK_BYTES);
     if (!pacer.open || nowMs < this.#restUntilMs) return;
-    // What it moves while a snapshot looks where everything is would come without what died since the checkpoint.
+    // Compaction pauses while a snapshot is planned, or the snapshot would miss bodies that died since the checkpoint.
     if (!this.#senders.planning) pacer.spend(this.#compactor?.pump() ?? 0);
     this.#maintain();
     this.#tidyBodySegments();
   }
 
-  /** Whether entries up to `index`, with `bytesBehind` bytes of log from there on, may leave the log. */
+  /** Whether the entries up to `index` may leave the log, given that `bytesBehind` bytes of log would be retained. */
   mayRelease(index: LogIndex, bytesBehind: number): boolean {
     if (this.#compactor === undefined) return false;
     const covered = index <= (this.#parts.generation.meta?.index ?? 0);
@@ -317,12 +318,12 @@ export class GroupEngine implements GroupStore {
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
   }
 
-  /** Entries up to `index` leave the log. */
+  /** Removes the entries up to `index` from the log. */
   release(index: LogIndex): void {
     if (index > this.#parts.tail.base.index) this.#parts.tail.advance(index);
   }
 
-  /** What this group still has in a segment; undefined while nothing may be said. */
+  /** Returns this group's usage of a segment, or undefined while the segment must not be reclaimed or compacted. */
   usesOf(
     ref: SegmentRef,
   ): { readonly bodyEntries: number; readonly liveBytes: number } | undefined {
@@ -333,7 +334,7 @@ export class GroupEngine implements GroupStore {
     return { bodyEntries: map.ledger.bodyEntries(ref), liveBytes: map.ledger.liveBytes(ref) };
   }
 
-  /** Copies what is alive in the segment elsewhere, when there is time; false while busy. */
+  /** Starts compacting the segment in the background. Returns false if compaction is busy or paused. */
   compact(ref: SegmentRef): boolean {
     const compactor = this.#compactor;
     const resting = this.#nowMs < this.#restUntilMs;
@@ -344,18 +345,18 @@ export class GroupEngine implements GroupStore {
     return true;
   }
 
-  /** The log took the segment back. */
+  /** Called when a WAL segment has been reclaimed. */
   forgetSegment(ref: SegmentRef): void {
     this.#parts.source.forgetLogSegment(ref);
   }
 
-  /** Whether anything of this group is durable. */
+  /** Whether this group has any durable state. */
   get holdsSomething(): boolean {
     const { tail } = this.#parts;
     return tail.hardState !== undefined || tail.durableIndex > 0;
   }
 
-  /** Does nothing more; appends that wait get `closed`. */
+  /** Stops all work. Pending appends fail with `closed`. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -369,8 +370,8 @@ export class GroupEngine implements GroupStore {
   }
 
   /**
-   * Writes the entry map alone when moved bodies waited long enough for a checkpoint, whoever moved them: until then a
-   * restart looks for them where they were, and what was got back of damaged ones would be lost again.
+   * Writes the entry map on its own once bodies moved by compaction or repair have waited long enough for a checkpoint.
+   * Until then a restart would look for them at their old location, and repairs would be lost.
    */
   #maintain(): void {
     const { checkpointer, generation, source } = this.#parts;
@@ -387,7 +388,7 @@ export class GroupEngine implements GroupStore {
     });
   }
 
-  /** Removes body segments that nothing refers to and compacts one that is mostly dead. */
+  /** Deletes unreferenced body segments and compacts a sparse one. */
   #tidyBodySegments(): void {
     const compactor = this.#compactor;
     if (compactor === undefined || this.#installations.switching) return;
@@ -444,11 +445,12 @@ export class GroupEngine implements GroupStore {
     this.#ports.wal.cover(this.group, meta.index);
     this.#uncheckpointedBytes = Math.max(0, this.#uncheckpointedBytes - this.#bytesToCover);
     this.#bytesToCover = 0;
-    // A snapshot of this checkpoint may be wanted, and needs what moved entries left behind.
+    // Restart the delay: a snapshot of this checkpoint may be requested, and it needs the old locations of moved
+    // entries.
     if (!this.#ports.wal.isFull) this.#movedAtMs = undefined;
   }
 
-  /** An installed snapshot is the state now. Whatever was under way on the old one is over. */
+  /** Switches to the state of an installed snapshot and cancels all work on the old state. */
   #replace(loaded: LoadedGeneration): void {
     const old = this.#parts;
     assert(old.tail.waiting === 0, "the log is quiet when its state is replaced");
@@ -489,7 +491,7 @@ export class GroupEngine implements GroupStore {
     this.#ports.failed(failure);
   }
 
-  /** A failed read is this store's failure, unless a snapshot took the place of what was read. */
+  /** Fails the store if a read failed, unless a snapshot has replaced the state that was being read. */
   #judge<T>(parts: Parts, result: StoreResult<T>): StoreResult<T> {
     if (result.ok) return result;
     if (parts !== this.#parts) {
@@ -499,7 +501,7 @@ export class GroupEngine implements GroupStore {
     return result;
   }
 
-  /** Damage met while running: the next start must not trust this state. */
+  /** Fails the store on corruption or an I/O error. After corruption the next start must not trust this state. */
   #noteDamage(failure: StoreFailure): void {
     if (failure.code === "damaged" || failure.code === "io") this.#fail(failure);
   }
@@ -523,8 +525,8 @@ export class GroupEngine implements GroupStore {
 const FOLLOWER_CACHE_PART = 1 / 32;
 
 /**
- * A follower gives out no bodies. What it kept of them would outlive the collector's young generation, and
- * cost a marking of the whole heap for every 64 MiB.
+ * Returns the cache size of a follower, which serves no bodies. Cached entries survive into the garbage collector's old
+ * generation and would cause a full heap marking for every 64 MiB.
  */
 function followerCacheBytes(cacheBytesMax: number): number {
   return cacheBytesMax * FOLLOWER_CACHE_PART;

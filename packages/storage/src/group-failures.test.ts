@@ -1,3 +1,4 @@
+/** Tests how a group's store handles a full disk, corruption, I/O errors and being closed. */
 import { incarnation, logIndex, monotonic, nodeId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { areReadable, beginCheckpoint, sparse, started } from "../test/store-fixture.ts";
@@ -48,7 +49,7 @@ describe("a full disk", () => {
     node.disk.fault = undefined;
     const { noSpace, uncheckpointedBytes } = node.store.stats();
     expect([noSpace, uncheckpointedBytes > 100]).toEqual([true, true]);
-    // Meanwhile the map is written alone, since bodies were moved.
+    // Meanwhile the entry map is written on its own, because bodies were moved.
     node.run(10_000);
     expect(node.store.stats()).toMatchObject({ noSpace: false, uncheckpointedBytes });
   });
@@ -120,7 +121,7 @@ describe("a store that can't go on", () => {
       () => undefined,
       (answer) => loaded.push(answer),
     );
-    // The log's own writes wait.
+    // Keep the pending append from succeeding.
     node.disk.fault = (request) =>
       request === "write" ? { code: "io", message: "late" } : undefined;
     node.disk.run();
@@ -189,14 +190,14 @@ describe("a store that can't go on", () => {
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
     expect(read).toMatchObject({ ok: false, failure: { code: "io" } });
     expect(node.failures).toMatchObject([{ code: "io" }]);
-    // That says nothing against what is on it.
+    // An I/O error does not mean that the data is corrupt.
     node.disk.fault = undefined;
     node.start();
     expect([node.store.recovered.damage, node.machine.refs()]).toEqual([undefined, refs]);
   });
 });
 
-/** Before everything that is alive was reported. */
+/** Tries to start a checkpoint before `finishRestore`. */
 function beginCheckpointEarly(node: ToyNode): boolean {
   const meta: Pick<CheckpointMeta, "index" | "term" | "membership"> = {
     index: logIndex(1),

@@ -1,4 +1,4 @@
-/** A group's store whose state is replaced by another node's: what it says and does from then on. */
+/** Tests snapshots between two stores: what the sender includes and retains, and how the receiver switches state. */
 import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -15,7 +15,7 @@ const VOTED = {
   ...{ incarnation: incarnation(1), commit: logIndex(0) },
 };
 
-/** A node with so many entries of one body each, in a term of its own, and a checkpoint of them. */
+/** Starts a node with `entries` one-body entries in term `at`, and checkpoints them. */
 function started(entries: number, at: number, limits: Partial<GroupStoreLimits> = {}): ToyNode {
   const node = new ToyNode(crc32, { limits });
   node.start();
@@ -32,7 +32,7 @@ function offer(from: ToyNode, least?: number): SnapshotSender {
   return made.value;
 }
 
-/** Brings every piece; what is missing is the word to install it. */
+/** Transfers every chunk of a snapshot without installing it. */
 function receive(from: ToyNode, to: ToyNode): SnapshotInstaller {
   const snapshot = offer(from);
   const begun = to.call<SnapshotInstaller>((done) =>
@@ -54,7 +54,7 @@ function install(to: ToyNode, installer: SnapshotInstaller): StoreResult<Checkpo
   return answers;
 }
 
-/** Gives the word to install it while the log is never quiet. */
+/** Starts the installation while appends keep the log busy. */
 function installWhileWriting(
   to: ToyNode,
   installer: SnapshotInstaller,
@@ -80,7 +80,7 @@ test("a store whose disk a snapshot filled to the last byte takes it, and has ro
 });
 
 describe("a snapshot of a state whose bodies were moved since", () => {
-  /** A node that moved what was alive of its first entries while it made a checkpoint, in which more was alive. */
+  /** Creates a node that compacts its first entries and drops bodies that are still live in its checkpoint. */
   function moving(): { readonly from: ToyNode; readonly alive: readonly BodyRef[] } {
     const from = new ToyNode(crc32, { limits: { cacheBytesMax: 0, retainedBytesMax: 0 } });
     from.start();
@@ -104,7 +104,7 @@ describe("a snapshot of a state whose bodies were moved since", () => {
     return { from, alive };
   }
 
-  /** The last byte of each body on a node that was given the snapshot; undefined for what is lost. */
+  /** Installs the snapshot on a new node and returns each body's last byte, or undefined for a lost body. */
   function given(from: ToyNode, alive: readonly BodyRef[]): readonly (number | undefined)[] {
     const to = started(3, 1);
     expect(install(to, receive(from, to))).toMatchObject([{ ok: true, value: { index: 41 } }]);
@@ -170,7 +170,7 @@ describe("a snapshot of a state whose bodies were moved since", () => {
 });
 
 describe("a node that offers a snapshot", () => {
-  /** Where the log begins after much was written while a snapshot of a large state was on its way. */
+  /** Returns the first log index after many appends during the transfer of a large snapshot. */
   function firstIndexAfter(least: number | undefined, isFull = false, isFreed = false): number {
     const from = new ToyNode(crc32, { limits: { retainedBytesMax: 10_000 } });
     from.start();
@@ -223,7 +223,7 @@ describe("a node that offers a snapshot", () => {
 
 const LARGE = new Uint8Array(30_000).fill(77);
 
-/** Starts the node, and asks it for an entry that its disk has damaged. */
+/** Starts the node, corrupts its first entry and starts reading that entry. */
 function readDamaged(node: ToyNode): readonly StoreResult<unknown>[] {
   node.start();
   for (let entry = 0; entry < 6; entry++) node.append("noop", LARGE);
@@ -235,7 +235,7 @@ function readDamaged(node: ToyNode): readonly StoreResult<unknown>[] {
   return reads;
 }
 
-/** The node takes another's state, and gives back what it had of the log. */
+/** Installs another node's snapshot and lets the old WAL segments be reclaimed. */
 function takeOver(node: ToyNode): void {
   install(node, receive(started(12, 3), node));
   node.run(200);
@@ -389,7 +389,7 @@ describe("a store that takes another node's state", () => {
     to.disk.run();
     to.disk.fault = () => ({ code: "io", message: "cable out" });
     to.store.readBodies(to.machine.refs(), () => undefined);
-    // The log is quiet now and is to take the new state, but the read fails first.
+    // The log is now idle and ready for the snapshot marker, but the read fails first.
     to.storage?.tick(monotonic(to.nowMs));
     to.disk.run();
     expect(to.failures.length).toBeGreaterThan(0);

@@ -1,4 +1,4 @@
-/** Bodies that a store got back from other replicas, while nobody sends anything. */
+/** Tests body repair through a whole store: durability of repairs, snapshots, and reads that race with repair. */
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -11,7 +11,7 @@ import { ToyNode } from "./testing/toy-node.ts";
 const KIB = 1024;
 const BODIES = "groups/00000/gen-00000001/bodies-00000001";
 
-/** A node whose other replicas have `others.body`, whatever is asked of them. */
+/** Starts a node whose peers respond to every body request with `peers.body`. */
 function setUp() {
   const others: { body: Uint8Array | undefined } = { body: undefined };
   const ask: Copies["ask"] = ({ wanted }, done) =>
@@ -27,7 +27,7 @@ function read(node: ToyNode, ref: BodyRef): Uint8Array {
   return must(answer.ok ? answer.value[0] : undefined, "a record or word that it is lost");
 }
 
-/** Damages a body that has left the log. */
+/** Corrupts a body that compaction has moved to a body segment. */
 function damageMoved(node: ToyNode): { readonly wanted: BodyRef; readonly sent: Uint8Array } {
   const refs = Array.from({ length: 30 }, (_, at) => node.add([body(at, 6 * KIB)])).flat();
   const [ref, ...rest] = refs;
@@ -56,7 +56,7 @@ describe("a body that came back from another replica", () => {
 });
 
 describe("a snapshot of a state with a damaged body", () => {
-  /** All bytes that are sent, bodies that nobody has any more aside. */
+  /** Creates a snapshot and returns all of its chunks, concatenated. */
   function offered(node: ToyNode): Buffer {
     const answers: StoreResult<SnapshotSender>[] = [];
     node.store.createSnapshot((answer) => answers.push(answer));
@@ -126,7 +126,7 @@ describe("a body that dies while it is being read", () => {
     const sent = answers.splice(0);
     others.body = must(sent[1], "the neighbour");
     node.start();
-    // The file is open from now on.
+    // This read opens the file, and it stays open.
     read(other);
     const file = node.disk.contents(BODIES);
     file[Buffer.from(file).indexOf(others.body) + 20] = 0;

@@ -1,4 +1,4 @@
-/** What a start finds of a group, and how it begins anew when that can't be trusted. */
+/** Tests the recovery of a group at startup, including the reset into probation after corruption. */
 import { crc32 } from "node:zlib";
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
@@ -24,7 +24,7 @@ function vote(node: ToyNode): void {
   node.call((done) => node.store.append({ hardState: VOTED, entries: [] }, done));
 }
 
-/** Four entries, a vote and a checkpoint of them. */
+/** Creates a node with four entries, a vote and a checkpoint. */
 function prepared(): ToyNode {
   const node = new ToyNode(crc32);
   node.start();
@@ -46,7 +46,7 @@ function write(node: ToyNode, path: string, text: string): void {
   node.disk.run();
 }
 
-/** A log whose beginning was given back: 42 entries, a body alive in the last one. */
+/** Creates a node with 42 entries, whose early segments are reclaimed and whose last entry has the only live body. */
 function drained(): { node: ToyNode; alive: readonly BodyRef[] } {
   const node = new ToyNode(crc32);
   node.start();
@@ -60,7 +60,7 @@ function drained(): { node: ToyNode; alive: readonly BodyRef[] } {
   return { node, alive };
 }
 
-/** Once a start has read the log and comes to the group's own files, `fault` decides over the disk's requests. */
+/** Applies `fault` to disk requests from the moment that startup has read the WAL and turns to the group's files. */
 function faultBehindLog(node: ToyNode, fault: FaultPlan): void {
   let isRead = false;
   node.disk.fault = (request, path) => {
@@ -69,7 +69,7 @@ function faultBehindLog(node: ToyNode, fault: FaultPlan): void {
   };
 }
 
-/** Starts while the disk refuses one request for the group's files, then once more. False if it made fewer requests. */
+/** Opens with request number `rejected` on the group's files failing, then reopens. False if it was never reached. */
 function refuseOne(node: ToyNode, refused: number): boolean {
   let asked = 0;
   faultBehindLog(node, (_, path) =>
@@ -169,7 +169,7 @@ describe("a start", () => {
 
   test("finds everything after one for which the disk refused any request", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
-      // Its state is not the first one in this directory.
+      // Use a generation other than the first.
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
       node.open();
@@ -199,7 +199,7 @@ describe("a start", () => {
 });
 
 describe("a state that can't be trusted", () => {
-  /** The log of a life that was cut short, or that went another way, in the place of this one's. */
+  /** Returns a function that replaces the node's WAL with a shorter or diverging one. */
   function otherLog(entries: number, at: number): (node: ToyNode) => void {
     return (node) => {
       const other = new ToyNode(crc32);
@@ -239,14 +239,14 @@ describe("a state that can't be trusted", () => {
       damage: { code: "damaged", message: expect.stringContaining(why) },
     });
     expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000001", "gen-00000002"]);
-    // Life goes on from nothing, and the next start finds no damage.
+    // The group continues from an empty state, and the next start finds no corruption.
     node.restore();
     const refs = node.add([body(1)]);
     node.checkpoint();
     node.start();
     expect(node.store.recovered).toMatchObject({ hardState: probation, damage: undefined });
     expect(node.machine.refs()).toEqual(refs);
-    // The next time, what was set aside before makes room.
+    // A second corruption replaces the previously quarantined generation.
     flip(node, `${FOLDER}/gen-00000002/manifest`, 30);
     node.open();
     expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000002", "gen-00000003"]);
@@ -281,7 +281,7 @@ describe("a state that can't be trusted", () => {
   ])("stays while the log %s", (_, refused, why) => {
     const node = prepared();
     flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
-    // Another one is made while the node starts.
+    // Make the WAL allocate a segment during startup.
     node.disk.remove("wal/0000000002.seg", () => undefined);
     node.disk.run();
     faultBehindLog(node, (request, path) =>
@@ -357,7 +357,7 @@ describe("a state that can't be trusted", () => {
 });
 
 describe("damaged entries of the log", () => {
-  /** Twenty entries, a checkpoint of the first ten; other replicas have all of them, or nothing. */
+  /** Creates twenty entries and a checkpoint of the first ten. The peers have either all entries or none. */
   function scene(haveOthers: boolean) {
     let others = haveOthers;
     const data = new Map<number, Uint8Array>();
@@ -386,10 +386,10 @@ describe("damaged entries of the log", () => {
       if (at === 9) node.checkpoint();
       return added;
     });
-    // The log writes that all of it was durable: nothing of it can be a write that was cut off.
+    // Let the WAL confirm its last write, so that corruption cannot be mistaken for a torn write.
     node.run(500);
     const segments = node.names("wal").map((name) => `wal/${name}`);
-    /** Damages byte `inside` of the entry's data. */
+    /** Corrupts byte `inside` of the entry's data. */
     const harm = (index: number, inside: number): void => {
       for (const path of segments) {
         const at = Buffer.from(node.disk.contents(path)).indexOf(data.get(index) ?? "");

@@ -1,7 +1,7 @@
 /**
- * Finds a group's state at start: which generation is current, what its checkpoint holds, which part of
- * the log goes on from there. Damage anywhere means an empty state in a new generation, the damaged one
- * set aside: the node asks to be admitted anew and never goes on from half of what it had.
+ * Recovers a group's state at startup: finds the current generation, loads its checkpoint, and joins the recovered log
+ * to it. If anything is corrupt, the generation is quarantined and the group starts empty in a new one. The node then
+ * has to be readmitted; it never continues from a partial state.
  */
 import {
   ByteReader,
@@ -50,15 +50,15 @@ export interface OpenedGroup extends LoadedGeneration {
   readonly recovered: GroupRecovered;
 }
 
-/** What was known of the group before its own files were read. */
+/** What is known about the group before its own files are read. */
 export interface OpenContext {
-  /** What the log held of it; undefined if nothing. */
+  /** The group's state in the WAL, or undefined if the WAL has none. */
   readonly log: RecoveredGroup | undefined;
-  /** Damage outside of the group's files that takes its state away. */
+  /** Corruption outside the group's files that invalidates its state. */
   readonly damage: StoreFailure | undefined;
 }
 
-/** Opens the group. Fails only if the disk does. */
+/** Opens the group. Corruption is reported in the result; only a disk error or a newer format fails the call. */
 export function openGroup(
   ports: GroupPorts,
   context: OpenContext,
@@ -88,14 +88,14 @@ function currentPath(ports: GroupPorts): string {
 }
 
 /**
- * Its presence says that this group's state cannot be trusted, and why. It stands from before anything is cut
- * away until the log says that the node is in probation: at every moment one of the two is on the disk.
+ * The corruption marker: a file that says that the group's state cannot be trusted, and why. It is written before
+ * anything is discarded, and removed only after the WAL records the probation, so one of the two is always on disk.
  */
 function damagedPath(group: GroupId): string {
   return `${groupFolder(group)}/damaged`;
 }
 
-/** Leaves word for the next start, or for the rest of this one, that the group's state cannot be trusted. */
+/** Durably writes the corruption marker, which makes this start or the next one discard the group's state. */
 export function markDamaged(
   disk: Disk,
   mark: {
@@ -117,7 +117,7 @@ export function markDamaged(
   );
 }
 
-/** The current generation's number, 0 if there is none yet. */
+/** Reads the current generation's number, which is 0 if there is none yet. */
 function readCurrent(
   ports: GroupPorts,
   names: readonly DirectoryEntry[],
@@ -141,7 +141,7 @@ function readCurrent(
   });
 }
 
-/** What was found before this start. Older versions left a mark that says nothing. */
+/** Reports the corruption that the marker describes. Older versions wrote a marker without a message. */
 function readMark(ports: GroupPorts, done: StoreDone<never>): void {
   readWholeFile(ports.disk, damagedPath(ports.group), (read) => {
     const bytes = read.ok ? read.value : undefined;
@@ -159,7 +159,7 @@ export function writeCurrent(ports: GroupPorts, number: number, done: Outcome): 
   writeWholeFile(disk, { path: currentPath(ports), bytes, reserve }, done);
 }
 
-/** The generation that the log's snapshot marker names, 0 if none. */
+/** Returns the generation that the WAL's snapshot marker names, or 0 if there is none. */
 function markerGeneration(ports: GroupPorts, log: RecoveredGroup | undefined): number {
   const directory = log?.snapshotMarker?.directory;
   const prefix = `${groupFolder(ports.group)}/`;
@@ -214,7 +214,7 @@ function openGeneration(
   );
 }
 
-/** Makes the folder and makes all names on the way to it durable. */
+/** Creates the directory and fsyncs all of its ancestors. */
 function makeFolder(disk: Disk, folder: string, done: Outcome): void {
   const parents = folder.split("/").map((_, at, parts) => parts.slice(0, at).join("/"));
   runSteps(
@@ -230,7 +230,7 @@ function makeFolder(disk: Disk, folder: string, done: Outcome): void {
   );
 }
 
-/** Decides what of the log goes on from the checkpoint, and puts its entries into the map. */
+/** Checks that the log continues from the checkpoint, adds its entries to the map and repairs corrupt ones. */
 function joinLog(
   ports: GroupPorts,
   found: LoadedGeneration & { readonly log: RecoveredGroup | undefined },
@@ -252,7 +252,7 @@ function joinLog(
   });
 }
 
-/** Makes what raft begins with of a log whose entries can be read. */
+/** Builds the state that Raft starts from, once the log is readable. */
 function goOn(
   ports: GroupPorts,
   found: LoadedGeneration & { readonly log: RecoveredGroup; readonly baseIndex: LogIndex },
@@ -284,7 +284,7 @@ function goOn(
   });
 }
 
-/** The terms of the entries after `base`: the run that `base` is in begins anew behind it. */
+/** Returns the term runs of the entries after `base`. The first run is clipped to start right after it. */
 function runsAfter(log: RecoveredGroup, base: number): TermRun[] {
   const runs: TermRun[] = [];
   for (let at = 0; at < log.termRuns.length; at++) {
@@ -309,7 +309,7 @@ function emptyLog(ports: GroupPorts): RecoveredGroup {
   };
 }
 
-/** Why the log does not go on from the checkpoint, or undefined if it does. */
+/** Returns why the log does not continue from the checkpoint, or undefined if it does. */
 function gapBetween(checkpoint: LogPoint, log: RecoveredGroup): string | undefined {
   const { index, term } = checkpoint;
   if (log.compacted.index > index) {
@@ -329,7 +329,7 @@ function termIn(log: RecoveredGroup, index: number): Term | undefined {
   return found?.term;
 }
 
-/** Puts the log's entries into the map; gives the index after which all are whole. */
+/** Adds the log's entries to the map. Returns the index after which none has been compacted into a body segment. */
 function placeLog(map: EntryMap, log: RecoveredGroup): LogIndex {
   let base = log.compacted.index;
   for (const run of log.placements) {
@@ -344,7 +344,7 @@ function placeLog(map: EntryMap, log: RecoveredGroup): LogIndex {
   return base;
 }
 
-/** Reads the entries of kind `membership` above `after`: raft needs them at once. */
+/** Reads the `membership` entries above `after`, which Raft needs at startup. */
 function readMembershipEntries(
   parts: {
     readonly map: EntryMap;
@@ -390,8 +390,8 @@ function readMembershipEntries(
 }
 
 /**
- * Starts over from nothing in a new generation, in probation; the damaged one is kept for people to look at. The
- * power may go between any two steps: the next start then finds the mark and begins again.
+ * Restarts the group empty, in a new generation and in probation. The corrupt generation is kept for inspection. A
+ * crash between any two steps is safe: the next start finds the corruption marker and repeats them.
  */
 function giveUp(
   ports: GroupPorts,
@@ -449,15 +449,15 @@ function giveUp(
   );
 }
 
-/** Without an admission nobody counts the node's votes and acknowledgements, whenever it starts again. */
+/** Resets the incarnation, so that the node's votes and acknowledgements do not count until it is readmitted. */
 function inProbation(before: HardState | undefined): HardState {
   const { term: at, vote } = before ?? { term: term(0), vote: 0 };
   return { term: at, vote, incarnation: incarnation(0), commit: logIndex(0) };
 }
 
 /**
- * The log forgets its entries and learns, in the same write, that the node did. Where it has no room for that the start
- * ends: the log would wait for a tick, and nobody drives it before the node runs.
+ * Empties the Raft log and records the probation in the same write. If the WAL has no space for that, startup fails:
+ * the WAL would wait for a tick, and nothing calls `tick` before the node is running.
  */
 function emptyTheLog(ports: GroupPorts, hardState: HardState, done: Outcome): void {
   const append = { hardState, resetTo: LOG_START, failsWhenFull: true };
@@ -467,7 +467,7 @@ function emptyTheLog(ports: GroupPorts, hardState: HardState, done: Outcome): vo
   if (admission !== "accepted") done({ code: "io", message: "the log took no reset" });
 }
 
-/** Renames damaged generations; of those of earlier times none is kept. */
+/** Renames the corrupt generations to `damaged-…`, after deleting those from any earlier corruption. */
 function setAside(ports: GroupPorts, names: readonly DirectoryEntry[], done: Outcome): void {
   const { disk, group } = ports;
   const folder = groupFolder(group);
@@ -486,7 +486,7 @@ function setAside(ports: GroupPorts, names: readonly DirectoryEntry[], done: Out
   runSteps(steps, done);
 }
 
-/** Removes generations that were replaced; of later ones, only the newest may be half received. */
+/** Deletes replaced generations. Of those above the current one, the newest is kept: it may be a partial snapshot. */
 function removeOldGenerations(
   ports: GroupPorts,
   names: readonly DirectoryEntry[],

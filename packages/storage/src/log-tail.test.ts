@@ -1,3 +1,4 @@
+/** Tests `LogTail` against a fake WAL: appends, truncation, durability, failures and reads. */
 import { crc32 } from "node:zlib";
 import { incarnation, type LogIndex, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
@@ -19,7 +20,7 @@ class Scene {
   readonly shelf = new Shelf(crc32);
   readonly cache: EntryCache;
   admission: WalAdmission = "accepted";
-  /** What the log took and has not written yet. */
+  /** Appends that the fake WAL has accepted but not yet written. */
   readonly taken: { readonly request: WalAppend; readonly done: WalDone<WalAppended> }[] = [];
   readonly failures: StoreFailure[] = [];
   readonly answers: StoreResult<Appended>[] = [];
@@ -59,7 +60,7 @@ class Scene {
     this.tail.append(request, (answer) => this.answers.push(answer));
   }
 
-  /** The log writes the oldest append that it took; a segment holds a few of them. */
+  /** Completes the oldest accepted append. Each segment holds a few appends. */
   write(): void {
     const next = this.taken.shift();
     if (next === undefined) return;
@@ -128,7 +129,7 @@ describe("a group's log", () => {
     for (let step = 0; step < 400; step++) {
       const draw = random.between(1, 100);
       if (draw <= 45) {
-        // A new leader voids some of what was not written.
+        // A new leader overwrites a suffix of the log.
         if (random.chance(1, 4)) {
           last = random.between(Math.max(base, tail.durableIndex - 3), last);
           at += random.between(0, 1);
@@ -240,7 +241,7 @@ describe("a group's log", () => {
     expect([scene.taken.length, scene.tail.waiting]).toEqual([1, 3]);
     scene.tail.flush();
     scene.admission = "accepted";
-    // What was written makes room.
+    // A completed write frees space in the queue.
     scene.write();
     expect(scene.taken.length).toBe(2);
     scene.tail.flush();
@@ -280,13 +281,13 @@ describe("a group's log", () => {
     scene.append(entries(3, 3));
     expect(scene.taken.length).toBe(2);
     expect(scene.answers[2]).toEqual({ ok: false, failure: { code: "closed", message: "bye" } });
-    // What the others have may be applied until the node ends.
+    // Committed entries may still be applied until the node stops.
     expect(scene.tail.last.index).toBe(3);
   });
 });
 
 describe("entries of the log", () => {
-  /** Ten on the disk and ten in memory, 100 bytes each. */
+  /** Creates twenty entries of 100 bytes, of which the last ten are cached. */
   function filled(): Scene {
     const scene = new Scene(3_560);
     for (let index = 1; index <= 20; index++) scene.append([entry(index)]);
@@ -303,11 +304,11 @@ describe("entries of the log", () => {
     expect(scene.indexes(12, 20, 0)).toEqual([12]);
     expect(scene.shelf.reads).toEqual([]);
     expect(scene.indexes(2, 4)).toEqual([2, 3, 4]);
-    // With what lies between them on the disk.
+    // Gaps between entries on disk count towards the limit.
     expect(scene.indexes(2, 20, 320)).toEqual([2, 3, 4]);
     expect(scene.indexes(2, 20, 319)).toEqual([2, 3]);
     expect(scene.indexes(2, 20, 0)).toEqual([2]);
-    // Those in memory are not read from the disk.
+    // A disk read stops at the first cached entry.
     expect(scene.indexes(8, 20)).toEqual([8, 9, 10]);
     expect(scene.shelf.reads.length).toBe(5);
     scene.tail.advance(logIndex(5));
@@ -333,7 +334,7 @@ describe("entries of the log", () => {
     expect(scene.read(4, 9)).toEqual({ ok: true, value: [entry(4)] });
     scene.saved = undefined;
     expect(scene.read(4, 9)).toMatchObject({ ok: false, failure: { code: "damaged" } });
-    // Whoever needs it gets the checkpoint.
+    // Once a checkpoint covers the entry, it is reported as compacted.
     scene.covered = 4;
     expect(scene.read(4, 9)).toEqual({ ok: true, value: "compacted" });
     expect(scene.salvaged).toEqual([4, 4, 4]);

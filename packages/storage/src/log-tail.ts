@@ -1,6 +1,6 @@
 /**
- * A group's log as its store sees it: what was handed to the node's log and what of that is durable, the
- * newest entries in memory, the places of the others, the terms of all.
+ * A group's Raft log on top of the shared WAL. It tracks which appends are pending and which are durable, caches the
+ * newest entries, records the locations of the others, and knows the term of every entry.
  */
 import {
   assert,
@@ -27,6 +27,7 @@ import {
 import { entryKindCode, entryKindOf, type Placements } from "./wal/placements.ts";
 import type { LogPoint, TermRun, Wal } from "./wal/types.ts";
 
+/** Dependencies of `LogTail`. */
 export interface LogTailPorts {
   readonly wal: Pick<Wal, "append">;
   readonly group: GroupId;
@@ -35,11 +36,12 @@ export interface LogTailPorts {
   readonly cache: EntryCache;
   readonly source: SegmentSource;
   readonly mender: Pick<EntryMender, "salvage">;
-  /** The last entry that the newest checkpoint has. */
+  /** The index of the latest checkpoint. */
   covered(): number;
   readonly failed: (failure: StoreFailure) => void;
 }
 
+/** The recovered extent, terms and hard state that a `LogTail` starts from. */
 export interface LogStart {
   readonly base: LogPoint;
   readonly last: LogPoint;
@@ -52,11 +54,12 @@ interface Waiting {
   readonly request: AppendRequest;
   readonly appended: Appended;
   readonly done: StoreDone<Appended>;
-  /** Entries above this were voided by a later append. */
+  /** Entries above this index were truncated by a later append. */
   validUpTo: number;
   handedOver: boolean;
 }
 
+/** Appends, truncates and reads the entries of one group's Raft log. */
 export class LogTail {
   readonly #ports: LogTailPorts;
   #base: LogPoint;
@@ -64,9 +67,9 @@ export class LogTail {
   #durable: LogIndex;
   #hardState: HardState | undefined;
   #termRuns: TermRun[];
-  /** In order; those handed to the log come first. */
+  /** Pending appends, in order. Those already submitted to the WAL come first. */
   #waiting: Waiting[] = [];
-  /** What everybody is told since it was closed. */
+  /** Set by `close`: the failure that all later appends receive. */
   #closed: StoreFailure | undefined;
 
   constructor(ports: LogTailPorts, start: LogStart) {
@@ -91,12 +94,12 @@ export class LogTail {
   get hardState(): HardState | undefined {
     return this.#hardState;
   }
-  /** Appends that are not durable. */
+  /** Number of appends that are not durable yet. */
   get waiting(): number {
     return this.#waiting.length;
   }
 
-  /** The term of an entry of the log or of its base; undefined outside. */
+  /** Returns the term of an entry in the log or of its base, or undefined for any other index. */
   termAt(index: number): Term | undefined {
     if (index === this.#base.index) return this.#base.term;
     if (index < this.#base.index || index > this.#last.index) return undefined;
@@ -120,7 +123,7 @@ export class LogTail {
       for (const entry of request.entries) this.#take(entry);
     }
     if (this.#closed !== undefined) {
-      // The entries are known all the same: until it is told why, a node may apply what the others have.
+      // The entries are still recorded, because the node may apply committed entries until it learns of the failure.
       done({ ok: false, failure: this.#closed });
       return;
     }
@@ -136,7 +139,7 @@ export class LogTail {
     this.flush();
   }
 
-  /** Hands waiting appends to the log as far as it takes them. */
+  /** Submits pending appends to the WAL until it reports that its queue is full. */
   flush(): void {
     if (this.#closed !== undefined) return;
     for (const waiting of this.#waiting) {
@@ -158,7 +161,7 @@ export class LogTail {
     }
   }
 
-  /** Entries up to `index` are no longer part of the log. */
+  /** Removes the entries up to `index` from the log. */
   advance(index: LogIndex): void {
     const term = must(this.termAt(index), "the log's new beginning has a term");
     this.#base = { index, term };
@@ -187,7 +190,7 @@ export class LogTail {
     this.#fromDisk({ ...range, upTo }, done);
   }
 
-  /** Waiting appends get no answer from the log any more, but this one; so do later ones. */
+  /** Fails all pending and future appends with `failure`. Later WAL completions are ignored. */
   close(failure: StoreFailure): void {
     this.#closed = failure;
     const waiting = this.#waiting;
@@ -216,7 +219,7 @@ export class LogTail {
       this.#termRuns.push({ from: entry.index, term: entry.term });
     }
     this.#ports.cache.push(entry);
-    // A leader may apply what a majority has before its own disk does: the entry is known from now on.
+    // A leader may apply an entry that a quorum has before its own write completes, so the map must know it now.
     const kind = entryKindCode(entry.kind);
     const length = entry.data.length;
     this.#ports.map.place(entry.index, { segment: IN_MEMORY, position: 0, length, kind, crc: 0 });
@@ -260,7 +263,7 @@ export class LogTail {
     return entries;
   }
 
-  /** One read of what lies together in one segment. */
+  /** Reads consecutive entries of one segment with a single disk read. */
   #fromDisk(
     range: { readonly from: number; readonly upTo: number; readonly bytesMax: number },
     done: StoreDone<readonly Entry[] | "compacted">,
@@ -304,7 +307,7 @@ export class LogTail {
     done: StoreDone<readonly Entry[] | "compacted">,
   ): void {
     if (this.#closed !== undefined) {
-      // The log may have given the segment back.
+      // The segment may have been reclaimed.
       done({ ok: false, failure: this.#closed });
       return;
     }
@@ -316,7 +319,7 @@ export class LogTail {
         done({ ok: true, value: [{ term, index, kind, data }] });
         return;
       }
-      // Whoever needs it gets the checkpoint.
+      // A follower that needs the entry is sent a snapshot instead.
       if (index <= this.#ports.covered()) {
         done({ ok: true, value: "compacted" });
         return;
@@ -327,7 +330,7 @@ export class LogTail {
   }
 }
 
-/** The place of the run's entry `at`. */
+/** Converts placement number `at` into an entry location. */
 export function placeFrom(placements: Placements, at: number): EntryPlace {
   return {
     segment: placements.segment(at),

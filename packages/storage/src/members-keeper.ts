@@ -1,4 +1,6 @@
-/** Keeps the file `members` as the cluster changes: one write at a time, and the last word stays. */
+/**
+ * Keeps the `members` file up to date as the membership changes. One write runs at a time, and the latest value wins.
+ */
 import {
   type KnownMembers,
   type MemberAddress,
@@ -9,6 +11,7 @@ import {
 } from "./node-members.ts";
 import type { StoreFailure } from "./store-types.ts";
 
+/** Holds the known membership and persists it when it changes. */
 export class MembersKeeper {
   readonly #ports: MemberPorts;
   readonly #failed: (failure: StoreFailure) => void;
@@ -16,7 +19,7 @@ export class MembersKeeper {
   #isWritten: boolean;
   #isWriting = false;
 
-  /** Without `known` nothing is kept: nobody named the members. */
+  /** If `found.members` is undefined, no members were configured and nothing is ever written. */
   constructor(
     ports: MemberPorts,
     found: { readonly members: KnownMembers | undefined; readonly isWritten: boolean },
@@ -32,16 +35,16 @@ export class MembersKeeper {
     return this.#known;
   }
 
-  /** The disk says the same. */
+  /** Whether the file on disk matches `known`. */
   get isWritten(): boolean {
     return this.#isWritten;
   }
 
-  /** The log made these the members, or they are reached elsewhere. */
+  /** Records a membership or address change from the log entry at `index`. */
   follow(members: readonly MemberAddress[], index: number): void {
     if (this.#known === undefined) return;
     const { founders, index: before } = this.#known;
-    // Founders that are admitted again are still those that the configuration names.
+    // Readmitting the bootstrap members does not count as a membership change.
     const isFounding =
       before === 0 &&
       sameIds(
@@ -55,7 +58,7 @@ export class MembersKeeper {
     this.write();
   }
 
-  /** Writes what the disk does not say yet. A full one is tried again with the next call. */
+  /** Writes the file if it is out of date. After a full disk, the next call retries. */
   write(): void {
     const known = this.#known;
     if (known === undefined || this.#isWritten || this.#isWriting) return;

@@ -1,3 +1,4 @@
+/** Tests the `members` file: its format, its validation when a directory is opened, and `MembersFileWriter`. */
 import { crc32 } from "node:zlib";
 import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -40,7 +41,7 @@ function ids(members: readonly MemberAddress[]): NodeId[] {
   return members.map(({ id }) => id);
 }
 
-/** What a file of members can be made of. */
+/** Fields of a members file that a test can override. */
 interface Parts {
   readonly magic: number;
   readonly version: number;
@@ -66,7 +67,7 @@ describe("the list of members", () => {
     },
   );
 
-  /** As a program writes it that may know more than we do. */
+  /** Encodes a file independently of the product code, optionally with fields of a newer version. */
   function written(parts: Partial<Parts>): Uint8Array {
     const writer = new ByteWriter();
     writer.u32(parts.magic ?? 0x424d_514b);
@@ -126,7 +127,7 @@ describe("the list of members", () => {
   });
 });
 
-/** What opening a directory gives. */
+/** Opens the directory's identity and returns the result. */
 function open(
   disk: MemoryDisk,
   expected: Partial<ExpectedIdentity> = {},
@@ -260,7 +261,7 @@ describe("the members that are kept", () => {
     disk.run();
     expect([writes(), kept.isWritten]).toEqual([2, true]);
     expect(onDisk()).toEqual({ ...FOUNDED, members: [...THREE, address(6)], index: 16 });
-    // Founders that are members again after a change are no longer those of the beginning.
+    // Returning to the founders after a change does not restore the bootstrap index.
     kept.follow(THREE, 12);
     disk.run();
     expect(onDisk()).toEqual({ ...FOUNDED, members: THREE, index: 16 });

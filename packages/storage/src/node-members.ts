@@ -1,14 +1,18 @@
 /**
- * Who belongs together, as the directory says it: the cluster's nodes, and where each is reached. While they are its
- * founders, a start whose configuration names other nodes is refused before anything is changed, so no second cluster
- * comes of a flag that was forgotten. It binds once something was written for the cluster; until then a wrong flag can
- * be corrected. Once nodes came or went, the log alone says who is a member, and the file follows it.
+ * The `members` file, which records the cluster's nodes and their addresses in the data directory.
  *
- * `members` is a file of its own, which older programs pass over: magic u32 · version u16 · cluster id (16) · node id
- * u16 · id of this disk (16) · log index that it stands for u53, 0 for the founders · number of members · their records
- * · where that index is not 0, number of founders · their ids u16 · CRC-32 of all before. A record has its length
- * before it: node id u16 · role u8 · peer address. Later programs may add to a record and after the founders; readers
- * pass over what they don't know.
+ * While the members are still those that bootstrapped the cluster (the "founders"), a start whose configuration lists
+ * other nodes is rejected before anything is modified. A forgotten flag therefore cannot create a second cluster. The
+ * check applies once the directory holds cluster data; until then a wrong flag can be corrected. After the first
+ * membership change, only the Raft log decides who is a member, and the file follows it.
+ *
+ * It is a separate file, which older versions ignore. Layout:
+ *
+ *     magic u32 | version u16 | cluster id (16) | node id u16 | disk id (16) | log index u53, 0 at bootstrap
+ *     member count | member records | if the index is not 0: founder count, founder ids u16 | CRC-32 of all before
+ *     member record, prefixed with its length: node id u16 | role u8 | peer address
+ *
+ * Newer versions may add fields to a record and after the founders. Readers skip what they do not know.
  */
 import type { Crc32, NewerFormat, NodeId, Random, ByteWriter as Writer } from "@kqueuey/base";
 import { ByteReader, ByteWriter, equalBytes, nodeId } from "@kqueuey/base";
@@ -22,29 +26,34 @@ const MAGIC = 0x424d_514b;
 const VERSION = 1;
 const VOTER = 1;
 
+/** A cluster member and its peer address. */
 export interface MemberAddress {
   readonly id: NodeId;
-  /** Where the other nodes reach it. */
+  /** The address that the other nodes connect to. */
   readonly address: string;
 }
 
+/** The contents of the `members` file. */
 export interface KnownMembers {
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
-  /** 16 random bytes: a directory that was emptied gets others. */
+  /** 16 random bytes. A directory that was wiped gets a new id. */
   readonly diskId: Uint8Array;
   readonly members: readonly MemberAddress[];
-  /** Of the entry in the log that made them members; 0: they founded the cluster. */
+  /** Index of the log entry that established this membership, or 0 for the bootstrap membership. */
   readonly index: number;
+  /** The nodes that bootstrapped the cluster. */
   readonly founders: readonly NodeId[];
 }
 
+/** The I/O needed to read and write the `members` file. */
 export interface MemberPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
 }
 
+/** Encodes the `members` file. */
 export function encodeMembers(known: KnownMembers, crc32: Crc32): Uint8Array {
   const writer: Writer = new ByteWriter(256);
   writer.u32(MAGIC);
@@ -69,7 +78,7 @@ export function encodeMembers(known: KnownMembers, crc32: Crc32): Uint8Array {
   return writer.take();
 }
 
-/** Undefined for what was never written so. */
+/** Decodes the `members` file, or returns undefined if it is corrupt. */
 export function decodeMembers(
   bytes: Uint8Array,
   crc32: Crc32,
@@ -109,7 +118,7 @@ function readFounders(reader: ByteReader): NodeId[] {
   return founders;
 }
 
-/** Undefined without the file, and when it is damaged: it is then written anew, as in a directory that never had it. */
+/** Reads the file. A missing or corrupt file gives undefined, and the caller then recreates it. */
 export function readMembers(
   ports: MemberPorts,
   done: StoreDone<KnownMembers | NewerFormat | undefined>,
@@ -123,14 +132,17 @@ export function readMembers(
   });
 }
 
+/** Atomically replaces the `members` file. */
 export function writeMembers(ports: MemberPorts, known: KnownMembers, done: Outcome): void {
   writeWholeFile(ports.disk, { path: PATH, bytes: encodeMembers(known, ports.crc32) }, done);
 }
 
+/** Generates a random id for a data directory. */
 export function newDiskId(random: Random): Uint8Array {
   return Uint8Array.from({ length: 16 }, () => random.nextU32() & 0xff);
 }
 
+/** Whether two member lists have the same node ids, in any order. */
 export function sameIds(
   one: readonly { readonly id: NodeId }[],
   other: readonly { readonly id: NodeId }[],
@@ -139,7 +151,7 @@ export function sameIds(
   return ids.size === other.length && other.every(({ id }) => ids.has(id));
 }
 
-/** Whether the file would come out the same. */
+/** Whether both values encode to the same file. */
 export function sameMembers(one: KnownMembers, other: KnownMembers, crc32: Crc32): boolean {
   return equalBytes(encodeMembers(one, crc32), encodeMembers(other, crc32));
 }

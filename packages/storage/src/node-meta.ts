@@ -1,7 +1,8 @@
 /**
- * A data directory's identity: which cluster and node it belongs to, in which format, how often it was
- * opened, whether anything was ever written for the cluster. 48 bytes: magic u32, format u16, node id u16,
- * cluster id (16), boot u53, used u8, zeroes, and at the end the CRC-32 of everything before.
+ * The `node.meta` file, which is a data directory's identity: its cluster and node, its format version, its boot
+ * number, and whether it has ever held cluster data. The file has 48 bytes:
+ *
+ *     magic u32 | format u16 | node id u16 | cluster id (16) | boot u53 | used u8 | zeroes | CRC-32 of all before
  */
 import {
   assert,
@@ -31,23 +32,23 @@ import { diskFailure, type StoreFailure } from "./store-types.ts";
 /** "KQND". */
 const MAGIC = 0x444e514b;
 /**
- * Format of the directory as a whole: a program that does not know it leaves the directory alone. 2 from the cluster's
- * second level of features on; until then programs of before may come back.
+ * The newest format of the data directory as a whole. A version that does not know the format leaves the directory
+ * untouched. Format 2 is written once the cluster reaches feature level 2; until then a rollback is possible.
  */
 export const DIRECTORY_FORMAT = 2;
 const FIRST_FORMAT = 1;
 const META_BYTES = 48;
 const META_PATH = "node.meta";
-/** The log's records of who acknowledged what have 48 bits for the number of a start. */
+/** The Raft log's acknowledgement records have 48 bits for a boot number. */
 const RECORDED_BOOT_MAX = 2 ** 48 - 1;
-/** A start takes at most this part of the numbers that are left: they last for some 150 million starts. */
+/** A start consumes at most 1/BOOT_PARTS of the remaining boot numbers, so they last about 150 million starts. */
 const BOOT_PARTS = 2 ** 22;
 
-/** Why a directory is refused. Nothing in it was changed. */
+/** Why a data directory cannot be opened. Nothing in it was modified. */
 export type OpenRefusal =
   | { readonly kind: "other-cluster"; readonly found: Uint8Array; readonly expected: Uint8Array }
   | { readonly kind: "other-node"; readonly found: NodeId; readonly expected: NodeId }
-  /** The configuration names other nodes than the directory; addresses are "" where it does not say. */
+  /** The configured members differ from those in the directory. An unknown address is "". */
   | {
       readonly kind: "other-members";
       readonly found: readonly MemberAddress[];
@@ -57,18 +58,20 @@ export type OpenRefusal =
   | { readonly kind: "damaged-identity"; readonly message: string }
   | { readonly kind: "disk"; readonly failure: StoreFailure };
 
+/** The contents of `node.meta`. */
 export interface NodeMeta {
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
-  /** Raised at every open by a random step: 1 … 2^53 - 1. */
+  /** Increased by a random step at every open: 1 … 2^53 - 1. */
   readonly boot: number;
-  /** Something was made durable for the cluster in this directory. */
+  /** True once cluster data has been made durable in this directory. */
   readonly used: boolean;
   /** 1 … `DIRECTORY_FORMAT`. */
   readonly format: number;
 }
 
+/** Encodes the `node.meta` file. */
 export function encodeNodeMeta(meta: NodeMeta, crc32: Crc32): Uint8Array {
   assert(meta.clusterId.length === 16, "a cluster id has 16 bytes");
   const writer = new ByteWriter(META_BYTES);
@@ -83,6 +86,7 @@ export function encodeNodeMeta(meta: NodeMeta, crc32: Crc32): Uint8Array {
   return writer.take();
 }
 
+/** Decodes the `node.meta` file, or returns why it cannot be used. */
 export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | OpenRefusal {
   const reader = new ByteReader(bytes);
   const magic = reader.u32();
@@ -103,35 +107,39 @@ export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | Open
   return { clusterId, nodeId: nodeId(id), boot, used, format };
 }
 
+/** The I/O needed to open a directory's identity. */
 export interface IdentityPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly random: Random;
-  /** Given up where a full disk would keep the node from starting. */
+  /** Released if a full disk would otherwise prevent the node from starting. */
   readonly reserve?: SpaceReserve;
 }
 
+/** The identity and membership of an opened directory. */
 export interface Identity {
   readonly meta: NodeMeta;
-  /** What `members` should say; undefined when the configuration does not name them. */
+  /** What the `members` file should contain, or undefined if no members are configured. */
   readonly members: KnownMembers | undefined;
-  /** `members` says it. Not so in a directory from before there was that file. */
+  /** Whether the file is up to date. False in a directory that predates the `members` file. */
   readonly isWritten: boolean;
 }
 
+/** The configured identity, which the directory must match. */
 export interface ExpectedIdentity {
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
   readonly members?: readonly MemberAddress[] | undefined;
-  /** An empty directory is for a node that joins them: they are there without it. */
+  /** If the directory is empty, the node joins an existing cluster instead of bootstrapping one. */
   readonly joins?: boolean | undefined;
 }
 
+/** The result of `openIdentity`. */
 export type IdentityResult =
   | { readonly ok: true; readonly value: Identity }
   | { readonly ok: false; readonly refusal: OpenRefusal };
 
-/** Checks the directory's identity and counts this open, durably; an empty directory gets one. */
+/** Validates the directory's identity and durably advances its boot number. An empty directory is initialised. */
 export function openIdentity(
   ports: IdentityPorts,
   expected: ExpectedIdentity,
@@ -166,7 +174,7 @@ function emptyMeta(clusterId: Uint8Array, id: NodeId): NodeMeta {
   return { clusterId, nodeId: id, boot: 0, used: false, format: FIRST_FORMAT };
 }
 
-/** Holds the configuration's members against the directory's, then counts the open. */
+/** Validates the configured members against the directory's, then advances the boot number. */
 function agree(
   ports: IdentityPorts,
   opening: { readonly expected: ExpectedIdentity; readonly meta: NodeMeta },
@@ -206,7 +214,7 @@ function agree(
       return;
     }
     writeMembers(ports, members, (failure) => {
-      // A full disk must not keep a node from starting: it is tried again while it runs.
+      // A full disk must not prevent a start. The write is retried while the node runs.
       const isFull = failure?.code === "no-space";
       if (failure !== undefined && !isFull) refuse({ kind: "disk", failure });
       else count(ports, { meta, members, isWritten: !isFull }, done);
@@ -220,7 +228,7 @@ function foundedBy(members: readonly MemberAddress[]): Membership {
   return { members, index: 0, founders: members.map(({ id }) => id) };
 }
 
-/** The configuration only says where nodes are reached, as far as it names them: who is one, the log says. */
+/** After a membership change the log decides who is a member, and the configuration only overrides addresses. */
 function changedSince(
   known: KnownMembers | undefined,
   wanted: readonly MemberAddress[],
@@ -237,7 +245,7 @@ function changedSince(
   return { members, index, founders };
 }
 
-/** A directory with data in it and no identity is not one to begin in. */
+/** Rejects a directory that contains data but no identity. */
 function checkEmpty(disk: Disk, done: (refusal: OpenRefusal | undefined) => void): void {
   disk.list("", (listed) => {
     if (!listed.ok) {
@@ -253,7 +261,7 @@ function checkEmpty(disk: Disk, done: (refusal: OpenRefusal | undefined) => void
   });
 }
 
-/** The number of the start after `boot`: random, so that two copies of one directory do not share it. */
+/** Returns the next boot number. The step is random, so that two copies of a directory get different numbers. */
 export function nextBoot(boot: number, random: Random): number {
   const last = boot < RECORDED_BOOT_MAX ? RECORDED_BOOT_MAX : Number.MAX_SAFE_INTEGER;
   const step = boot === 0 ? 0xffff_ffff : Math.floor((last - boot) / BOOT_PARTS);
@@ -275,6 +283,7 @@ function count(
   });
 }
 
+/** Atomically replaces `node.meta`. */
 export function writeIdentity(
   ports: Pick<IdentityPorts, "disk" | "crc32" | "reserve">,
   meta: NodeMeta,

@@ -1,4 +1,4 @@
-/** Which directories a node may open, and what opening tells about them. */
+/** Tests `openNodeStorage`: which directories a node may open, WAL corruption, full disks and closing. */
 import { crc32 } from "node:zlib";
 import {
   type GroupId,
@@ -61,7 +61,7 @@ function opened(disk: MemoryDisk, changes: Partial<NodeStorageConfig> = {}): Nod
   return result.storage;
 }
 
-/** Makes something durable, as a node does when it first hears of a cluster. */
+/** Makes a vote durable, as a node does when it first contacts a cluster. */
 function use(disk: MemoryDisk, storage: NodeStorage): void {
   storage.group(GROUP).append({ hardState: VOTED, entries: [] }, () => undefined);
   disk.run();
@@ -132,7 +132,7 @@ describe("a data directory", () => {
     const after = (before: number): Set<number> =>
       new Set(Array.from({ length: 9 }, () => nextBoot(before, random)));
     expect(after(last - 1)).toEqual(new Set([last]));
-    // Beyond them there are others.
+    // Boot numbers continue beyond 48 bits.
     expect(after(last).size).toBe(9);
     expect(Math.min(...after(last))).toBeGreaterThan(last);
   });
@@ -364,7 +364,7 @@ describe("a running node", () => {
     expect(opened(disk, { groups: [GROUP] }).groups).toEqual([0, 9]);
   });
 
-  /** Two groups share a log that is damaged at `at`. */
+  /** Creates two groups whose shared WAL is corrupt at offset `at`. */
   function damagedLog(): { node: ToyNode; groups: readonly GroupId[]; at: number } {
     const groups = [GROUP, groupId(5)];
     const node = new ToyNode(crc32, { groups });
@@ -399,7 +399,7 @@ describe("a running node", () => {
     expect(again.damage).toBeUndefined();
   });
 
-  /** Two groups have voted, and the log that said so is gone. */
+  /** Creates two groups that have voted, then deletes their WAL. */
   function goneLog(): { node: ToyNode; groups: readonly GroupId[] } {
     const groups = [GROUP, groupId(5)];
     const node = new ToyNode(crc32, { groups });
@@ -558,7 +558,7 @@ describe("a running node", () => {
       node.start();
       node.append("noop", new Uint8Array(0));
       if (isClosed) node.storage?.close(() => undefined);
-      // By itself the log writes a while later that all of it is durable.
+      // The idle WAL writes a confirming empty group shortly afterwards.
       node.disk.fault = (request, path) =>
         request === "write" && path.startsWith("wal")
           ? { code: "io", message: "cable out" }

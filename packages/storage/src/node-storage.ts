@@ -1,6 +1,6 @@
 /**
- * Everything that one node keeps: its identity, the log that all groups share, each group's store.
- * Opening it says whether this directory may be used at all.
+ * The entry point to a node's storage: its identity, the WAL that all groups share, and each group's store. Opening it
+ * validates that this node may use the data directory, and runs recovery.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
 import type { Copies } from "./copies.ts";
@@ -33,70 +33,73 @@ import { LOG_START } from "./wal/group-log.ts";
 import { openWal, quarantineWal } from "./wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "./wal/types.ts";
 
+/** Settings and callbacks of `openNodeStorage`. */
 export interface NodeStorageConfig {
   /** 16 bytes. */
   readonly clusterId: Uint8Array;
   readonly nodeId: NodeId;
-  /** Who founds the cluster. Given, they must be those that the directory names, unless nodes came or went. */
+  /** The bootstrap members. If given, they must match the directory's, unless the membership has changed since. */
   readonly members?: readonly MemberAddress[] | undefined;
-  /** They are there already, and this node, if its directory is empty, joins them. */
+  /** If the directory is empty, this node joins the existing members instead of bootstrapping with them. */
   readonly joins?: boolean | undefined;
-  /** Groups hosted here; those that the log knows are opened too. */
+  /** The groups to host. Any other groups found in the WAL are opened too. */
   readonly groups: readonly GroupId[];
   readonly framing: BodyFraming;
   readonly limits?: Partial<GroupStoreLimits>;
   readonly wal?: Partial<WalConfig>;
-  /** Told whom the directory names, before anything of the log is read: it may lack what only these have. */
+  /** Called with the directory's members before the WAL is read, because recovery may need repairs from them. */
   readonly onMembers?: (members: KnownMembers | undefined) => void;
-  /** A group's other replicas, which may have what this disk has lost. Without it nobody is asked. */
+  /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
   readonly copies?: (group: GroupId) => Copies;
   /**
-   * Told when the store can't go on (`io`, `damaged`): the process must stop, and after damage the next
-   * start begins in probation. Also told `no-space` each time that background work has to wait for it.
+   * Called on a fatal failure (`io` or `damaged`). The process must stop, and after corruption the next start is in
+   * probation. Also called with `no-space` each time that background work starts waiting for disk space.
    */
   readonly onFailure: (failure: StoreFailure) => void;
 }
 
+/** The result of `openNodeStorage`. */
 export type OpenNodeResult =
   | { readonly ok: true; readonly storage: NodeStorage }
   | { readonly ok: false; readonly refusal: OpenRefusal };
 
+/** A node's open data directory. */
 export interface NodeStorage {
-  /** Nothing was ever made durable in this directory: the node has no memory of any cluster. */
+  /** True if this directory has never held cluster data. */
   readonly fresh: boolean;
   /**
-   * Raised at every open by a random step of 1 … 2^32, 1 … 2^53 - 1; durable before the open
-   * completes. Random, so that two starts from one copied directory differ.
+   * The boot number, 1 … 2^53 - 1. Every open durably increases it by a step of 1 … 2^32. The step is random, so that
+   * starts from two copies of a directory differ.
    */
   readonly boot: number;
-  /** Damage in what all groups share: the log was set aside, every group starts from nothing. */
+  /** Set if the shared WAL was corrupt or missing. A corrupt WAL is quarantined, and every group starts empty. */
   readonly damage: StoreFailure | undefined;
   /** The groups that are open, ascending. */
   readonly groups: readonly GroupId[];
   group(id: GroupId): GroupStore;
-  /** The directory itself says who belongs to the cluster. */
+  /** Whether the `members` file on disk is up to date. */
   readonly namesMembers: boolean;
-  /** Who belongs to the cluster, as far as the directory knows; undefined when nobody ever said it. */
+  /** The cluster's members as the directory knows them, or undefined if none were ever configured. */
   readonly members: KnownMembers | undefined;
-  /** A majority works with the members that were configured: the directory may name them from now on. */
+  /** Persists the configured members, once a quorum is known to be operating with them. */
   membersAgreed(): void;
-  /** The log's entry at `index` made these the members, or they are reached elsewhere. */
+  /** Records a membership or address change from the log entry at `index`. */
   followMembers(members: readonly MemberAddress[], index: number): void;
-  /** The state has something from now on that only programs of this format read: the next tick writes it down. */
+  /** Raises the directory's format, because the state now needs it. The next tick persists the change. */
   needFormat(format: number): void;
-  /** The disk has no room for more of the log. */
+  /** Whether the disk is too full for another WAL segment. */
   readonly isLogFull: boolean;
   walStats(): WalStats;
-  /** Drives everything that waits for time: call every 10 to 50 ms. */
+  /** Drives all timers and background work. Call it every 10 to 50 ms. */
   tick(nowMs: MonotonicMs): void;
   /**
-   * Writes what was accepted, then closes every file; later requests complete with `closed`. When it is done nothing
-   * changes in the directory any more: another process may open it.
+   * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
+   * directory is no longer modified, and another process may open it.
    */
   close(done: StoreDone<undefined>): void;
 }
 
-/** What opening has found so far. */
+/** State that is passed between the steps of opening. */
 interface Opening {
   readonly config: NodeStorageConfig;
   readonly ports: StoragePorts & { readonly disk: SettlingDisk };
@@ -114,17 +117,17 @@ interface OpenedLog {
   readonly damage: StoreFailure | undefined;
 }
 
-/** Whom to tell that the log is dead, though nothing waited for it; nobody while it is opened. */
+/** Receives a WAL failure even if no append is pending. Unset until opening has finished. */
 interface LogWatch {
   told: ((failure: StoreFailure) => void) | undefined;
 }
 
-/** Once it is closed nobody is told of failures: what was not written is what `close` says. */
+/** After `close`, failures are not reported through `onFailure`; the result of `close` reports them. */
 interface Life {
   isClosed: boolean;
 }
 
-/** Opens the directory's store, or makes it in an empty directory. */
+/** Opens the storage in the data directory, or initialises it if the directory is empty. */
 export function openNodeStorage(
   config: NodeStorageConfig,
   outside: StoragePorts,
@@ -151,7 +154,7 @@ function refuse(opening: Opening, failure: StoreFailure): void {
   opening.done({ ok: false, refusal });
 }
 
-/** Opens the log; a damaged one is set aside once and a new one begun. */
+/** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new one is created. */
 function openLog(
   opening: Opening,
   before: Pick<OpenedLog, "damage" | "groups"> | undefined,
@@ -195,7 +198,9 @@ function openLog(
   });
 }
 
-/** Every group loses its state along with the log, and each must know it before the first of them goes on. */
+/**
+ * Writes the corruption marker of every group. All lose their state with the WAL, so all are marked before any opens.
+ */
 function markAll(
   opening: Opening,
   mark: { readonly why: StoreFailure; readonly groups: readonly GroupId[] },
@@ -213,12 +218,12 @@ function markAll(
   });
 }
 
-/** The groups hosted here and those that the log knows, ascending. */
+/** Returns the configured groups and those found in the WAL, ascending. */
 function idsOf(config: NodeStorageConfig, known: ReadonlyMap<GroupId, RecoveredGroup>): GroupId[] {
   return [...new Set([...config.groups, ...known.keys()])].sort((a, b) => a - b);
 }
 
-/** Of a damaged log only the hard states mean anything, as hints. */
+/** Keeps only the hard states of a corrupt WAL, which serve as hints. */
 function hardStatesOf(
   groups: ReadonlyMap<GroupId, RecoveredGroup>,
 ): ReadonlyMap<GroupId, RecoveredGroup> {
@@ -385,7 +390,9 @@ class OpenStorage implements NodeStorage {
     });
   }
 
-  /** After the first append an empty log here is a lost one; and who reads the directory is to know it first. */
+  /**
+   * Updates `node.meta` when the format rises or the first data is durable. From then on an empty WAL means data loss.
+   */
   #mark(): void {
     if (this.#isMarking || this.#life.isClosed) return;
     const used = this.#meta.used || this.#holdsSomething;

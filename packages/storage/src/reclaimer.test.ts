@@ -1,3 +1,4 @@
+/** Tests when `Reclaimer` frees a WAL segment, compacts it or leaves it alone. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { Reclaimer } from "./reclaimer.ts";
@@ -10,7 +11,7 @@ function segmentId(value: number): SegmentId {
   return value as SegmentId;
 }
 
-/** One sealed segment of 1,024 bytes, of which `live` are alive; tells how often it was compacted. */
+/** Creates one sealed segment of 1,024 bytes with `live` live bytes, and counts compactions and reclaims. */
 function scene(lastsMs: number) {
   const state = { live: 490, compacted: 0, reclaimed: 0, space: "ample" as "ample" | "full" };
   const info: SegmentInfo = {
@@ -50,7 +51,7 @@ test("bodies are copied out of a mostly dead segment once it lost little in the 
   expect(state.compacted).toBe(0);
   reclaimer.tick(2_000);
   expect(state.compacted).toBe(1);
-  // The compactor may have been busy: it is asked again.
+  // The request is repeated, because the compactor may have been busy.
   reclaimer.tick(2_100);
   expect(state.compacted).toBe(2);
 });
@@ -86,7 +87,7 @@ interface Uses {
 describe("segments that groups share", () => {
   const OTHER = groupId(4);
 
-  /** Three covered segments of 1,000 bytes and one that is not, used by two groups. */
+  /** Creates four segments of 1,000 bytes, three of them covered, that two groups use. */
   function shared(uses: Uses) {
     const events: string[] = [];
     const infos = [1, 2, 3, 4].map(

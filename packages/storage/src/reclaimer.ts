@@ -1,15 +1,17 @@
 /**
- * Gives segments of the node's log back. All groups share them, so a segment goes only when every group has
- * let it go: its entries are in a durable checkpoint and no follower needs them, no body in it is alive, no
- * manifest names it, nobody copies from it. Bodies are copied out of one that is under half alive, unless
- * they are going anyway: a queue that is drained from its old end would have half of everything copied first.
+ * Reclaims WAL segments. All groups share them, so a segment is freed only when this holds for every group: a durable
+ * checkpoint covers its entries, no follower needs them, it has no live bodies, no manifest references it, and
+ * compaction is not reading it.
+ *
+ * A segment that is less than half live is compacted, unless it is emptying by itself. Otherwise a queue that is
+ * drained in order would have half of its bodies copied just before they die.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { GroupEngine } from "./group-engine.ts";
 import type { SegmentId, SegmentInfo, Wal } from "./wal/types.ts";
 
 const LOOK_EVERY_MS = 100;
-/** A segment that loses less than this part of its bytes while it is watched is not about to go by itself. */
+/** A segment is stable if its live bytes shrink by at most this fraction of its data during the observation. */
 const LASTING_PART: number = 1 / 32;
 
 interface Segments extends Pick<Wal, "coveredSegments" | "segments" | "reclaim"> {
@@ -17,14 +19,15 @@ interface Segments extends Pick<Wal, "coveredSegments" | "segments" | "reclaim">
 }
 type Tenant = Pick<GroupEngine, "mayRelease" | "release" | "usesOf" | "compact" | "forgetSegment">;
 
-/** How much of a sparse segment was alive when it was looked at last. */
+/** The latest observation of a sparse segment. */
 interface Sparse {
   readonly liveBytes: number;
   readonly atMs: number;
-  /** It lost little since the time before. */
+  /** True if the live bytes barely shrank since the previous observation. */
   readonly lasts: boolean;
 }
 
+/** Periodically frees or compacts the WAL segments that checkpoints cover. */
 export class Reclaimer {
   readonly #wal: Segments;
   readonly #groups: ReadonlyMap<GroupId, Tenant>;
@@ -32,7 +35,7 @@ export class Reclaimer {
   readonly #sparse = new Map<SegmentId, Sparse>();
   #nextLookMs = 0;
 
-  /** `lastsMs`: how long a sparse segment is watched before bodies are copied out of it. */
+  /** `observationMs` is how long a sparse segment is observed before it is compacted. */
   constructor(wal: Segments, groups: ReadonlyMap<GroupId, Tenant>, lastsMs: number) {
     this.#wal = wal;
     this.#groups = groups;
@@ -53,7 +56,9 @@ export class Reclaimer {
     }
   }
 
-  /** Whether every group's log can begin after the segment, with that many bytes from it on. */
+  /**
+   * Removes the segment's entries from every group's log if all groups allow it, given the bytes retained from it on.
+   */
   #leavesLog(segment: SegmentInfo, behind: number): boolean {
     let leaves = true;
     for (const [group, last] of segment.lastIndexes) {
@@ -82,7 +87,7 @@ export class Reclaimer {
     }
   }
 
-  /** Whether what is alive in a sparse segment stays so. On a full disk there is no time to wait and see. */
+  /** Whether a sparse segment's live data is stable. On a full disk there is no time to observe it. */
   #lasts(segment: SegmentInfo, liveBytes: number, nowMs: number): boolean {
     if (this.#lastsMs === 0 || this.#wal.isFull) return true;
     const seen = this.#sparse.get(segment.id);

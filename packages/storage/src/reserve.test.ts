@@ -1,3 +1,4 @@
+/** Tests creation, release and recreation of the reserve file. */
 import { expect, test } from "vitest";
 import { DEFAULT_LIMITS, Pacer } from "./group-ports.ts";
 import { ReserveFile } from "./reserve.ts";
@@ -35,7 +36,7 @@ test("the reserve is there from the first tick, is given up once, and comes back
   expect(giveUp(disk, reserve)).toBe(false);
   reserve.tick(29_999);
   expect(disk.pending).toBe(0);
-  // There is no room for it yet; nothing is left of the try.
+  // There is not enough space yet, and the failed attempt leaves no file behind.
   disk.spaceBytes = 50;
   reserve.tick(30_000);
   disk.run();
@@ -89,7 +90,7 @@ test("what the last process left is kept if it is whole: a full disk has no room
     expect(bytesHere(disk)).toBe(left === BYTES ? BYTES : undefined);
     expect(giveUp(disk, reserve)).toBe(left === BYTES);
   }
-  // It can be given up before anybody looked at it.
+  // The file can be released before the first tick has checked it.
   const disk = new MemoryDisk();
   new ReserveFile(disk, BYTES).tick(0);
   disk.run();
@@ -153,17 +154,17 @@ test("background work gets so many bytes a second, and a tenth of them at once",
   };
   expect(opens(5_000, 100)).toBe(true);
   expect(opens(5_000)).toBe(false);
-  // What was spent too much is waited for.
+  // An overdraft must be paid off first.
   expect(opens(5_010, 60)).toBe(true);
   expect(opens(5_060)).toBe(false);
   expect(opens(5_061)).toBe(true);
-  // A clock that went back earns nothing, and neither does a long rest.
+  // A clock that goes backwards earns nothing, and a long pause earns only the burst.
   expect(opens(5_000, 1)).toBe(true);
   expect(opens(5_000)).toBe(false);
   expect(opens(99_000, 99)).toBe(true);
   expect(opens(99_000, 1)).toBe(true);
   expect(opens(99_000)).toBe(false);
-  // Nor does the time before anybody told it.
+  // The time before the first tick earns nothing.
   const early = new Pacer(1_000);
   early.spend(100);
   early.tick(5_000);

@@ -1,31 +1,32 @@
 /**
- * A file of zeroes that is given up when the disk is full, so that the checkpoint and the compaction that
- * free space can be written. It is made again once there is room.
+ * The reserve file: preallocated space that is deleted when the disk is full, so that the checkpoint and compaction
+ * that free space can still be written. It is recreated once there is enough free space.
  */
 import type { Disk } from "./disk.ts";
 import { failureOf, runSteps, type SpaceReserve } from "./files.ts";
 
 const PATH = "reserve";
-/** How long after it was given up, or could not be made, the next try. */
+/** Delay before the file is recreated after it was released or could not be created. */
 const RETRY_MS = 10_000;
 
+/** Creates, releases and recreates the reserve file. */
 export class ReserveFile implements SpaceReserve {
   readonly #disk: Disk;
   readonly #bytes: number;
-  /** `unknown`: of this file's last process, which may have left it. */
+  /** The state is `unknown` until the disk has been checked, because a previous process may have left the file. */
   #state: "unknown" | "absent" | "making" | "here" | "leaving";
   #waiting: ((freed: boolean) => void)[] = [];
   #nowMs = 0;
   #nextTryMs = 0;
 
-  /** `bytes` 0: no reserve. */
+  /** A size of 0 disables the reserve. */
   constructor(disk: Disk, bytes: number) {
     this.#disk = disk;
     this.#bytes = bytes;
     this.#state = bytes === 0 ? "absent" : "unknown";
   }
 
-  /** Its room while it is given up, or could not be made. */
+  /** The bytes needed to recreate the file while it is absent, and otherwise 0. */
   get owedBytes(): number {
     return this.#state === "absent" ? this.#bytes : 0;
   }
@@ -49,7 +50,7 @@ export class ReserveFile implements SpaceReserve {
     this.#state = "making";
     const finish = (isHere: boolean): void => {
       this.#state = "here";
-      // One that found no room had taken what there was, and whoever needed some meanwhile found none.
+      // A failed attempt held the remaining space and has now freed it, so callers that waited meanwhile should retry.
       if (!isHere) this.#gone(true);
       else if (this.#waiting.length > 0) this.#remove();
     };
@@ -62,7 +63,7 @@ export class ReserveFile implements SpaceReserve {
     this.#disk.remove(PATH, (removed) => this.#gone(removed.ok));
   }
 
-  /** Its room is there for everybody who waited. */
+  /** Marks the file as absent and notifies every caller that is waiting for its space. */
   #gone(freed: boolean): void {
     this.#state = "absent";
     const waiting = this.#waiting;
@@ -70,7 +71,7 @@ export class ReserveFile implements SpaceReserve {
     for (const done of waiting) done(freed);
   }
 
-  /** Whether the last process left a whole one: on a full disk it could not be made anew. */
+  /** Checks whether a previous process left a complete file, which could not be recreated on a full disk. */
   #find(done: (isWhole: boolean) => void): void {
     const disk = this.#disk;
     disk.open(PATH, { mode: "read" }, (opened) => {

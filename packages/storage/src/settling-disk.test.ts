@@ -1,3 +1,4 @@
+/** Tests which requests `DrainingDisk` waits for. */
 import { must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import type { Disk, DiskDone, FileHandle } from "./disk.ts";
@@ -6,7 +7,7 @@ import { MemoryDisk } from "./testing/memory-disk.ts";
 
 type Request = (disk: Disk, file: FileHandle, done: DiskDone<unknown>) => void;
 
-/** A disk with one open file, and nothing under way. */
+/** Creates an idle disk with one open file. */
 function setUp(): { below: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
   const below = new MemoryDisk();
   const disk = new SettlingDisk(below);
@@ -18,7 +19,7 @@ function setUp(): { below: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
   return { below, disk, file: must(file, "the file") };
 }
 
-/** Whether the disk had settled before the request was carried out, and after; and whether that went well. */
+/** Returns whether the disk was drained before the request ran, whether it was afterwards, and whether it succeeded. */
 function around(request: Request): readonly boolean[] {
   const { below, disk, file } = setUp();
   let isDone = false;

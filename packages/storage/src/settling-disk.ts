@@ -1,12 +1,12 @@
 /**
- * Passes every request on to a disk, and knows when nothing is under way any more that changes what is there. Whoever
- * takes the directory next must not meet a name that still goes or comes.
+ * A `Disk` wrapper that tracks modifying requests in flight, so that shutdown can wait for them. The next process to
+ * open the directory must not see files that are still being created or removed.
  */
 import type { ByteRange, DirectoryEntry, Disk, DiskDone, FileHandle, OpenOptions } from "./disk.ts";
 
 export class SettlingDisk implements Disk {
   readonly #disk: Disk;
-  /** Changes that were asked for and not answered, or whose answer is just being dealt with. */
+  /** Modifying requests that are in flight or whose callback is still running. */
   #changes = 0;
   #waiting: (() => void)[] = [];
 
@@ -14,7 +14,7 @@ export class SettlingDisk implements Disk {
     this.#disk = disk;
   }
 
-  /** Calls back once no change is under way, nor one that follows from another. */
+  /** Calls back once no modification is in flight, including those that other completions start. */
   settled(done: () => void): void {
     if (this.#changes === 0) done();
     else this.#waiting.push(done);

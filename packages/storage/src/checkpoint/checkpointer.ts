@@ -1,12 +1,16 @@
 /**
- * Copies the state machine's units and the entry map into page files and swaps the manifest, in turns.
+ * Writes checkpoints incrementally: copies the state machine's units and the entry map into page files, then replaces
+ * the manifest.
  *
- * What must hold, in this order: the units are on disk; the log is durable at the checkpoint's index (a
- * state ahead of the log could name bodies that a crash takes away); the manifest that names them is
- * durable under its name. Only then are older files removed and is the log told that it is covered.
+ * These steps must become durable in order:
+ * 1. The units.
+ * 2. The log up to the checkpoint's index. A state ahead of the log could reference bodies that a crash loses.
+ * 3. The manifest that references the units, under its final name.
  *
- * A run without a source writes the entry map alone, for the index of the checkpoint that is there: it
- * makes room when bodies were moved and the state machine has nothing to say.
+ * Only then are older files deleted and the WAL told that the entries are covered.
+ *
+ * A maintenance run has no source and writes only the entry map, at the index of the existing checkpoint. It frees
+ * space when bodies have been moved but the state machine has not changed.
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";
@@ -27,16 +31,16 @@ import { PageWriter } from "./page-writer.ts";
 import { UnitStream } from "./unit-stream.ts";
 import { UnitDelta } from "./unit-table.ts";
 
-/** Entries marked or let go in one turn. */
+/** Entries that are marked or released in one step. */
 const ENTRIES_A_TURN = 2048;
-/** Chunks of the entry map written in one turn: up to 336 KiB. */
+/** Chunks of the entry map that are written in one step, up to 336 KiB. */
 const CHUNKS_A_TURN = 16;
-/** Bytes copied out of page files with little alive in one checkpoint. */
+/** Maximum bytes that one checkpoint copies out of sparse page files. */
 const TIDY_BYTES_MAX = 64 * 1024 * 1024;
-/** More page files than this are merged, the smallest first. */
+/** If there are more page files than this, the smallest are merged. */
 const PAGE_FILES_MAX = 32;
 
-/** What a checkpoint needs of its store. */
+/** Dependencies of `Checkpointer`. */
 export interface CheckpointHost {
   readonly disk: Disk;
   readonly crc32: Crc32;
@@ -44,14 +48,14 @@ export interface CheckpointHost {
   readonly generation: Generation;
   readonly map: EntryMap;
   durableIndex(): LogIndex;
-  /** Body segments, as far as they are synced. */
+  /** The body segments with their durable lengths. */
   bodySegments(): readonly ManifestFile[];
-  /** A new manifest is durable. */
+  /** Called when a new manifest is durable. */
   published(meta: CheckpointMeta): void;
-  /** Number of the newest read request, and whether all up to a number were answered. */
+  /** The number of the latest body read, and whether dead entries may be released after a given read. */
   lastRead(): number;
   maySettle(number: number): boolean;
-  /** The store cannot go on. */
+  /** Called on a fatal failure of the store. */
   failed(failure: StoreFailure): void;
 }
 
@@ -64,14 +68,14 @@ interface Run {
   readonly writer: PageWriter;
   readonly machine: UnitDelta;
   readonly map: UnitDelta;
-  /** Chunks of the entry map to write, once known, and how many of them were. */
+  /** The entry map chunks to write, once they are known, and how many have been written. */
   chunks: readonly number[] | undefined;
   chunksDone: number;
   done: StoreDone<CheckpointMeta> | undefined;
   phase: Phase;
   tidy: { readonly stream: UnitStream } | undefined;
   manifest: ManifestRun | undefined;
-  /** Reads up to this one may still want an entry that the manifest left out. */
+  /** Reads up to this number may still need an entry that the manifest omitted. */
   lastRead: number;
 }
 
@@ -81,13 +85,14 @@ interface ManifestRun {
   readonly appender: FileAppender;
 }
 
+/** Runs one checkpoint at a time, in small steps that the caller drives with `pump`. */
 export class Checkpointer {
   readonly #host: CheckpointHost;
   #run: Run | undefined;
   #busy = false;
   #stopped = false;
   #spent = 0;
-  /** The last manifest that was begun. Its number is not given again: what moved meanwhile waits for the next one. */
+  /** The sequence number of the last manifest started. It is never reused, so later moves wait for the next one. */
   #begun = 0;
 
   constructor(host: CheckpointHost) {
@@ -98,12 +103,12 @@ export class Checkpointer {
     return this.#run !== undefined;
   }
 
-  /** The first manifest that surely says what the entry map says from now on. */
+  /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   get nextSequence(): number {
     return Math.max(this.#begun, this.#host.generation.sequence) + 1;
   }
 
-  /** Begins a checkpoint of the state that `source` holds now; none may be running. */
+  /** Starts a checkpoint of the current state of `source`. No other run may be in progress. */
   begin(source: CheckpointSource, meta: CheckpointMeta, done: StoreDone<CheckpointMeta>): void {
     const mode = this.#host.generation.meta === undefined ? "full" : "changed";
     source.beginCheckpoint(mode);
@@ -112,19 +117,19 @@ export class Checkpointer {
     this.#start(source, meta, done);
   }
 
-  /** Writes the entry map anew, for the state that is durable. None may be running. */
+  /** Starts a run that rewrites only the entry map of the durable checkpoint. No other run may be in progress. */
   beginMaintenance(done: StoreDone<CheckpointMeta>): void {
     this.#start(undefined, must(this.#host.generation.meta, "there is a checkpoint"), done);
   }
 
-  /** Bytes read and written since this was last asked. */
+  /** Returns the bytes of I/O since the previous call. */
   takeSpent(): number {
     const spent = this.#spent;
     this.#spent = 0;
     return spent;
   }
 
-  /** Does a turn's worth, about `bytesMax` bytes; true if the next turn can go on at once. */
+  /** Performs one step of about `bytesMax` bytes. Returns true if the next step can run immediately. */
   pump(bytesMax: number): boolean {
     const run = this.#run;
     if (run === undefined || this.#busy || this.#stopped) return false;
@@ -136,7 +141,7 @@ export class Checkpointer {
         if (this.#host.map.markGone(ENTRIES_A_TURN)) run.phase = "durable";
         break;
       case "durable":
-        // Entries have a place once they are durable.
+        // Entries have a disk location only once they are durable.
         if (this.#host.durableIndex() < run.meta.index) return false;
         run.phase = "map";
         break;
@@ -159,11 +164,11 @@ export class Checkpointer {
     return this.#run !== undefined && !this.#busy;
   }
 
-  /** Gives up what is running without a completion: the store was closed or replaced. */
+  /** Abandons the current run without calling its callback, because the store was closed or replaced. */
   stop(): void {
     this.#stopped = true;
     const run = this.#run;
-    // One that was published has ended for its source already; only its old entries are still let go.
+    // A published run has already ended for its source and is only releasing dead entries.
     if (run !== undefined && run.phase !== "settle") {
       run.source?.endCheckpoint(false);
       run.writer.stop();
@@ -226,7 +231,7 @@ export class Checkpointer {
     this.#flush(run, done ? "gone" : "units");
   }
 
-  /** Writes the chunks that were dirty when this phase began; what changes now is the next run's. */
+  /** Writes the chunks that were dirty when this phase started. Later changes belong to the next run. */
   #copyMap(run: Run): void {
     const { map } = this.#host;
     run.chunks ??= map.takeDirty();
@@ -242,7 +247,7 @@ export class Checkpointer {
     this.#flush(run, phase);
   }
 
-  /** Copies what is alive in page files that are mostly dead, so that they can go. */
+  /** Copies the live units out of sparse page files, so that those files can be deleted. */
   #copyLiving(run: Run, bytesMax: number): void {
     if (run.tidy === undefined) {
       const stream = this.#chooseTidy(run);
@@ -379,7 +384,7 @@ export class Checkpointer {
     done?.({ ok: true, value: meta });
   }
 
-  /** Lets go of the entries that the new manifest left out, once nobody reads from them any more. */
+  /** Releases the entries that the new manifest omitted, once no read needs them. */
   #settle(run: Run): boolean {
     if (run.source !== undefined) {
       if (!this.#host.maySettle(run.lastRead)) return false;
@@ -389,7 +394,7 @@ export class Checkpointer {
     return false;
   }
 
-  /** A run that could not be finished leaves nothing behind; only a full disk lets the store go on. */
+  /** Cleans up after a failed run. The store survives only if the cause was a full disk. */
   #abort(run: Run, failure: StoreFailure): void {
     for (const number of run.chunks ?? []) this.#host.map.markDirty(number);
     if (failure.code !== "no-space") {
@@ -416,7 +421,7 @@ export class Checkpointer {
   }
 }
 
-/** A rename that failed may have happened: whatever the disk said, the store cannot go on. */
+/** Makes any failure fatal. A rename that reports an error may still have happened, so the store cannot continue. */
 function final(failure: StoreFailure | undefined): StoreFailure | undefined {
   return failure === undefined ? undefined : { code: "io", message: failure.message };
 }

@@ -1,3 +1,4 @@
+/** Tests page file numbering and deletion in `Generation`. */
 import { groupId, logIndex, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MemoryDisk } from "../testing/memory-disk.ts";
@@ -11,7 +12,7 @@ const META = {
   hardState: undefined,
 };
 
-/** A generation that has read a manifest with one unit of 100 bytes in each of these page files. */
+/** Creates a generation whose manifest has one 100-byte unit in each of these page files. */
 function adopted(...files: readonly number[]): Generation {
   const generation = new Generation({ group: groupId(3), number: 7 });
   const machineUnits = new UnitTable();

@@ -1,6 +1,6 @@
 /**
- * The folder in which a group's state lives, and what is durable in it: the newest manifest's contents
- * and the page files it names. An installed snapshot brings a new folder, hence generations.
+ * A generation is the directory that holds a group's state. This module tracks what is durable in it: the latest
+ * manifest and the page files that it references. Each installed snapshot starts a new generation.
  */
 import type { GroupId } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
@@ -10,16 +10,17 @@ import type { CheckpointMeta } from "../store-types.ts";
 import type { Manifest, ManifestFile } from "./manifest.ts";
 import { type UnitDelta, UnitTable } from "./unit-table.ts";
 
-/** A page file that the newest manifest names. */
+/** A page file that the latest manifest references. */
 interface PageFile {
   readonly bytes: number;
   live: number;
 }
 
+/** The in-memory view of a generation's latest durable checkpoint. */
 export class Generation {
   readonly group: GroupId;
   readonly number: number;
-  /** Path of the folder. */
+  /** Path of the generation's directory. */
   readonly folder: string;
   machineUnits: UnitTable = new UnitTable();
   mapUnits: UnitTable = new UnitTable();
@@ -27,11 +28,11 @@ export class Generation {
   #sequence = 0;
   #pageFiles = new Map<number, PageFile>();
   readonly #pins = new Map<number, number>();
-  /** Files that no manifest names any more, to be removed once nobody holds them. */
+  /** Page files that no manifest references, to be deleted once they are unpinned. */
   #garbage: number[] = [];
   #nextPage: number;
 
-  /** `nextPage`: a number above that of every page file in the folder. */
+  /** `nextPage` must be greater than the number of every page file in the directory. */
   constructor(place: { readonly group: GroupId; readonly number: number }, nextPage = 1) {
     this.group = place.group;
     this.number = place.number;
@@ -39,11 +40,11 @@ export class Generation {
     this.#nextPage = nextPage;
   }
 
-  /** What the newest durable manifest says; undefined before the first. */
+  /** Metadata of the latest durable manifest, or undefined before the first checkpoint. */
   get meta(): CheckpointMeta | undefined {
     return this.#meta;
   }
-  /** The newest durable manifest's number; 0 before the first. */
+  /** Sequence number of the latest durable manifest, or 0 before the first checkpoint. */
   get sequence(): number {
     return this.#sequence;
   }
@@ -59,7 +60,7 @@ export class Generation {
     return this.#nextPage++;
   }
 
-  /** Takes over what a manifest on disk says. */
+  /** Initialises the generation from a manifest that was read from disk. */
   adopt(manifest: Manifest): void {
     this.#meta = manifest.meta;
     this.#sequence = manifest.sequence;
@@ -78,7 +79,7 @@ export class Generation {
     }
   }
 
-  /** Page files with their living bytes as they will be with the changes; new files not included. */
+  /** Returns the existing page files with the live bytes that they would have after the deltas. */
   liveWith(machine: UnitDelta, map: UnitDelta): Map<number, { bytes: number; live: number }> {
     const result = new Map<number, { bytes: number; live: number }>();
     for (const [number, file] of this.#pageFiles) result.set(number, { ...file });
@@ -98,7 +99,7 @@ export class Generation {
     return result;
   }
 
-  /** A manifest became durable: it names `files`, and the changes are part of the tables. */
+  /** Applies the deltas after a new manifest, which references `files`, has become durable. */
   publish(
     manifest: { readonly sequence: number; readonly meta: CheckpointMeta },
     files: readonly ManifestFile[],
@@ -139,7 +140,7 @@ export class Generation {
     else this.#pins.set(number, count);
   }
 
-  /** Removes page files that nothing names or holds. What fails is tried again at the next start. */
+  /** Deletes page files that are unreferenced and unpinned. A failed deletion is retried at the next start. */
   collect(disk: Disk): void {
     const kept: number[] = [];
     for (const number of this.#garbage) {
@@ -150,11 +151,12 @@ export class Generation {
   }
 }
 
-/** The folder of everything that a group keeps outside of the log. */
+/** The directory for everything that a group stores outside the WAL. */
 export function groupFolder(group: GroupId): string {
   return `groups/${String(group).padStart(5, "0")}`;
 }
 
+/** The directory of one generation of a group. */
 export function generationFolder(group: GroupId, number: number): string {
   return `${groupFolder(group)}/${numberedName("gen", number)}`;
 }

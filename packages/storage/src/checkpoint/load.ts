@@ -1,6 +1,6 @@
 /**
- * Reads what is durable in a generation's folder: manifest, page files, entry map, body segments. All of
- * it or nothing: what is missing or not as it was written is damage.
+ * Loads a generation from its directory: the manifest, page files, entry map and body segments. Loading is all or
+ * nothing: a missing or altered file is reported as corruption.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { EntryMap } from "../bodies/entry-map.ts";
@@ -25,6 +25,7 @@ import type { UnitTable } from "./unit-table.ts";
 /** Bytes of units read at a time. */
 const READ_BYTES = 1024 * 1024;
 
+/** Dependencies of `loadGeneration`. */
 export interface LoadPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
@@ -32,17 +33,18 @@ export interface LoadPorts {
   readonly group: GroupId;
 }
 
+/** A generation with its entry map and body segments. */
 export interface LoadedGeneration {
   readonly generation: Generation;
   readonly map: EntryMap;
   readonly source: SegmentSource;
 }
 
-/** Loads a generation whose folder exists. Without a manifest it is empty. */
+/** Loads a generation whose directory exists. If there is no manifest, the generation is empty. */
 export function loadGeneration(
   ports: LoadPorts,
   which: {
-    readonly number: number /** Its transfer may still go on. */;
+    readonly number: number /** With `receiving`, the snapshot root is kept so that the transfer can resume. */;
     readonly receiving: boolean;
   },
   done: StoreDone<LoadedGeneration>,
@@ -111,7 +113,7 @@ function loadContents(
     return;
   }
   for (const { number, bytes } of manifest.bodySegments) {
-    // One that is gone may have had nothing alive in it; whether it had is checked below.
+    // A missing body segment is harmless if it had no live bodies, which is checked below.
     const wrong = lengthProblem(lengths.get(numberedName("bodies", number)), bytes);
     if (wrong === undefined) source.addBodySegment(number, bytes);
   }
@@ -131,7 +133,7 @@ function lengthProblem(actual: number | undefined, stated: number): string | und
   return actual < stated ? `has ${actual} bytes instead of ${stated}` : undefined;
 }
 
-/** A segment that the map refers to and that is not there. */
+/** Returns a failure if the entry map references a segment that does not exist. */
 function missingSegment(
   map: EntryMap,
   source: SegmentSource,
@@ -146,7 +148,7 @@ function missingSegment(
   return undefined;
 }
 
-/** Removes files that the manifest does not name: leftovers of what a crash interrupted. */
+/** Deletes files that the manifest does not reference. They are left over from work that a crash interrupted. */
 function removeStrangers(
   disk: Disk,
   found: {
@@ -170,7 +172,7 @@ function removeStrangers(
   }
 }
 
-/** Gives the checked units of one table to `take`, which may refuse one with a reason. */
+/** Passes each verified unit of a table to `take`, which may reject the unit by returning a reason. */
 export function loadUnits(
   ports: { readonly disk: Disk; readonly crc32: Crc32 },
   from: {

@@ -1,3 +1,4 @@
+/** Tests the on-disk formats of a checkpoint (the manifest and unit records) and the unit table. */
 import { crc32 } from "node:zlib";
 import { groupId, incarnation, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
@@ -29,7 +30,7 @@ function place(position: number) {
   return { file: 2, position, length: 20, crc: position * 3 };
 }
 
-/** A table of 10,000 units of which some are changed, some removed, some new. */
+/** Encodes a manifest of 10,000 units, with a delta that changes, removes and adds some. */
 function encoded(): Uint8Array {
   const table = new UnitTable();
   const delta = new UnitDelta();
@@ -45,12 +46,12 @@ function encoded(): Uint8Array {
     { table: new UnitTable(), delta: map },
   ] as const;
   const slices = [...encodeManifest(GROUP, { head: HEAD, units }, crc32)];
-  // Two, and one, with all of 4,096 units; what is left; the checksum.
+  // Two full slices of machine units, one of map units, the remainder and the checksum.
   expect(slices).toHaveLength(5);
   return Buffer.concat(slices);
 }
 
-/** A manifest of machine units that lie at these places, whatever that means, under the keys 1, 2, … or one key. */
+/** Round-trips a manifest with machine units at these locations, keyed 1, 2, … or all with `key`. */
 function withUnits(
   places: readonly UnitPlace[],
   changes: Partial<ManifestHead> = {},
@@ -172,7 +173,7 @@ describe("a unit table", () => {
     crc: value * 7,
   });
 
-  /** The rows of a table by their keys. */
+  /** Returns the table's rows by key. */
   function rowsOf(rows: UnitRows): Map<number, UnitPlace> {
     const found = new Map<number, UnitPlace>();
     for (let row = 0; row < rows.size; row++) {
@@ -256,7 +257,7 @@ describe("log that lies there for nothing", () => {
   const state = { covered: 19, applied: 20 };
   const few = { live: 449, isFull: false, covered: 19 };
 
-  /** What is said at each time, by a log that has this segment and this many living bytes in it. */
+  /** Returns the detector's result at each time, for a WAL with one segment that has `live` live bytes. */
   function asked(
     changes: Partial<SegmentInfo>,
     times: readonly number[],

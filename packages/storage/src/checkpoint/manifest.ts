@@ -1,11 +1,9 @@
 /**
- * The manifest: the one file that says what a checkpoint consists of. It replaces its predecessor by a
- * rename, so there is always exactly one. Written in slices, because a large one takes longer to encode
- * than one turn may last.
+ * The manifest is the one file that lists the contents of a checkpoint. It replaces its predecessor by an atomic
+ * rename, so there is always exactly one. It is encoded in slices, because a large manifest would block the event loop.
  *
- * A file header (its number is the format's business alone: 0), then the head below, then 24 bytes a
- * unit (key u53, file u32, position u32, length u32, CRC-32 u32), machine units first, then the CRC-32
- * of everything before it.
+ * Layout: a file header (file number 0), the head (see `encodeHead`), the two unit counts, 24 bytes per unit (key u53,
+ * file u32, position u32, length u32, CRC-32 u32) with the machine units first, and the CRC-32 of everything before it.
  */
 import {
   ByteReader,
@@ -23,36 +21,37 @@ import type { CheckpointMeta, Wrong } from "../store-types.ts";
 import { type UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const UNIT_BYTES = 24;
-/** Units a slice: about 96 KiB. */
+/** Units per slice, about 96 KiB. */
 const SLICE_UNITS = 4096;
 
-/** A file that belongs to the checkpoint; what lies behind `bytes` in it is not part of it. */
+/** A file of the checkpoint. Anything beyond its first `bytes` bytes is not part of the checkpoint. */
 export interface ManifestFile {
   readonly number: number;
   readonly bytes: number;
 }
 
-/** Everything of a manifest but the units. */
+/** The fields of a manifest other than its units. */
 export interface ManifestHead {
-  /** Counts the manifests of one folder, from 1. */
+  /** Numbers the manifests of one generation, starting at 1. */
   readonly sequence: number;
   readonly meta: CheckpointMeta;
   readonly pageFiles: readonly ManifestFile[];
   readonly bodySegments: readonly ManifestFile[];
 }
 
+/** A decoded manifest. */
 export interface Manifest extends ManifestHead {
   readonly machineUnits: UnitTable;
   readonly mapUnits: UnitTable;
 }
 
-/** Rows, and the changes that are not part of them yet. */
+/** A unit table together with the changes that have not been applied to it yet. */
 export interface UnitView {
   readonly table: UnitRows;
   readonly delta: UnitDelta;
 }
 
-/** Units of a view. */
+/** Counts the units that the table will have after the changes. */
 function countUnits(view: UnitView): number {
   let count = view.delta.places.size;
   for (let row = 0; row < view.table.size; row++) {
@@ -61,7 +60,7 @@ function countUnits(view: UnitView): number {
   return count;
 }
 
-/** Yields the manifest's bytes, slice after slice. The views must not change meanwhile. */
+/** Yields the manifest's bytes in slices. The views must not change until the last slice. */
 export function* encodeManifest(
   group: GroupId,
   content: { readonly head: ManifestHead; readonly units: readonly [UnitView, UnitView] },
@@ -118,7 +117,7 @@ function encodeHead(writer: ByteWriter, head: ManifestHead): void {
   }
 }
 
-/** Index, term, membership and hard state as bytes. */
+/** Encodes a checkpoint's index, term, membership and hard state. */
 export function encodeMeta(writer: ByteWriter, meta: CheckpointMeta): void {
   writer.u53(meta.index);
   writer.u53(meta.term);
@@ -132,7 +131,7 @@ export function encodeMeta(writer: ByteWriter, meta: CheckpointMeta): void {
   writer.u53(hardState.commit);
 }
 
-/** Reads what `encodeMeta` wrote; the reader fails if it is something else. */
+/** Decodes the output of `encodeMeta`. Malformed input puts the reader into its failed state. */
 export function decodeMeta(reader: ByteReader): CheckpointMeta {
   const index = logIndex(reader.u53());
   const entryTerm = term(reader.u53());
@@ -153,7 +152,7 @@ function decodeHardState(reader: ByteReader): HardState {
   };
 }
 
-/** The manifest in `bytes`, or what is wrong with it. */
+/** Decodes and validates a manifest, or returns the problem with it. */
 export function decodeManifest(
   bytes: Uint8Array,
   group: GroupId,
@@ -206,7 +205,7 @@ function decodeUnits(reader: ByteReader, count: number): UnitTable {
   return table;
 }
 
-/** Every unit must lie inside a page file that the manifest names. */
+/** Checks that every unit lies inside a page file that the manifest lists. */
 function checkPlaces(manifest: Manifest): string | undefined {
   const lengths = new Map(manifest.pageFiles.map((file) => [file.number, file.bytes]));
   for (const table of [manifest.machineUnits, manifest.mapUnits]) {

@@ -1,6 +1,6 @@
 /**
- * Writes the records of one checkpoint into new page files: one write at a time, synced every few MiB so
- * that no sync ever has much to do.
+ * Writes the unit records of one checkpoint to new page files. It issues one write at a time and fsyncs every few MiB,
+ * so that no single fsync takes long.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import type { Disk } from "../disk.ts";
@@ -12,25 +12,27 @@ import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./pages.ts
 import type { StreamedUnit } from "./unit-stream.ts";
 import type { UnitPlace } from "./unit-table.ts";
 
-/** Bytes written between two syncs. */
+/** Bytes written between two fsyncs. */
 const SYNC_BYTES = 4 * 1024 * 1024;
 
+/** Dependencies of `PageWriter`. */
 export interface PageWriterPorts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly reserve: SpaceReserve;
   readonly folder: string;
   readonly group: GroupId;
-  /** A number that no page file of this folder ever had. */
+  /** Returns a page file number that was never used in this directory. */
   readonly nextNumber: () => number;
 }
 
+/** Buffers unit records and appends them to page files. */
 export class PageWriter {
   readonly #ports: PageWriterPorts;
   readonly #finished: ManifestFile[] = [];
   #file: { readonly number: number; readonly appender: FileAppender } | undefined;
   #chunks: Uint8Array[] = [];
-  /** Length of the open file once the queued chunks are in it. */
+  /** The length that the open file will have once the queued chunks are written. */
   #position = 0;
   #unsynced = 0;
 
@@ -43,7 +45,7 @@ export class PageWriter {
     return this.#chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   }
 
-  /** Queues a unit and says where it will be. Its bytes are written as they are. */
+  /** Queues a unit and returns its future location. Its bytes are not copied. */
   add(kind: UnitKind, unit: CheckpointUnit): UnitPlace {
     const record = encodeUnitRecord(kind, unit, this.#ports.crc32);
     this.#chunks.push(record.header, unit.bytes);
@@ -56,7 +58,7 @@ export class PageWriter {
     return this.#placed(unit.record.length, unit.crc);
   }
 
-  /** Writes what was queued; syncs when enough has gathered. */
+  /** Writes the queued records, and fsyncs if enough unsynced data has accumulated. */
   flush(done: Outcome): void {
     const chunks = this.#chunks;
     const file = this.#file;
@@ -82,7 +84,7 @@ export class PageWriter {
     );
   }
 
-  /** Everything queued is durable under its name; `files` then lists it. */
+  /** Makes all queued records and the file names durable. `files` is complete afterwards. */
   finish(done: Outcome): void {
     const folder = this.#ports.folder;
     runSteps(
@@ -101,7 +103,7 @@ export class PageWriter {
     return this.#finished;
   }
 
-  /** Writes nothing more; what was written stays. */
+  /** Closes the open file and keeps what was written. */
   stop(): void {
     this.#file?.appender.close(() => undefined);
   }
@@ -128,7 +130,7 @@ export class PageWriter {
     return { file, position, length, crc };
   }
 
-  /** The number of the file that takes the record just queued. */
+  /** Returns the number of the file for the record just queued, starting a new file if none is open. */
   #openFile(): number {
     if (this.#file !== undefined) return this.#file.number;
     const { disk, crc32, reserve, group } = this.#ports;

@@ -1,27 +1,29 @@
 /**
- * Page files: a header, then one record a unit, appended and never changed. A record is its whole length
- * (u32), the CRC-32 of everything after this word (u32), the unit's kind (u8), its key (u53), its bytes.
+ * The page file format: a file header followed by one immutable record per unit.
+ *
+ *     record length u32 | CRC-32 of the rest u32 | unit kind u8 | key u53 | the unit's bytes
  */
 import { assert, ByteReader, ByteWriter, type Crc32 } from "@kqueuey/base";
 import type { CheckpointUnit } from "../store-types.ts";
 
-/** `machine`: the state machine's units. `map`: chunks of the entry map. The numbers are final. */
+/** `machine` units belong to the state machine; `map` units are entry map chunks. Their codes must not change. */
 export type UnitKind = "machine" | "map";
 const KIND_CODES: Readonly<Record<UnitKind, number>> = { machine: 0, map: 1 };
 
 const RECORD_HEADER_BYTES = 17;
-/** A unit's bytes, at most. */
+/** Maximum size of a unit. */
 const UNIT_BYTES_MAX = 0x0fff_ffff;
-/** A page file takes no further record past this many bytes. */
+/** A page file is closed once it reaches this size. */
 export const PAGE_FILE_BYTES_MAX: number = 256 * 1024 * 1024;
 
-/** One unit as a record: its header, to be followed by its bytes. */
+/** The encoded header of a unit record. The unit's bytes follow it on disk. */
 export interface UnitRecord {
   readonly header: Uint8Array;
   readonly length: number;
   readonly crc: number;
 }
 
+/** Encodes the record header for a unit. */
 export function encodeUnitRecord(kind: UnitKind, unit: CheckpointUnit, crc32: Crc32): UnitRecord {
   assert(unit.bytes.length <= UNIT_BYTES_MAX, "a unit is at most 256 MiB");
   const length = RECORD_HEADER_BYTES + unit.bytes.length;
@@ -35,7 +37,7 @@ export function encodeUnitRecord(kind: UnitKind, unit: CheckpointUnit, crc32: Cr
   return { header: writer.view(), length, crc };
 }
 
-/** The unit's bytes in a whole record, or undefined if it is not the record that the table names. */
+/** Verifies a record and returns the unit's bytes, or undefined if it is not the expected record. */
 export function checkUnitRecord(
   record: Uint8Array,
   expected: { readonly kind: UnitKind; readonly key: number; readonly crc: number },

@@ -1,4 +1,4 @@
-/** Reads units of page files, each file from its beginning on, some hundred KiB at a time, checked. */
+/** Streams units from page files. Each file is read sequentially in bounded batches, and every unit is verified. */
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
 import type { Disk, FileHandle } from "../disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../file-header.ts";
@@ -7,11 +7,12 @@ import { damage, diskFailure, type StoreDone, type StoreResult } from "../store-
 import { checkUnitRecord, type UnitKind } from "./pages.ts";
 import type { UnitPlace, UnitRows } from "./unit-table.ts";
 
+/** A verified unit that was read from a page file. */
 export interface StreamedUnit {
   readonly kind: UnitKind;
   readonly key: number;
   readonly bytes: Uint8Array;
-  /** The whole record, to be copied as it is. */
+  /** The complete record, which can be copied to another page file unchanged. */
   readonly record: Uint8Array;
   readonly crc: number;
 }
@@ -22,7 +23,7 @@ interface Wanted {
   readonly place: UnitPlace;
 }
 
-/** Where page files are and how they are checked. */
+/** The directory of the page files, and the dependencies for reading and verifying them. */
 export interface PageFolder {
   readonly disk: Disk;
   readonly crc32: Crc32;
@@ -30,23 +31,24 @@ export interface PageFolder {
   readonly group: GroupId;
 }
 
+/** A pull-based reader over a fixed set of units. */
 export class UnitStream {
   readonly #pages: PageFolder;
   readonly #wanted: Wanted[];
   #at = 0;
   #file: { readonly number: number; readonly handle: FileHandle } | undefined;
   #reading = false;
-  /** Who gave it up while something was being read. */
+  /** The callback of a `close` that was called during a read. */
   #closing: (() => void) | undefined;
 
   private constructor(pages: PageFolder, wanted: Wanted[]) {
-    // The newest file first: what changes with every checkpoint, as a queue does, is wanted before what lies still.
+    // Read the newest file first: frequently changing units, such as a queue's, are needed before the static ones.
     wanted.sort((a, b) => b.place.file - a.place.file || a.place.position - b.place.position);
     this.#pages = pages;
     this.#wanted = wanted;
   }
 
-  /** All units of `tables`, or those in page files that `inFile` accepts. */
+  /** Streams all units of `tables`, or only those in the page files that `inFile` accepts. */
   static of(
     pages: PageFolder,
     tables: readonly { readonly kind: UnitKind; readonly table: UnitRows }[],
@@ -62,7 +64,7 @@ export class UnitStream {
     return new UnitStream(pages, wanted);
   }
 
-  /** The next units, about `bytesMax` bytes and at least one; none when all were read. One call at a time. */
+  /** Reads about `bytesMax` bytes of units, at least one, or none at the end. Calls must not overlap. */
   next(bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
     const first = this.#wanted[this.#at];
     if (first === undefined) {
@@ -87,7 +89,7 @@ export class UnitStream {
     else this.#closeFile(() => done(read));
   }
 
-  /** Lets go of the open file, after what is being read: for a stream that is given up early. */
+  /** Closes the stream early, after the read in flight has finished. */
   close(done: () => void): void {
     if (this.#reading) this.#closing = done;
     else this.#closeFile(done);
@@ -139,7 +141,7 @@ export class UnitStream {
     });
   }
 
-  /** Reads from the next wanted unit as far as the window goes; dead records between are read over. */
+  /** Reads the next units of one file with a single read of about `bytesMax` bytes, including dead records between. */
   #readRun(file: FileHandle, bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
     const first = must(this.#wanted[this.#at], "a wanted unit");
     const start = first.place.position;

@@ -1,14 +1,14 @@
 /**
- * Where the units of the newest durable checkpoint are: 28 bytes a unit and a look-up by key. A running
- * checkpoint collects its changes beside the table and they become part of it once they are durable.
+ * The index of the latest durable checkpoint's units: their locations by key, at 28 bytes per unit. A running
+ * checkpoint collects its changes in a `UnitDelta`, which is applied to the table once the checkpoint is durable.
  */
 import { assert, must } from "@kqueuey/base";
 
-/** One unit's place in a page file. */
+/** The location of a unit in a page file. */
 export interface UnitPlace {
   /** Number of the page file. */
   readonly file: number;
-  /** Where its record begins in the file, and the record's length with its header. */
+  /** Offset of the record in the file, and its length including the header. */
   readonly position: number;
   readonly length: number;
   /** The record's checksum. */
@@ -23,6 +23,7 @@ export interface UnitRows {
   placeAt(row: number): UnitPlace;
 }
 
+/** Maps unit keys to locations, stored in packed columns. */
 export class UnitTable implements UnitRows {
   readonly #rows = new Map<number, number>();
   #keys = new Float64Array(64);
@@ -60,7 +61,7 @@ export class UnitTable implements UnitRows {
     this.#crcs[row] = place.crc;
   }
 
-  /** Forgets a unit; the last row takes its place. */
+  /** Removes a unit and moves the last row into the gap. */
   delete(key: number): void {
     const row = this.#rows.get(key);
     if (row === undefined) return;
@@ -77,7 +78,7 @@ export class UnitTable implements UnitRows {
     this.#rows.set(moved, row);
   }
 
-  /** Rows are 0 … size - 1; a row means the same until the table changes. */
+  /** Rows are numbered 0 … size - 1. A row number is valid only until the table changes. */
   keyAt(row: number): number {
     assert(row < this.#count, "row of the unit table");
     return this.#keys[row] ?? 0;
@@ -98,7 +99,7 @@ export class UnitTable implements UnitRows {
     };
   }
 
-  /** The rows as they are now, for a reader that outlives the next change. */
+  /** Returns an immutable copy of the rows, for a reader that outlives the next change. */
   freeze(): UnitRows {
     const count = this.#count;
     const keys = this.#keys.slice(0, count);
@@ -137,7 +138,7 @@ function grown(from: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
   return to;
 }
 
-/** What a running checkpoint changes. */
+/** The changes that a running checkpoint makes to a unit table. */
 export class UnitDelta {
   readonly places: Map<number, UnitPlace> = new Map();
   readonly removed: Set<number> = new Set();
@@ -152,12 +153,12 @@ export class UnitDelta {
     this.removed.add(key);
   }
 
-  /** True if the table's own row for `key` no longer stands. */
+  /** Whether this delta replaces or removes the table's row for `key`. */
   hides(key: number): boolean {
     return this.places.has(key) || this.removed.has(key);
   }
 
-  /** Makes the changes part of `table`. */
+  /** Applies the changes to `table`. */
   applyTo(table: UnitTable): void {
     for (const key of this.removed) table.delete(key);
     for (const [key, place] of this.places) table.set(key, place);

@@ -1,14 +1,15 @@
 /**
- * A checkpoint gives log back. It comes when enough was written to make a restart long; and here it is seen that log
- * lies there for nothing while nobody writes: after a purge, or on a disk so full that nobody may.
+ * Detects when a checkpoint is needed to free WAL space. Checkpoints are normally triggered by the volume of writes.
+ * This covers the case where the WAL is mostly dead but nothing is written: after a purge, or on a full disk.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { SegmentLedger } from "../bodies/segment-ledger.ts";
 import type { Wal } from "../wal/types.ts";
 
-/** Log that is written all the time gets its checkpoints anyway, and a queue that is being drained needs no two. */
+/** Delay before triggering. A busy WAL gets checkpoints anyway, and a draining queue should not cause two. */
 const LASTS_MS = 5_000;
 
+/** Watches one group's sealed WAL segments for sparse ones that no checkpoint covers yet. */
 export class UnusedLog {
   readonly #wal: Pick<Wal, "segments" | "isFull">;
   readonly #group: GroupId;
@@ -20,8 +21,8 @@ export class UnusedLog {
   }
 
   /**
-   * Whether a checkpoint of the state after entry `applied` would free a segment that the last one, after entry
-   * `covered`, does not. It then frees all there are, so this is not true for ever.
+   * Whether a checkpoint at `applied` would free a segment that the last checkpoint, at `covered`, does not. That
+   * checkpoint covers all such segments, so the result does not stay true.
    */
   isWorthACheckpoint(
     ledger: Pick<SegmentLedger, "liveBytes">,
@@ -31,7 +32,7 @@ export class UnusedLog {
     const isUnused = this.#wal.segments().some((segment) => {
       const last = segment.lastIndexes.get(this.#group) ?? 0;
       const isNext = segment.state === "sealed" && last > covered && last <= applied;
-      // Less than half is alive: the rest is copied elsewhere.
+      // Less than half is live, so compaction will move the live bodies out.
       return isNext && ledger.liveBytes(segment.id) * 2 < segment.dataBytes;
     });
     if (!isUnused) {
