@@ -50,15 +50,15 @@ export function checkFileHeader(
   const group = reader.u16();
   const number = reader.u32();
   const crc = reader.u32();
-  if (!reader.ok) return "its header is cut off";
-  if (crc32(bytes.subarray(0, FILE_HEADER_BYTES - 4)) !== crc) return "its header is damaged";
-  if (magic !== FILE_MAGIC[identity.kind]) return `is not a file of ${identity.kind}`;
+  if (!reader.ok) return "its header is truncated";
+  if (crc32(bytes.subarray(0, FILE_HEADER_BYTES - 4)) !== crc) return "its header is corrupt";
+  if (magic !== FILE_MAGIC[identity.kind]) return `is not a ${identity.kind} file`;
   if (format > STORE_FORMAT) {
-    return { what: `this file of ${identity.kind}`, found: format, supported: STORE_FORMAT };
+    return { what: `this ${identity.kind} file`, found: format, supported: STORE_FORMAT };
   }
-  if (format !== STORE_FORMAT) return `has format ${format}, which never was`;
+  if (format !== STORE_FORMAT) return `has invalid format version ${format}`;
   if (group !== identity.group) return `belongs to group ${group}`;
-  if (number !== identity.number) return `is file ${number} under another name`;
+  if (number !== identity.number) return `has file number ${number}, which does not match its name`;
   return undefined;
 }
 

@@ -15,10 +15,10 @@ import { FileAppender, folderOf, readFileRange, readWholeFile, writeWholeFile } 
 import type { StoreFailure, StoreResult } from "./store-types.ts";
 import { type DiskRequest, MemoryDisk } from "./testing/memory-disk.ts";
 
-const CABLE = { code: "io", message: "cable out" } as const;
+const IO_ERROR = { code: "io", message: "cable out" } as const;
 
 /** Runs a request to completion and returns its only result. */
-function outcome<T>(disk: MemoryDisk, request: (done: (answer: T) => void) => void): T {
+function resultOf<T>(disk: MemoryDisk, request: (done: (answer: T) => void) => void): T {
   const answers: T[] = [];
   request((answer) => answers.push(answer));
   disk.run();
@@ -28,15 +28,15 @@ function outcome<T>(disk: MemoryDisk, request: (done: (answer: T) => void) => vo
 }
 
 function write(disk: MemoryDisk, path: string, bytes: Uint8Array): StoreFailure | undefined {
-  return outcome(disk, (done) => writeWholeFile(disk, { path, bytes }, done));
+  return resultOf(disk, (done) => writeWholeFile(disk, { path, bytes }, done));
 }
 
 function read(disk: MemoryDisk, path: string): StoreResult<Uint8Array | undefined> {
-  return outcome(disk, (done) => readWholeFile(disk, path, done));
+  return resultOf(disk, (done) => readWholeFile(disk, path, done));
 }
 
 /** Creates a disk that records its requests and counts its open files. */
-function watched(): { disk: MemoryDisk; requests: string[]; open: () => number } {
+function recordingDisk(): { disk: MemoryDisk; requests: string[]; open: () => number } {
   const disk = new MemoryDisk();
   disk.makeDirectory("a", () => undefined);
   disk.run();
@@ -50,9 +50,9 @@ function watched(): { disk: MemoryDisk; requests: string[]; open: () => number }
   return { disk, requests, open: () => count("open") - count("close") };
 }
 
-describe("a whole file", () => {
-  test("is durable before it has its name, and its name before anybody is told", () => {
-    const { disk, requests } = watched();
+describe("whole-file reads and writes", () => {
+  test("writeWholeFile fsyncs the file before the rename and the directory before it completes", () => {
+    const { disk, requests } = recordingDisk();
     expect(write(disk, "a/b", Uint8Array.of(1, 2))).toBeUndefined();
     expect(requests).toEqual([
       "remove a/b.tmp",
@@ -67,24 +67,24 @@ describe("a whole file", () => {
     expect(read(disk, "a/b")).toEqual({ ok: true, value: Uint8Array.of(3) });
   });
 
-  test("stays as it was when the new one can't be written, and nothing is left of that", () => {
+  test("a failed writeWholeFile keeps the old contents and removes the temporary file", () => {
     for (const failing of ["remove", "open", "write", "sync", "rename"]) {
-      const { disk } = watched();
+      const { disk } = recordingDisk();
       write(disk, "a/b", Uint8Array.of(1));
-      disk.fault = (request) => (request === failing ? CABLE : undefined);
+      disk.fault = (request) => (request === failing ? IO_ERROR : undefined);
       expect(write(disk, "a/b", Uint8Array.of(2))).toMatchObject({ code: "io" });
       disk.fault = undefined;
       expect(read(disk, "a/b")).toEqual({ ok: true, value: Uint8Array.of(1) });
       if (failing !== "remove")
         expect(read(disk, "a/b.tmp")).toEqual({ ok: true, value: undefined });
     }
-    const { disk } = watched();
-    disk.fault = (request) => (request === "syncDirectory" ? CABLE : undefined);
+    const { disk } = recordingDisk();
+    disk.fault = (request) => (request === "syncDirectory" ? IO_ERROR : undefined);
     expect(write(disk, "a/b", Uint8Array.of(2))).toMatchObject({ code: "io" });
   });
 
-  test("is read to its end, and closed, or is not there", () => {
-    const { disk, open } = watched();
+  test("readWholeFile returns all bytes and closes the file, or undefined for a missing file", () => {
+    const { disk, open } = recordingDisk();
     expect(read(disk, "a/b")).toEqual({ ok: true, value: undefined });
     for (const bytes of [new Uint8Array(0), new Uint8Array(5_000).fill(3)]) {
       write(disk, "a/b", bytes);
@@ -93,32 +93,32 @@ describe("a whole file", () => {
     // The first open found no file.
     expect(open()).toBe(1);
     for (const failing of ["open", "size", "read"]) {
-      disk.fault = (request) => (request === failing ? CABLE : undefined);
+      disk.fault = (request) => (request === failing ? IO_ERROR : undefined);
       expect(read(disk, "a/b")).toMatchObject({ ok: false, failure: { code: "io" } });
     }
   });
 
-  test("gives a range of its bytes, exactly", () => {
-    const { disk, open } = watched();
+  test("readFileRange returns exactly the range, and reports a short file as corrupt", () => {
+    const { disk, open } = recordingDisk();
     write(disk, "a/b", Uint8Array.of(1, 2, 3, 4));
     const range = (path: string, position: number, length: number): StoreResult<Uint8Array> =>
-      outcome(disk, (done) => readFileRange(disk, { path, position, length }, done));
+      resultOf(disk, (done) => readFileRange(disk, { path, position, length }, done));
     expect(range("a/b", 1, 2)).toEqual({ ok: true, value: Uint8Array.of(2, 3) });
     expect(range("a/b", 1, 3)).toEqual({ ok: true, value: Uint8Array.of(2, 3, 4) });
     expect(range("a/b", 1, 0)).toEqual({ ok: true, value: new Uint8Array(0) });
     expect(range("a/b", 1, 4)).toMatchObject({
-      failure: { code: "damaged", message: "a/b: ends at 4, bytes are missing" },
+      failure: { code: "damaged", message: "a/b: is truncated: it ends at offset 4" },
     });
     expect(open()).toBe(0);
     expect(range("a/c", 1, 4)).toMatchObject({ failure: { code: "damaged" } });
-    disk.fault = () => CABLE;
+    disk.fault = () => IO_ERROR;
     expect(range("a/b", 1, 2)).toMatchObject({ failure: { code: "io" } });
   });
 });
 
-describe("a file that only grows", () => {
-  test("takes one request at a time", () => {
-    const { disk } = watched();
+describe("FileAppender", () => {
+  test("FileAppender throws on a second concurrent request", () => {
+    const { disk } = recordingDisk();
     const file = new FileAppender(disk, "a/b");
     const requests = [
       (done: () => void) => file.create(done),
@@ -126,7 +126,7 @@ describe("a file that only grows", () => {
       (done: () => void) => file.sync(done),
     ];
     for (const request of requests) {
-      const isBusyAtTheEnd = outcome<boolean>(disk, (done) => {
+      const isBusyAtTheEnd = resultOf<boolean>(disk, (done) => {
         request(() => done(file.busy));
         expect(file.busy).toBe(true);
         expect(() => file.sync(() => undefined)).toThrow("one request at a time");
@@ -135,39 +135,39 @@ describe("a file that only grows", () => {
     }
   });
 
-  test("is closed after what is under way, which is told so", () => {
+  test("closing a FileAppender waits for the request in flight and fails it with closed", () => {
     for (const request of ["create", "write", "sync"] as const) {
-      const { disk, open } = watched();
+      const { disk, open } = recordingDisk();
       const file = new FileAppender(disk, "a/b");
-      if (request !== "create") outcome(disk, (done) => file.create(done));
-      const told: unknown[] = [];
-      const done = (failure: StoreFailure | undefined): number => told.push(failure?.code);
+      if (request !== "create") resultOf(disk, (done) => file.create(done));
+      const events: unknown[] = [];
+      const done = (failure: StoreFailure | undefined): number => events.push(failure?.code);
       if (request === "write") file.write([Uint8Array.of(1)], done);
       else file[request](done);
-      file.close(() => told.push("is closed"));
-      expect(told).toEqual([]);
+      file.close(() => events.push("is closed"));
+      expect(events).toEqual([]);
       disk.run();
-      expect([told, open(), file.busy]).toEqual([["closed", "is closed"], 0, false]);
+      expect([events, open(), file.busy]).toEqual([["closed", "is closed"], 0, false]);
     }
   });
 
-  test("takes from the reserve what a full disk lacks, once", () => {
-    const { disk } = watched();
-    let asked = 0;
+  test("a write on a full disk releases the reserve and is retried once", () => {
+    const { disk } = recordingDisk();
+    let releases = 0;
     const reserve = {
       giveUp: (done: (freed: boolean) => void): void => {
-        asked += 1;
-        disk.spaceBytes += asked === 1 ? 100 : 0;
-        disk.freeBytes(() => done(asked === 1));
+        releases += 1;
+        disk.spaceBytes += releases === 1 ? 100 : 0;
+        disk.freeBytes(() => done(releases === 1));
       },
     };
     const file = new FileAppender(disk, "a/b", reserve);
     const put = (bytes: number): StoreFailure | undefined =>
-      outcome(disk, (done) => file.write([new Uint8Array(bytes).fill(1), Uint8Array.of(2)], done));
-    expect(outcome(disk, (done) => file.create(done))).toBeUndefined();
+      resultOf(disk, (done) => file.write([new Uint8Array(bytes).fill(1), Uint8Array.of(2)], done));
+    expect(resultOf(disk, (done) => file.create(done))).toBeUndefined();
     disk.spaceBytes = 10;
-    expect([put(4), file.length, asked]).toEqual([undefined, 5, 0]);
-    expect([put(50), file.length, asked]).toEqual([undefined, 56, 1]);
+    expect([put(4), file.length, releases]).toEqual([undefined, 5, 0]);
+    expect([put(50), file.length, releases]).toEqual([undefined, 56, 1]);
     expect(disk.contents("a/b").filter((byte) => byte === 2).length).toBe(2);
     let writes = 0;
     disk.fault = (request) => {
@@ -177,17 +177,17 @@ describe("a file that only grows", () => {
     };
     expect(put(500)).toMatchObject({ code: "no-space" });
     expect(writes).toBe(1);
-    expect([asked, file.busy]).toEqual([2, false]);
-    disk.fault = (request) => (request === "write" ? CABLE : undefined);
+    expect([releases, file.busy]).toEqual([2, false]);
+    disk.fault = (request) => (request === "write" ? IO_ERROR : undefined);
     expect(put(1)).toMatchObject({ code: "io" });
-    expect(asked).toBe(2);
+    expect(releases).toBe(2);
     disk.fault = undefined;
-    outcome(disk, (done) => file.discard(() => done(undefined)));
+    resultOf(disk, (done) => file.discard(() => done(undefined)));
     expect(read(disk, "a/b")).toEqual({ ok: true, value: undefined });
   });
 
-  test("takes from the reserve, too, what a full disk lacks for its name", () => {
-    const { disk } = watched();
+  test("creating a file on a full disk releases the reserve and is retried", () => {
+    const { disk } = recordingDisk();
     let [isFull, opens] = [true, 0];
     disk.fault = (request) => {
       if (request !== "open") return undefined;
@@ -200,14 +200,14 @@ describe("a file that only grows", () => {
         done(isEnough);
       };
       const file = new FileAppender(disk, "a/b", { giveUp });
-      return outcome(disk, (done) => file.create(done));
+      return resultOf(disk, (done) => file.create(done));
     };
     expect([create(false), opens]).toMatchObject([{ code: "no-space" }, 1]);
     expect([create(true), opens]).toEqual([undefined, 3]);
   });
 });
 
-describe("the header of a file", () => {
+describe("file headers", () => {
   const identity = { kind: "pages", group: groupId(5), number: 77 } as const;
   const bytes = encodeFileHeader(identity, crc32);
 
@@ -222,18 +222,23 @@ describe("the header of a file", () => {
 
   test.each([
     ["nothing", bytes, identity, undefined],
-    ["its kind", bytes, { ...identity, kind: "bodies" }, "is not a file of bodies"],
-    ["its group", bytes, { ...identity, group: groupId(6) }, "belongs to group 5"],
-    ["its number", bytes, { ...identity, number: 78 }, "is file 77 under another name"],
-    ["its end", bytes.subarray(0, 15), identity, "its header is cut off"],
-    ["its age", ofFormat(0), identity, "has format 0, which never was"],
+    ["wrong kind", bytes, { ...identity, kind: "bodies" }, "is not a bodies file"],
+    ["wrong group", bytes, { ...identity, group: groupId(6) }, "belongs to group 5"],
     [
-      "a later format",
+      "wrong number",
+      bytes,
+      { ...identity, number: 78 },
+      "has file number 77, which does not match its name",
+    ],
+    ["truncated header", bytes.subarray(0, 15), identity, "its header is truncated"],
+    ["format version 0", ofFormat(0), identity, "has invalid format version 0"],
+    [
+      "newer format",
       ofFormat(STORE_FORMAT + 1),
       identity,
-      { what: "this file of pages", found: STORE_FORMAT + 1, supported: STORE_FORMAT },
+      { what: "this pages file", found: STORE_FORMAT + 1, supported: STORE_FORMAT },
     ],
-  ] as const)("says what is wrong: %s", (_, header, expected, wrong) => {
+  ] as const)("checkFileHeader reports the problem: %s", (_, header, expected, wrong) => {
     expect(checkFileHeader(header, expected, crc32)).toEqual(wrong);
   });
 
@@ -243,25 +248,25 @@ describe("the header of a file", () => {
     ["manifest", "KQMF"],
     ["snapshot", "KQSN"],
     ["current", "KQCU"],
-  ] as const)("is laid out as it always was: %s", (kind, magic) => {
+  ] as const)("the header layout of a %s file is stable", (kind, magic) => {
     const header = Buffer.from(encodeFileHeader({ ...identity, kind }, crc32));
     expect(header.toString("latin1", 0, 4)).toBe(magic);
     expect(header.toString("hex", 4, 12)).toBe("010005004d000000");
     expect(header.readUInt32LE(12)).toBe(crc32(header.subarray(0, 12)));
   });
 
-  test("is damaged by any flipped bit", () => {
+  test("any flipped bit makes a file header corrupt", () => {
     expect(bytes.length).toBe(FILE_HEADER_BYTES);
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const flipped = bytes.slice();
       flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      expect(checkFileHeader(flipped, identity, crc32)).toBe("its header is damaged");
+      expect(checkFileHeader(flipped, identity, crc32)).toBe("its header is corrupt");
     }
   });
 });
 
-describe("names", () => {
-  test("carry numbers of any length, in an order that people see", () => {
+describe("file names and paths", () => {
+  test("numbered file names are zero-padded and round-trip up to 32 bits", () => {
     for (const number of [1, 99_999_999, 4_294_967_295])
       expect(numberInName("pages", numberedName("pages", number))).toBe(number);
     expect(numberedName("gen", 7)).toBe("gen-00000007");
@@ -269,7 +274,7 @@ describe("names", () => {
       expect(numberInName("pages", name)).toBeUndefined();
   });
 
-  test("lead to their folder, and never out of the data directory", () => {
+  test("folderOf returns the parent, and paths that escape the data directory throw", () => {
     expect(["a/b/c", "a", "a/b"].map(folderOf)).toEqual(["a/b", "", "a"]);
     for (const path of ["a", "a/b-1.tmp", "a/..b"])
       expect(() => assertDiskPath(path, "file")).not.toThrow();

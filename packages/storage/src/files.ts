@@ -128,7 +128,7 @@ export function readExactly(
       done({ ok: false, failure: diskFailure(result.error, range.path) });
     } else if (result.value.length < range.length) {
       const end = range.position + result.value.length;
-      done({ ok: false, failure: damage(range.path, `ends at ${end}, bytes are missing`) });
+      done({ ok: false, failure: damage(range.path, `is truncated: it ends at offset ${end}`) });
     } else {
       done({ ok: true, value: result.value });
     }
@@ -157,7 +157,7 @@ export function readFileRange(
 }
 
 /** The failure of a request whose file was closed while the request was in flight. */
-export const GIVEN_UP: StoreFailure = { code: "closed", message: "the file was given up" };
+export const GIVEN_UP: StoreFailure = { code: "closed", message: "the file was closed" };
 
 /** A new append-only file that takes one request at a time. Closing it fails the request in flight with `closed`. */
 export class FileAppender {
@@ -193,7 +193,7 @@ export class FileAppender {
 
   create(done: Outcome): void {
     this.#begin();
-    this.#withRoom<FileHandle>(
+    this.#retryWithReserve<FileHandle>(
       // On some file systems even creating an empty file fails on a full disk.
       (opened) => this.#disk.open(this.path, { mode: "create" }, opened),
       (opened) => {
@@ -208,7 +208,7 @@ export class FileAppender {
     this.#begin();
     const position = this.#length;
     for (const chunk of chunks) this.#length += chunk.length;
-    this.#withRoom<undefined>(
+    this.#retryWithReserve<undefined>(
       (written) => this.#disk.write(this.handle, position, chunks, written),
       (written) => this.#finish(written, done),
     );
@@ -237,7 +237,7 @@ export class FileAppender {
     this.close(() => this.#disk.remove(this.path, () => done()));
   }
 
-  #withRoom<T>(request: (done: DiskDone<T>) => void, done: DiskDone<T>): void {
+  #retryWithReserve<T>(request: (done: DiskDone<T>) => void, done: DiskDone<T>): void {
     const reserve = this.#reserve;
     request((result) => {
       if (result.ok || result.error.code !== "no-space" || reserve === undefined) done(result);
@@ -246,7 +246,7 @@ export class FileAppender {
   }
 
   #begin(): void {
-    assert(!this.#busy, "one request at a time on a growing file");
+    assert(!this.#busy, "an append-only file takes one request at a time");
     this.#busy = true;
   }
 

@@ -15,8 +15,8 @@ import type { BodyRef, StoreResult } from "./store-types.ts";
 import { body } from "./testing/shelf.ts";
 import { ToyNode } from "./testing/toy-node.ts";
 
-describe("a group's store", () => {
-  test("counts its log, its bodies and what a restart would apply", () => {
+describe("GroupEngine", () => {
+  test("stats reports the log, the live bodies and the bytes that a restart would replay", () => {
     const node = started();
     expect(node.store.stats()).toEqual({
       ...{ firstIndex: 1, lastIndex: 0, durableIndex: 0, checkpointIndex: 0 },
@@ -45,7 +45,7 @@ describe("a group's store", () => {
     expect(node.store.stats()).toMatchObject({ uncheckpointedBytes: left, liveBodies: 9 });
   });
 
-  test("counts what was not applied yet when a checkpoint began as still to be applied", () => {
+  test("entries that were unapplied when a checkpoint started still count as uncheckpointed", () => {
     const node = started();
     node.add([body(1)]);
     const data = new Uint8Array(500);
@@ -55,7 +55,7 @@ describe("a group's store", () => {
     expect(node.store.stats()).toMatchObject({ checkpointIndex: 1, uncheckpointedBytes: 500 });
   });
 
-  test("keeps the log for followers that need it, as far as it may", () => {
+  test("the log is retained for followers up to retainedBytesMax", () => {
     const keeping = started({ retainedBytesMax: 150 * KIB });
     const bounded = started({ retainedBytesMax: 60 * KIB });
     for (const node of [keeping, bounded]) {
@@ -78,7 +78,7 @@ describe("a group's store", () => {
     expect(read).toEqual({ ok: true, value: "compacted" });
   });
 
-  test("keeps for them exactly as many bytes as it may", () => {
+  test("log retention ends exactly when retainedBytesMax is exceeded", () => {
     const firstIndex = (retainedBytesMax: number): number => {
       const node = started({ retainedBytesMax });
       for (let at = 0; at < 15; at++) node.append("noop", new Uint8Array(9_000));
@@ -93,14 +93,14 @@ describe("a group's store", () => {
     expect(firstIndex(bytes - 1)).toBeGreaterThan(1);
   });
 
-  test("counts all that a restart would apply where there is no checkpoint", () => {
+  test("without a checkpoint, the whole log counts as uncheckpointed after a restart", () => {
     const node = started();
     for (const at of [1, 2]) node.add([body(at)]);
     node.start();
     expect(node.store.stats().uncheckpointedBytes).toBe(bytesOf(node, 1, 2));
   });
 
-  test("appends what had to wait for other groups, once they are done", () => {
+  test("an append that found the WAL queue full is retried on the next tick", () => {
     const other = groupId(5);
     const wal = { segmentBytes: 64 * KIB, queuedBytesMax: KIB };
     const node = new ToyNode(crc32, { groups: [groupId(0), other], wal });
@@ -116,7 +116,7 @@ describe("a group's store", () => {
     expect(done).toEqual([5, 0]);
   });
 
-  test("gives log back that a few bodies hold, also when nobody takes a checkpoint", () => {
+  test("WAL segments with few live bodies are compacted and freed without another checkpoint", () => {
     const node = started({ cacheBytesMax: 0 });
     const alive = sparse(node);
     node.checkpoint();
@@ -135,7 +135,7 @@ describe("a group's store", () => {
     expect(areReadable(node, alive)).toBe(true);
   });
 
-  test("has its log begin behind what was moved out of it, also after a restart", () => {
+  test("after a restart, the log starts after the entries that compaction moved", () => {
     const node = started({ cacheBytesMax: 0 });
     const alive = sparse(node);
     node.checkpoint();
@@ -150,7 +150,7 @@ describe("a group's store", () => {
     expect(areReadable(node, alive)).toBe(true);
   });
 
-  test("gives back after a restart what the checkpoint before it has", () => {
+  test("segments that a checkpoint covers are reclaimed after a restart", () => {
     const node = started();
     let before: readonly BodyRef[] = [];
     for (let at = 0; at < 12; at++) before = node.add([body(at, 9 * KIB)], before);
@@ -162,7 +162,7 @@ describe("a group's store", () => {
     expect(node.store.firstIndex()).toBeGreaterThan(5);
   });
 
-  test("copies no more in a second than it may", () => {
+  test("compaction respects backgroundBytesPerSecond", () => {
     const timeOf = (backgroundBytesPerSecond: number): number => {
       const node = started({ cacheBytesMax: 0, backgroundBytesPerSecond });
       sparse(node);
@@ -175,7 +175,7 @@ describe("a group's store", () => {
     expect(timeOf(20 * KIB)).toBeGreaterThan(1_000);
   });
 
-  test("keeps many of the newest entries in memory while it leads, and few while it follows", () => {
+  test("a leader caches many recent entries and a follower few", () => {
     const node = started({ cacheBytesMax: 64 * KIB });
     const cached = (): number => {
       for (let at = 0; at < 80; at++) node.add([body(at, KIB)]);
@@ -188,32 +188,32 @@ describe("a group's store", () => {
     expect(cached()).toBeLessThanOrEqual(2);
   });
 
-  test("keeps a 32nd of that while it follows", () => {
+  test("a follower's cache is 1/32 of cacheBytesMax", () => {
     const node = started({ cacheBytesMax: 32 * 3_560 });
     for (let at = 0; at < 30; at++) node.append("noop", new Uint8Array(100));
     expect(node.store.stats().cacheBytes).toBe(3_560);
   });
 
-  test("does not check again what it made itself while it leads", () => {
-    let sums = 0;
+  test("a leader does not checksum cached bodies of its own term", () => {
+    let checksums = 0;
     const node = new ToyNode((bytes, seed) => {
-      sums += 1;
+      checksums += 1;
       return crc32(bytes, seed);
     });
     node.start();
     const refs = node.add([body(1), body(2)]);
-    const sumsToRead = (): number => {
-      const before = sums;
+    const checksumsPerRead = (): number => {
+      const before = checksums;
       node.store.readBodies(refs, () => undefined);
-      return sums - before;
+      return checksums - before;
     };
     node.store.setLeading(true, term(1));
-    expect(sumsToRead()).toBe(0);
+    expect(checksumsPerRead()).toBe(0);
     node.store.setLeading(false, term(1));
-    expect(sumsToRead()).toBe(2);
+    expect(checksumsPerRead()).toBe(2);
   });
 
-  test("copies its state in the turns that it is given", () => {
+  test("a checkpoint advances in the steps that pump gives it", () => {
     const node = started();
     for (let at = 0; at < 200; at++) node.add([body(at)]);
     expect(node.store.pump(100)).toBe(false);
@@ -229,7 +229,7 @@ describe("a group's store", () => {
     expect(node.store.latestCheckpoint()?.index).toBe(200);
   });
 
-  test("copies its state by itself too, as fast as it may", () => {
+  test("a checkpoint also advances on ticks alone, at the background rate", () => {
     const timeOf = (backgroundBytesPerSecond: number): number => {
       const node = started({ backgroundBytesPerSecond });
       for (let at = 0; at < 200; at++) node.add([body(at)]);
@@ -241,7 +241,7 @@ describe("a group's store", () => {
     expect(timeOf(KIB)).toBeGreaterThan(2_000);
   });
 
-  test("gives body segments back when what they hold is dead", () => {
+  test("body segments are deleted when their bodies are dead", () => {
     const node = started({ cacheBytesMax: 0, bodySegmentBytes: 8 * KIB });
     const alive = sparse(node);
     node.checkpoint();
@@ -249,7 +249,7 @@ describe("a group's store", () => {
     const moved = node.store.stats();
     expect(moved.bodySegments).toBeGreaterThan(1);
     const [last] = alive.slice(-1);
-    if (last === undefined) throw new Error("a living body");
+    if (last === undefined) throw new Error("expected a live body");
     node.add([], alive.slice(0, -1));
     for (let round = 0; round < 3; round++) {
       node.checkpoint();
@@ -268,7 +268,7 @@ describe("a group's store", () => {
     expect(node.store.stats().liveBodies).toBe(0);
   });
 
-  test("leaves everything where it is until it knows what is alive", () => {
+  test("nothing is reclaimed before finishRestore", () => {
     const node = started({ cacheBytesMax: 0 });
     const alive = sparse(node);
     node.checkpoint();
@@ -282,7 +282,7 @@ describe("a group's store", () => {
     expect(areReadable(node, alive)).toBe(true);
   });
 
-  test("keeps bodies that it got back from others after earlier ones of those died", () => {
+  test("a repaired body survives a restart after an earlier repaired body has died", () => {
     const records = new Map<string, Uint8Array>();
     const key = ({ entry, offset }: BodyRef): string => `${entry} ${offset}`;
     const ask: Copies["ask"] = ({ wanted }, done) =>
@@ -297,31 +297,31 @@ describe("a group's store", () => {
     node.checkpoint();
     node.run(10_000);
     node.start();
-    const getBack = (ref: BodyRef): void => {
+    const corruptAndRepair = (ref: BodyRef): void => {
       const file = node.disk.contents("groups/00000/gen-00000001/bodies-00000001");
       file[Buffer.from(file).indexOf(must(records.get(key(ref)), "a record")) + 20] = 0;
       expect(areReadable(node, [ref])).toBe(true);
     };
     const [first, second] = [must(alive[0], "a body"), must(alive[5], "a body")];
-    getBack(first);
+    corruptAndRepair(first);
     node.add([], [first]);
     for (let round = 0; round < 3; round++) {
       node.checkpoint();
       node.run(1_000);
     }
-    getBack(second);
+    corruptAndRepair(second);
     node.checkpoint();
     records.clear();
     node.start();
     expect(areReadable(node, [second])).toBe(true);
   });
 
-  test("gives a body to whoever asked for it before it died", () => {
+  test("a read that started before a body died still returns the body", () => {
     const node = started({ cacheBytesMax: 0 });
     const [first] = sparse(node);
     node.checkpoint();
     node.run(10_000);
-    const refs = [must(first, "a living body")];
+    const refs = [must(first, "a live body")];
     const read = node.disk.read.bind(node.disk);
     const late: (() => void)[] = [];
     node.disk.read = (...request) => late.push(() => read(...request));
@@ -364,7 +364,7 @@ describe("a group's store", () => {
   test.each([
     [2, true],
     [1, false],
-  ])("copies a closed body segment with %i of three parts dead: %s", (dead, isCopied) => {
+  ])("a closed body segment with %i of three bodies dead is compacted: %s", (dead, isCopied) => {
     const node = started({ cacheBytesMax: 0, bodySegmentBytes: 1 });
     const parts = node.add([1, 2, 3].map((at) => body(at, 3 * KIB)));
     for (let at = 0; at < 12; at++) node.append("noop", new Uint8Array(9_000));
@@ -381,7 +381,7 @@ describe("a group's store", () => {
     expect([settle() < before, areReadable(node, parts.slice(dead))]).toEqual([isCopied, true]);
   });
 
-  test("writes its map alone some seconds after bodies were moved, and then no more", () => {
+  test("the entry map is written on its own a few seconds after a move, and not repeatedly", () => {
     const node = started({ cacheBytesMax: 0 });
     let manifests = 0;
     sparse(node);
@@ -401,21 +401,21 @@ describe("a group's store", () => {
     [40, true],
     [2, false],
   ])(
-    "with %i living bodies keeps the log for who lacks it, being shorter: %s",
-    (living, isKept) => {
+    "with %i live bodies, the log is smaller than a snapshot and kept for a full follower: %s",
+    (liveCount, isKept) => {
       const node = started({ retainedBytesMax: 1_000 * KIB });
-      for (let at = 0; at < living; at++) node.add([body(at, 9 * KIB)]);
-      const lacked = logIndex(living + 9);
-      node.store.setNeededFrom(logIndex(1_000), lacked);
+      for (let at = 0; at < liveCount; at++) node.add([body(at, 9 * KIB)]);
+      const fullFollowerIndex = logIndex(liveCount + 9);
+      node.store.setNeededFrom(logIndex(1_000), fullFollowerIndex);
       for (let at = 0; at < 28; at++) node.append("noop", new Uint8Array(9_000));
       node.checkpoint();
       node.run(1_000);
-      expect(node.store.firstIndex() <= lacked).toBe(isKept);
+      expect(node.store.firstIndex() <= fullFollowerIndex).toBe(isKept);
       expect(node.store.firstIndex()).toBeGreaterThan(1);
     },
   );
 
-  test("says when a checkpoint would give log back that nobody writes to any more", () => {
+  test("a checkpoint becomes worthwhile when an idle WAL has sparse segments", () => {
     const node = started();
     sparse(node);
     const applied = logIndex(node.machine.appliedIndex);

@@ -48,12 +48,12 @@ import type {
 /** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */
 const TICK_BYTES = 64 * 1024;
 /** How long background work pauses after hitting a full disk. */
-const NO_SPACE_REST_MS = 1_000;
+const NO_SPACE_PAUSE_MS = 1_000;
 /** How long moved bodies wait for the replica's next checkpoint before the entry map is written on its own. */
 const MAINTENANCE_MS = 5_000;
 
 /** The components that are rebuilt when a snapshot replaces the group's state. */
-interface Parts {
+interface Components {
   readonly generation: Generation;
   readonly map: EntryMap;
   readonly source: SegmentSource;
@@ -68,16 +68,16 @@ export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
   readonly #ports: GroupPorts;
   readonly #cache: EntryCache;
-  readonly #senders: SnapshotSenders;
-  readonly #installations: Installations;
-  readonly #unused: UnusedLog;
-  #parts: Parts;
+  readonly #snapshotProvider: SnapshotSenders;
+  readonly #snapshotReceiver: Installations;
+  readonly #sparseLog: UnusedLog;
+  #components: Components;
   #compactor: Compactor | undefined;
   #live: LiveBodies | undefined;
   #neededFrom: number = Number.MAX_SAFE_INTEGER;
-  #lackedFrom: number = Number.MAX_SAFE_INTEGER;
+  #fullFollowerFrom: number = Number.MAX_SAFE_INTEGER;
   #nowMs = 0;
-  #restUntilMs = 0;
+  #pausedUntilMs = 0;
   #noSpace = false;
   /** When moved bodies started waiting for a manifest. */
   #movedAtMs: number | undefined;
@@ -90,14 +90,14 @@ export class GroupEngine implements GroupStore {
     this.#ports = ports;
     this.recovered = opened.recovered;
     this.#cache = new EntryCache(followerCacheBytes(ports.limits.cacheBytesMax));
-    this.#unused = new UnusedLog(ports.wal, ports.group);
-    this.#parts = this.#build(opened);
-    this.#senders = new SnapshotSenders(ports, (failure) => this.#fail(failure));
-    this.#installations = new Installations(ports, {
-      generationNumber: () => this.#parts.generation.number,
-      covered: () => this.#parts.generation.meta?.index ?? 0,
-      holds: (point) => this.#parts.tail.termAt(point.index) === point.term,
-      quiet: () => this.#parts.tail.waiting === 0,
+    this.#sparseLog = new UnusedLog(ports.wal, ports.group);
+    this.#components = this.#build(opened);
+    this.#snapshotProvider = new SnapshotSenders(ports, (failure) => this.#fail(failure));
+    this.#snapshotReceiver = new Installations(ports, {
+      generationNumber: () => this.#components.generation.number,
+      covered: () => this.#components.generation.meta?.index ?? 0,
+      holds: (point) => this.#components.tail.termAt(point.index) === point.term,
+      quiet: () => this.#components.tail.waiting === 0,
       installed: (loaded) => this.#replace(loaded),
       failed: (failure) => this.#fail(failure),
     });
@@ -112,20 +112,20 @@ export class GroupEngine implements GroupStore {
 
   append(request: AppendRequest, done: StoreDone<Appended>): void {
     for (const entry of request.entries) this.#uncheckpointedBytes += entry.data.length;
-    this.#parts.tail.append(request, done);
+    this.#components.tail.append(request, done);
   }
 
   readEntries(
     range: { readonly from: LogIndex; readonly upTo: LogIndex; readonly bytesMax: number },
     done: StoreDone<readonly Entry[] | "compacted">,
   ): void {
-    const parts = this.#parts;
-    parts.tail.readEntries(range, (result) => done(this.#judge(parts, result)));
+    const components = this.#components;
+    components.tail.readEntries(range, (result) => done(this.#checkRead(components, result)));
   }
 
   readBodies(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
-    const parts = this.#parts;
-    parts.reader.read(refs, (result) => done(this.#judge(parts, result)));
+    const components = this.#components;
+    components.reader.read(refs, (result) => done(this.#checkRead(components, result)));
   }
 
   setLeading(isLeading: boolean, term?: Term): void {
@@ -136,15 +136,15 @@ export class GroupEngine implements GroupStore {
 
   setLive(entry: LogIndex, count: number): void {
     assert(this.#compactor === undefined, "live bodies are reported before finishRestore");
-    if (count === 0 || this.#parts.map.addLive(entry, count)) return;
-    const { folder } = this.#parts.generation;
-    const message = `${folder}: the state refers to bodies of entry ${entry}, which is not there`;
-    this.#noteDamage({ code: "damaged", message });
+    if (count === 0 || this.#components.map.addLive(entry, count)) return;
+    const { folder } = this.#components.generation;
+    const message = `${folder}: the checkpoint references bodies of entry ${entry}, which is missing`;
+    this.#failIfFatal({ code: "damaged", message });
   }
 
   finishRestore(live: LiveBodies): void {
-    assert(this.#compactor === undefined, "a restore ends once");
-    const { map, source, generation, reader, checkpointer, mender } = this.#parts;
+    assert(this.#compactor === undefined, "finishRestore is called once");
+    const { map, source, generation, reader, checkpointer, mender } = this.#components;
     map.buryUnreported();
     this.#live = live;
     const { disk, crc32, group, framing, reserve, limits } = this.#ports;
@@ -169,11 +169,11 @@ export class GroupEngine implements GroupStore {
   }
 
   bodiesBorn(entry: LogIndex, count: number): void {
-    this.#parts.map.born(entry, count);
+    this.#components.map.born(entry, count);
   }
 
   bodiesDied(entry: LogIndex, count: number): void {
-    this.#parts.map.died(entry, count);
+    this.#components.map.died(entry, count);
   }
 
   checkpoint(
@@ -181,13 +181,19 @@ export class GroupEngine implements GroupStore {
     meta: Pick<CheckpointMeta, "index" | "term" | "membership">,
     done: StoreDone<CheckpointMeta>,
   ): boolean {
-    const { checkpointer, tail, generation } = this.#parts;
-    const resting = this.#nowMs < this.#restUntilMs;
-    if (this.#stopped || resting || checkpointer.running || this.#compactor === undefined) {
+    const { checkpointer, tail, generation } = this.#components;
+    const isPaused = this.#nowMs < this.#pausedUntilMs;
+    if (this.#stopped || isPaused || checkpointer.running || this.#compactor === undefined) {
       return false;
     }
-    assert(meta.index >= (generation.meta?.index ?? 0), "checkpoints go forward");
-    assert(tail.termAt(meta.index) === meta.term, "a checkpoint is of an entry of the log");
+    assert(
+      meta.index >= (generation.meta?.index ?? 0),
+      "a checkpoint must not be older than the previous one",
+    );
+    assert(
+      tail.termAt(meta.index) === meta.term,
+      "a checkpoint's index and term must be in the log",
+    );
     // A restart would still replay the entries after `meta.index`.
     const behind = this.#dataBytes(meta.index, tail.last.index);
     this.#bytesToCover = Math.max(0, this.#uncheckpointedBytes - behind);
@@ -195,23 +201,23 @@ export class GroupEngine implements GroupStore {
     const hardState = tail.hardState;
     checkpointer.begin(source, { index, term, membership, hardState }, (result) => {
       this.#bytesToCover = 0;
-      if (!result.ok) this.#noteSpace(result.failure);
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
       done(result);
     });
     return true;
   }
 
   isWorthACheckpoint(applied: LogIndex): boolean {
-    const { map, generation } = this.#parts;
+    const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
-    if (applied > covered && this.#senders.wantsCheckpoint(this.#parts)) return true;
-    return this.#unused.isWorthACheckpoint(map.ledger, { covered, applied, nowMs: this.#nowMs });
+    if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
+    return this.#sparseLog.isWorthACheckpoint(map.ledger, { covered, applied, nowMs: this.#nowMs });
   }
 
   pump(bytesMax: number): boolean {
     const { pacer } = this.#ports;
     if (this.#stopped || !pacer.open) return false;
-    const { checkpointer } = this.#parts;
+    const { checkpointer } = this.#components;
     if (!checkpointer.running) return false;
     const more = checkpointer.pump(bytesMax);
     pacer.spend(checkpointer.takeSpent());
@@ -219,12 +225,12 @@ export class GroupEngine implements GroupStore {
   }
 
   latestCheckpoint(): CheckpointMeta | undefined {
-    return this.#parts.generation.meta;
+    return this.#components.generation.meta;
   }
 
   loadCheckpoint(visit: (unit: CheckpointUnit) => void, done: StoreDone<CheckpointMeta>): void {
-    const { generation } = this.#parts;
-    const meta = must(generation.meta, "a checkpoint is loaded where there is one");
+    const { generation } = this.#components;
+    const meta = must(generation.meta, "loadCheckpoint requires a checkpoint");
     const take = (unit: CheckpointUnit): undefined => {
       visit(unit);
       return undefined;
@@ -235,18 +241,18 @@ export class GroupEngine implements GroupStore {
         done({ ok: true, value: meta });
         return;
       }
-      this.#noteDamage(failure);
+      this.#failIfFatal(failure);
       done({ ok: false, failure });
     });
   }
 
   lostBodies(): readonly BodyRef[] {
-    return this.#parts.mender.lost();
+    return this.#components.mender.lost();
   }
 
-  setNeededFrom(index: LogIndex, lacked?: LogIndex): void {
+  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void {
     this.#neededFrom = index;
-    this.#lackedFrom = lacked ?? Number.MAX_SAFE_INTEGER;
+    this.#fullFollowerFrom = fullFollowerIndex ?? Number.MAX_SAFE_INTEGER;
   }
 
   logRoomBytes(): number {
@@ -254,22 +260,22 @@ export class GroupEngine implements GroupStore {
   }
 
   firstIndex(): LogIndex {
-    return logIndex(this.#parts.tail.base.index + 1);
+    return logIndex(this.#components.tail.base.index + 1);
   }
 
   createSnapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
-    const { generation, map, source, mender, tail } = this.#parts;
+    const { generation, map, source, mender, tail } = this.#components;
     const least = Math.max(from, tail.base.index);
-    this.#senders.create({ generation, map, source, mender }, least, done);
-    if (from === 0) this.#senders.keepLog();
+    this.#snapshotProvider.create({ generation, map, source, mender }, least, done);
+    if (from === 0) this.#snapshotProvider.keepLog();
   }
 
   beginInstall(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void {
-    this.#installations.begin(manifest, done);
+    this.#snapshotReceiver.begin(manifest, done);
   }
 
   stats(): GroupStoreStats {
-    const { tail, map, source, generation, checkpointer, reader } = this.#parts;
+    const { tail, map, source, generation, checkpointer, reader } = this.#components;
     return {
       firstIndex: this.firstIndex(),
       lastIndex: tail.last.index,
@@ -293,42 +299,42 @@ export class GroupEngine implements GroupStore {
     this.#nowMs = nowMs;
     if (this.#stopped) return;
     const { pacer } = this.#ports;
-    this.#parts.tail.flush();
-    this.#parts.mender.tick(nowMs);
-    this.#senders.tick(nowMs);
-    this.#installations.tick();
+    this.#components.tail.flush();
+    this.#components.mender.tick(nowMs);
+    this.#snapshotProvider.tick(nowMs);
+    this.#snapshotReceiver.tick();
     this.pump(TICK_BYTES);
-    if (!pacer.open || nowMs < this.#restUntilMs) return;
+    if (!pacer.open || nowMs < this.#pausedUntilMs) return;
     // Compaction pauses while a snapshot is planned, or the snapshot would miss bodies that died since the checkpoint.
-    if (!this.#senders.planning) pacer.spend(this.#compactor?.pump() ?? 0);
-    this.#maintain();
-    this.#tidyBodySegments();
+    if (!this.#snapshotProvider.planning) pacer.spend(this.#compactor?.pump() ?? 0);
+    this.#persistMoves();
+    this.#reclaimBodySegments();
   }
 
   /** Whether the entries up to `index` may leave the log, given that `bytesBehind` bytes of log would be retained. */
   mayRelease(index: LogIndex, bytesBehind: number): boolean {
     if (this.#compactor === undefined) return false;
-    const covered = index <= (this.#parts.generation.meta?.index ?? 0);
-    const follows = this.#senders.neededFrom <= index;
+    const covered = index <= (this.#components.generation.meta?.index ?? 0);
+    const snapshotNeedsIt = this.#snapshotProvider.neededFrom <= index;
     const isShorter =
-      this.#lackedFrom <= index && bytesBehind <= this.#parts.map.ledger.allLiveBytes;
+      this.#fullFollowerFrom <= index && bytesBehind <= this.#components.map.ledger.allLiveBytes;
     const { wal, limits } = this.#ports;
-    const wanted = follows || (isShorter && !wal.isFull) || this.#neededFrom <= index;
-    const more = follows && !wal.isFull ? this.#senders.logBytes : 0;
+    const wanted = snapshotNeedsIt || (isShorter && !wal.isFull) || this.#neededFrom <= index;
+    const more = snapshotNeedsIt && !wal.isFull ? this.#snapshotProvider.logBytes : 0;
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
   }
 
   /** Removes the entries up to `index` from the log. */
   release(index: LogIndex): void {
-    if (index > this.#parts.tail.base.index) this.#parts.tail.advance(index);
+    if (index > this.#components.tail.base.index) this.#components.tail.advance(index);
   }
 
   /** Returns this group's usage of a segment, or undefined while the segment must not be reclaimed or compacted. */
   usesOf(
     ref: SegmentRef,
   ): { readonly bodyEntries: number; readonly liveBytes: number } | undefined {
-    if (this.#compactor === undefined || this.#installations.switching) return undefined;
-    const { map, source, generation } = this.#parts;
+    if (this.#compactor === undefined || this.#snapshotReceiver.switching) return undefined;
+    const { map, source, generation } = this.#components;
     const held = source.isHeld(ref, generation.sequence) || this.#compactor.reading === ref;
     if (held) return undefined;
     return { bodyEntries: map.ledger.bodyEntries(ref), liveBytes: map.ledger.liveBytes(ref) };
@@ -337,22 +343,22 @@ export class GroupEngine implements GroupStore {
   /** Starts compacting the segment in the background. Returns false if compaction is busy or paused. */
   compact(ref: SegmentRef): boolean {
     const compactor = this.#compactor;
-    const resting = this.#nowMs < this.#restUntilMs;
-    if (compactor === undefined || compactor.running || resting || this.#stopped) return false;
+    const isPaused = this.#nowMs < this.#pausedUntilMs;
+    if (compactor === undefined || compactor.running || isPaused || this.#stopped) return false;
     compactor.begin(ref, (failure) => {
-      if (failure !== undefined) this.#noteSpace(failure);
+      if (failure !== undefined) this.#pauseIfNoSpace(failure);
     });
     return true;
   }
 
   /** Called when a WAL segment has been reclaimed. */
   forgetSegment(ref: SegmentRef): void {
-    this.#parts.source.forgetLogSegment(ref);
+    this.#components.source.forgetLogSegment(ref);
   }
 
   /** Whether this group has any durable state. */
   get holdsSomething(): boolean {
-    const { tail } = this.#parts;
+    const { tail } = this.#components;
     return tail.hardState !== undefined || tail.durableIndex > 0;
   }
 
@@ -360,21 +366,21 @@ export class GroupEngine implements GroupStore {
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#senders.stop();
-    this.#installations.stop();
-    this.#parts.checkpointer.stop();
+    this.#snapshotProvider.stop();
+    this.#snapshotReceiver.stop();
+    this.#components.checkpointer.stop();
     this.#compactor?.stop();
-    this.#parts.mender.stop();
-    this.#parts.tail.close({ code: "closed", message: "the store was closed" });
-    this.#parts.source.close();
+    this.#components.mender.stop();
+    this.#components.tail.close({ code: "closed", message: "the store was closed" });
+    this.#components.source.close();
   }
 
   /**
    * Writes the entry map on its own once bodies moved by compaction or repair have waited long enough for a checkpoint.
    * Until then a restart would look for them at their old location, and repairs would be lost.
    */
-  #maintain(): void {
-    const { checkpointer, generation, source } = this.#parts;
+  #persistMoves(): void {
+    const { checkpointer, generation, source } = this.#components;
     if (!source.hasMovedSince(generation.sequence)) {
       this.#movedAtMs = undefined;
       return;
@@ -384,15 +390,15 @@ export class GroupEngine implements GroupStore {
     if (this.#nowMs - this.#movedAtMs < MAINTENANCE_MS) return;
     this.#movedAtMs = undefined;
     checkpointer.beginMaintenance((result) => {
-      if (!result.ok) this.#noteSpace(result.failure);
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
     });
   }
 
   /** Deletes unreferenced body segments and compacts a sparse one. */
-  #tidyBodySegments(): void {
+  #reclaimBodySegments(): void {
     const compactor = this.#compactor;
-    if (compactor === undefined || this.#installations.switching) return;
-    const { map, source, generation, mender } = this.#parts;
+    if (compactor === undefined || this.#snapshotReceiver.switching) return;
+    const { map, source, generation, mender } = this.#components;
     for (const { number, bytes } of source.bodySegments()) {
       const ref = bodySegmentRef(number);
       if (ref === compactor.writing || ref === compactor.reading) continue;
@@ -403,7 +409,7 @@ export class GroupEngine implements GroupStore {
     }
   }
 
-  #build(opened: Omit<OpenedGroup, "recovered">): Parts {
+  #build(opened: Omit<OpenedGroup, "recovered">): Components {
     const { generation, map, source, log } = opened;
     const { wal, group, crc32, framing, disk, reserve } = this.#ports;
     const cache = this.#cache;
@@ -423,7 +429,7 @@ export class GroupEngine implements GroupStore {
     const reader = new BodyReader({ ...ports, mender });
     this.#ports.copies?.lendFrom(makeLender(ports));
     const tail = new LogTail({ ...ports, wal, group, failed, mender: mender.entries }, log);
-    const host: CheckpointHost = {
+    const checkpointerDeps: CheckpointHost = {
       disk,
       crc32,
       reserve,
@@ -432,11 +438,11 @@ export class GroupEngine implements GroupStore {
       durableIndex: () => tail.durableIndex,
       bodySegments: () => source.bodySegments(),
       published: (meta) => this.#published(meta),
-      maySettle: (number) => reader.isPast(number) && !this.#senders.planning,
+      maySettle: (number) => reader.isPast(number) && !this.#snapshotProvider.planning,
       lastRead: () => reader.lastNumber,
       failed,
     };
-    const checkpointer = new Checkpointer(host);
+    const checkpointer = new Checkpointer(checkpointerDeps);
     return { generation, map, source, reader, tail, checkpointer, mender };
   }
 
@@ -452,9 +458,9 @@ export class GroupEngine implements GroupStore {
 
   /** Switches to the state of an installed snapshot and cancels all work on the old state. */
   #replace(loaded: LoadedGeneration): void {
-    const old = this.#parts;
-    assert(old.tail.waiting === 0, "the log is quiet when its state is replaced");
-    this.#senders.stop();
+    const old = this.#components;
+    assert(old.tail.waiting === 0, "no append is pending when a snapshot replaces the state");
+    this.#snapshotProvider.stop();
     old.checkpointer.stop();
     this.#compactor?.stop();
     this.#compactor = undefined;
@@ -463,11 +469,11 @@ export class GroupEngine implements GroupStore {
     old.tail.close({ code: "closed", message: "a snapshot replaced the log" });
     old.source.close();
     this.#cache.clear();
-    const { index, term } = must(loaded.generation.meta, "a snapshot is a checkpoint");
+    const { index, term } = must(loaded.generation.meta, "an installed snapshot has a checkpoint");
     const point = { index, term };
     loaded.map.advanceLog(index);
     const log = { base: point, last: point, termRuns: [], hardState: old.tail.hardState };
-    this.#parts = this.#build({ ...loaded, log });
+    this.#components = this.#build({ ...loaded, log });
     this.#neededFrom = Number.MAX_SAFE_INTEGER;
     this.#uncheckpointedBytes = 0;
     this.#bytesToCover = 0;
@@ -478,38 +484,38 @@ export class GroupEngine implements GroupStore {
   #dataBytes(after: number, upTo: number): number {
     let bytes = 0;
     for (let index = after + 1; index <= upTo; index++) {
-      bytes += this.#parts.map.locate(index)?.length ?? 0;
+      bytes += this.#components.map.locate(index)?.length ?? 0;
     }
     return bytes;
   }
 
-  #noteSpace(failure: StoreFailure): void {
+  #pauseIfNoSpace(failure: StoreFailure): void {
     if (failure.code !== "no-space") return;
-    this.#restUntilMs = this.#nowMs + NO_SPACE_REST_MS;
+    this.#pausedUntilMs = this.#nowMs + NO_SPACE_PAUSE_MS;
     if (this.#noSpace) return;
     this.#noSpace = true;
     this.#ports.failed(failure);
   }
 
   /** Fails the store if a read failed, unless a snapshot has replaced the state that was being read. */
-  #judge<T>(parts: Parts, result: StoreResult<T>): StoreResult<T> {
+  #checkRead<T>(components: Components, result: StoreResult<T>): StoreResult<T> {
     if (result.ok) return result;
-    if (parts !== this.#parts) {
+    if (components !== this.#components) {
       return { ok: false, failure: { code: "closed", message: "a snapshot replaced the state" } };
     }
-    this.#noteDamage(result.failure);
+    this.#failIfFatal(result.failure);
     return result;
   }
 
   /** Fails the store on corruption or an I/O error. After corruption the next start must not trust this state. */
-  #noteDamage(failure: StoreFailure): void {
+  #failIfFatal(failure: StoreFailure): void {
     if (failure.code === "damaged" || failure.code === "io") this.#fail(failure);
   }
 
   #fail(failure: StoreFailure): void {
     if (this.#stopped) return;
     if (failure.code === "no-space") {
-      this.#noteSpace(failure);
+      this.#pauseIfNoSpace(failure);
       return;
     }
     this.stop();
@@ -522,12 +528,12 @@ export class GroupEngine implements GroupStore {
   }
 }
 
-const FOLLOWER_CACHE_PART = 1 / 32;
+const FOLLOWER_CACHE_FRACTION = 1 / 32;
 
 /**
  * Returns the cache size of a follower, which serves no bodies. Cached entries survive into the garbage collector's old
  * generation and would cause a full heap marking for every 64 MiB.
  */
 function followerCacheBytes(cacheBytesMax: number): number {
-  return cacheBytesMax * FOLLOWER_CACHE_PART;
+  return cacheBytesMax * FOLLOWER_CACHE_FRACTION;
 }

@@ -7,8 +7,8 @@ import { openFilesOf } from "./testing/open-files.ts";
 import { body } from "./testing/shelf.ts";
 import type { ToyNode } from "./testing/toy-node.ts";
 
-describe("a full disk", () => {
-  test("is told once, and has checkpoints wait a while", () => {
+describe("a group's store on a full disk", () => {
+  test("a full disk is reported once and pauses checkpoints for a second", () => {
     const node = started();
     node.add([body(1)]);
     node.disk.fault = (request, path) =>
@@ -34,7 +34,7 @@ describe("a full disk", () => {
     node.start();
     expect(node.machine.refs().length).toBe(1);
   });
-  test("still has a restart apply what a checkpoint found no room for", () => {
+  test("a checkpoint that failed on a full disk does not reduce the uncheckpointed bytes", () => {
     const node = started({ cacheBytesMax: 0 });
     sparse(node);
     node.checkpoint();
@@ -54,7 +54,7 @@ describe("a full disk", () => {
     expect(node.store.stats()).toMatchObject({ noSpace: false, uncheckpointedBytes });
   });
 
-  test("has living bodies stay where they are for a while", () => {
+  test("compaction on a full disk is retried once a second", () => {
     const node = started({ cacheBytesMax: 0 });
     sparse(node);
     node.checkpoint();
@@ -71,8 +71,8 @@ describe("a full disk", () => {
   });
 });
 
-describe("a store that can't go on", () => {
-  test("says so once, and the next start knows why", () => {
+describe("a failed or closed store", () => {
+  test("corruption is reported once and recovered with the same message at the next start", () => {
     const node = started();
     node.add([body(1)]);
     node.checkpoint();
@@ -83,7 +83,7 @@ describe("a store that can't go on", () => {
     node.store.setLive(logIndex(9), 1);
     node.store.setLive(logIndex(8), 1);
     node.disk.run();
-    const why = "the state refers to bodies of entry 9, which is not there";
+    const why = "the checkpoint references bodies of entry 9, which is missing";
     expect(node.failures).toMatchObject([
       { code: "damaged", message: expect.stringContaining(why) },
     ]);
@@ -91,7 +91,7 @@ describe("a store that can't go on", () => {
     expect(node.store.recovered.damage).toEqual(node.failures[0]);
   });
 
-  test("leaves word of damage on a full disk, too", () => {
+  test("the corruption marker is written even on a full disk", () => {
     const node = started({ reserveBytes: 4_096 });
     node.add([body(1)]);
     node.checkpoint();
@@ -104,7 +104,7 @@ describe("a store that can't go on", () => {
     expect(node.names("groups/00000")).toContain("damaged");
   });
 
-  test("says so when a page of its checkpoint is damaged, and to all whose entries wait", () => {
+  test("a corrupt checkpoint page fails the load and all pending appends", () => {
     const node = started();
     node.add([body(1)]);
     node.checkpoint();
@@ -130,7 +130,7 @@ describe("a store that can't go on", () => {
     expect(node.failures.length).toBeGreaterThan(0);
   });
 
-  test("tells who waits that it was closed, and does nothing more", () => {
+  test("a closed store issues no disk requests and starts no checkpoint", () => {
     const node = started();
     node.add([body(1)]);
     const { storage, store } = node;
@@ -148,7 +148,7 @@ describe("a store that can't go on", () => {
     expect([store.pump(1_000), node.failures, answers]).toEqual([false, [], []]);
   });
 
-  test("is one that lacks an entry which no checkpoint has", () => {
+  test("reading an unrepairable entry above the checkpoint reports corruption", () => {
     const node = started({ cacheBytesMax: 0 });
     node.append("noop", new Uint8Array(50).fill(77));
     const log = node.disk.contents("wal/0000000001.seg");
@@ -158,7 +158,7 @@ describe("a store that can't go on", () => {
     expect(read).toMatchObject({ ok: false, failure: { code: "damaged" } });
   });
 
-  test("has no file open once it is closed, also during a checkpoint", () => {
+  test("closing during a checkpoint leaves no file open", () => {
     const node = started({ backgroundBytesPerSecond: 1 });
     node.add([body(1)]);
     const open = openFilesOf(node.disk);
@@ -169,7 +169,7 @@ describe("a store that can't go on", () => {
     expect(open().filter((path) => path.startsWith("groups"))).toEqual([]);
   });
 
-  test("has no file of bodies open once it is closed, whenever that is", () => {
+  test("closing at any point of a compaction leaves no file open", () => {
     for (const ms of [50, 100, 10_000]) {
       const node = started({ cacheBytesMax: 0 });
       const open = openFilesOf(node.disk);
@@ -182,7 +182,7 @@ describe("a store that can't go on", () => {
     }
   });
 
-  test("reports a disk that refuses", () => {
+  test("a read error fails the store with io and leaves no corruption marker", () => {
     const node = started({ cacheBytesMax: 0 });
     const refs = node.add([body(1)]);
     node.disk.fault = (request) =>

@@ -25,23 +25,23 @@ function started(entries: number, at: number, limits: Partial<GroupStoreLimits> 
   return node;
 }
 
-function offer(from: ToyNode, least?: number): SnapshotSender {
+function createSnapshot(from: ToyNode, least?: number): SnapshotSender {
   const index = least === undefined ? undefined : logIndex(least);
   const made = from.call<SnapshotSender>((done) => from.store.createSnapshot(done, index));
-  assert(made.ok, "a snapshot is offered");
+  assert(made.ok, "a snapshot is created");
   return made.value;
 }
 
 /** Transfers every chunk of a snapshot without installing it. */
 function receive(from: ToyNode, to: ToyNode): SnapshotInstaller {
-  const snapshot = offer(from);
+  const snapshot = createSnapshot(from);
   const begun = to.call<SnapshotInstaller>((done) =>
     to.store.beginInstall(snapshot.manifest, done),
   );
   assert(begun.ok, "an installation begins");
   for (let number = 0; number < snapshot.pieceCount; number++) {
     const piece = from.call<Uint8Array>((done) => snapshot.readPiece(number, done));
-    assert(piece.ok, "a piece is read");
+    assert(piece.ok, "a chunk is read");
     to.call((done) => begun.value.accept(number, piece.value, done));
   }
   return begun.value;
@@ -68,7 +68,7 @@ function installWhileWriting(
   return answers;
 }
 
-test("a store whose disk a snapshot filled to the last byte takes it, and has room again", () => {
+test("a snapshot that fills the disk completely is installed and frees space", () => {
   const from = started(12, 3);
   const to = started(3, 1, { reserveBytes: 4_096 });
   to.run(20_000);
@@ -79,9 +79,9 @@ test("a store whose disk a snapshot filled to the last byte takes it, and has ro
   expect(to.disk.spaceBytes).toBeGreaterThan(4_000);
 });
 
-describe("a snapshot of a state whose bodies were moved since", () => {
+describe("a snapshot after compaction has moved bodies", () => {
   /** Creates a node that compacts its first entries and drops bodies that are still live in its checkpoint. */
-  function moving(): { readonly from: ToyNode; readonly alive: readonly BodyRef[] } {
+  function compactedSender(): { readonly from: ToyNode; readonly alive: readonly BodyRef[] } {
     const from = new ToyNode(crc32, { limits: { cacheBytesMax: 0, retainedBytesMax: 0 } });
     from.start();
     const bodies = [1, 2, 3, 4].map((byte) => new Uint8Array(2_000).fill(byte));
@@ -105,7 +105,10 @@ describe("a snapshot of a state whose bodies were moved since", () => {
   }
 
   /** Installs the snapshot on a new node and returns each body's last byte, or undefined for a lost body. */
-  function given(from: ToyNode, alive: readonly BodyRef[]): readonly (number | undefined)[] {
+  function transferredBodies(
+    from: ToyNode,
+    alive: readonly BodyRef[],
+  ): readonly (number | undefined)[] {
     const to = started(3, 1);
     expect(install(to, receive(from, to))).toMatchObject([{ ok: true, value: { index: 41 } }]);
     to.restore();
@@ -115,24 +118,24 @@ describe("a snapshot of a state whose bodies were moved since", () => {
     return read.value.map((record) => record.at(-1));
   }
 
-  test("has all that was alive when its checkpoint began", () => {
-    const { from, alive } = moving();
+  test("a snapshot contains every body that was live when its checkpoint started", () => {
+    const { from, alive } = compactedSender();
     expect(from.store.stats().bodySegments).toBe(1);
-    expect(given(from, alive)).toEqual(alive.map((_, at) => (at % 2) + 1));
+    expect(transferredBodies(from, alive)).toEqual(alive.map((_, at) => (at % 2) + 1));
   });
 
-  test("has what is alive now if the disk has lost what was moved", () => {
-    const { from, alive } = moving();
+  test("if an old location is corrupt, the snapshot falls back to the compacted copy", () => {
+    const { from, alive } = compactedSender();
     const log = from.disk.contents("wal/0000000001.seg");
     log[log.indexOf(1, log.indexOf(2) + 2_000)] = 7;
-    const bytes = given(from, alive);
+    const bytes = transferredBodies(from, alive);
     expect(bytes.filter((byte) => byte === 1).length).toBe(40);
     expect(bytes.filter((byte) => byte === undefined).length).toBe(1);
     expect(from.failures).toEqual([]);
   });
 
-  test("has it also when damage is found so late that the disk has let go of it", () => {
-    const { from, alive } = moving();
+  test("the snapshot also falls back if the corruption is found long after compaction", () => {
+    const { from, alive } = compactedSender();
     const log = from.disk.contents("wal/0000000001.seg");
     log[Buffer.from(log).indexOf(new Uint8Array(2_000).fill(1))] = 7;
     const read = from.disk.read.bind(from.disk);
@@ -146,10 +149,10 @@ describe("a snapshot of a state whose bodies were moved since", () => {
     expect(late.length).toBe(1);
     for (const go of late) go();
     from.disk.run();
-    expect(given(from, alive).filter((byte) => byte === undefined).length).toBe(1);
+    expect(transferredBodies(from, alive).filter((byte) => byte === undefined).length).toBe(1);
   });
 
-  test("has what died since beside a body that the disk has lost", () => {
+  test("a snapshot keeps bodies that died since the checkpoint next to a lost body", () => {
     const from = new ToyNode(crc32, { limits: { cacheBytesMax: 0, retainedBytesMax: 0 } });
     from.start();
     const bodies = [1, 2, 3].map((byte) => new Uint8Array(2_000).fill(byte));
@@ -162,21 +165,21 @@ describe("a snapshot of a state whose bodies were moved since", () => {
     );
     const log = from.disk.contents("wal/0000000001.seg");
     log[Buffer.from(log).indexOf(new Uint8Array(2_000).fill(1))] = 7;
-    const [lost, ...others] = given(from, refs);
+    const [lost, ...others] = transferredBodies(from, refs);
     expect(lost).toBeUndefined();
     expect(others).toEqual(others.map((_, at) => ((at + 1) % 3) + 1));
     expect(from.store.stats().bodySegments).toBe(1);
   });
 });
 
-describe("a node that offers a snapshot", () => {
+describe("log retention on the sender of a snapshot", () => {
   /** Returns the first log index after many appends during the transfer of a large snapshot. */
   function firstIndexAfter(least: number | undefined, isFull = false, isFreed = false): number {
     const from = new ToyNode(crc32, { limits: { retainedBytesMax: 10_000 } });
     from.start();
     for (let entry = 0; entry < 40; entry++) from.add([new Uint8Array(9_000).fill(entry)]);
     from.checkpoint();
-    offer(from, least);
+    createSnapshot(from, least);
     let before: readonly BodyRef[] = [];
     for (let entry = 0; entry < 12; entry++) {
       before = from.add([body(entry, 9_000)], before);
@@ -196,27 +199,27 @@ describe("a node that offers a snapshot", () => {
     return from.store.firstIndex();
   }
 
-  test("keeps the log that a follower needs after it, in proportion to how long it takes", () => {
+  test("the log after a follower's snapshot is retained in proportion to the snapshot's size", () => {
     expect(firstIndexAfter(undefined)).toBeLessThanOrEqual(41);
   });
 
-  test("keeps no more than ever for who makes a copy, or on a full disk", () => {
+  test("no extra log is retained for a backup or on a full disk", () => {
     expect(firstIndexAfter(40)).toBeGreaterThan(41);
     expect(firstIndexAfter(undefined, true)).toBeGreaterThan(41);
   });
 
-  test("wants a later checkpoint once most of what a follower is offered has died", () => {
+  test("a new checkpoint is requested once most bodies of a follower's snapshot have died", () => {
     const from = started(6, 1);
     const wants = (): boolean => from.store.isWorthACheckpoint(logIndex(from.machine.appliedIndex));
-    offer(from);
+    createSnapshot(from);
     from.add([], from.machine.refs().slice(0, 1));
     expect(wants()).toBe(false);
     from.add([], from.machine.refs());
     expect(wants()).toBe(true);
-    expect(from.store.isWorthACheckpoint(logIndex(6)), "of the same entry").toBe(false);
+    expect(from.store.isWorthACheckpoint(logIndex(6)), "not at the same index").toBe(false);
   });
 
-  test("does not fill a disk again that was full since", () => {
+  test("extra log retention does not resume after the disk has been full", () => {
     expect(firstIndexAfter(undefined, true, true)).toBeGreaterThan(41);
   });
 });
@@ -236,15 +239,15 @@ function readDamaged(node: ToyNode): readonly StoreResult<unknown>[] {
 }
 
 /** Installs another node's snapshot and lets the old WAL segments be reclaimed. */
-function takeOver(node: ToyNode): void {
+function installOtherState(node: ToyNode): void {
   install(node, receive(started(12, 3), node));
   node.run(200);
   node.restore();
   node.run(1_000);
 }
 
-describe("a store that takes another node's state", () => {
-  test("begins its log behind it, and goes on from there, also after a restart", () => {
+describe("installing a snapshot", () => {
+  test("after an install the log continues from the snapshot, also across a restart", () => {
     const from = started(12, 3);
     const to = started(3, 1);
     to.add([body(1)]);
@@ -273,7 +276,7 @@ describe("a store that takes another node's state", () => {
     ]);
   });
 
-  test("has all of the one or all of the other, whenever its process ends on the way", () => {
+  test("a crash at any step of an install leaves either the old state or the new state", () => {
     const from = started(12, 3);
     const lastIndexes: number[] = [];
     for (let steps = 0, isOver = false; !isOver; steps++) {
@@ -292,7 +295,7 @@ describe("a store that takes another node's state", () => {
     expect(lastIndexes).toEqual([3, 12]);
   });
 
-  test("keeps one of a single entry while time passes, though it has no checkpoint", () => {
+  test("a store without a checkpoint keeps a received one-entry snapshot until it is installed", () => {
     const to = new ToyNode(crc32);
     to.start();
     const installer = receive(started(1, 3), to);
@@ -300,7 +303,7 @@ describe("a store that takes another node's state", () => {
     expect(install(to, installer)).toMatchObject([{ ok: true, value: { index: 1 } }]);
   });
 
-  test("keeps its own if it has the last entry of that", () => {
+  test("an install is rejected if the log already has the snapshot's last entry", () => {
     const from = started(4, 1);
     const to = started(4, 1);
     const answers = install(to, receive(from, to));
@@ -309,7 +312,7 @@ describe("a store that takes another node's state", () => {
     expect([to.store.firstIndex(), to.failures]).toEqual([1, []]);
   });
 
-  test("gives back what its log has for nothing when a full disk has no room for the change", () => {
+  test("an install on a full WAL reclaims covered segments to make space for its marker", () => {
     const from = started(12, 3);
     for (let more = 0; more < 18; more++) {
       const to = new ToyNode(crc32, { limits: { retainedBytesMax: 0 } });
@@ -332,7 +335,7 @@ describe("a store that takes another node's state", () => {
     }
   });
 
-  test("waits with it while its log is written", () => {
+  test("an install waits until no append is pending", () => {
     const from = started(12, 3);
     const to = started(3, 1);
     const installer = receive(from, to);
@@ -344,17 +347,17 @@ describe("a store that takes another node's state", () => {
     expect(to.store.recovered).toMatchObject({ hardState: VOTED, last: { index: 12 } });
   });
 
-  test("has no file of it open once it is closed, also while it is written", () => {
+  test("closing during a transfer leaves no snapshot file open, even with a write in flight", () => {
     const from = started(12, 3);
     for (const isWriting of [false, true]) {
       const to = started(3, 1);
       const open = openFilesOf(to.disk);
-      const snapshot = offer(from);
+      const snapshot = createSnapshot(from);
       const begun = to.call<SnapshotInstaller>((done) =>
         to.store.beginInstall(snapshot.manifest, done),
       );
       const piece = from.call<Uint8Array>((done) => snapshot.readPiece(0, done));
-      assert(begun.ok && piece.ok, "a piece is brought");
+      assert(begun.ok && piece.ok, "a chunk is available");
       begun.value.accept(0, piece.value, () => undefined);
       if (!isWriting) to.disk.run();
       to.call((done) => to.storage?.close(done));
@@ -364,7 +367,7 @@ describe("a store that takes another node's state", () => {
     }
   });
 
-  test("gives up a checkpoint of what it had", () => {
+  test("an install cancels the running checkpoint of the old state", () => {
     const from = started(12, 3);
     const to = new ToyNode(crc32, { limits: { backgroundBytesPerSecond: 1 } });
     to.start();
@@ -383,7 +386,7 @@ describe("a store that takes another node's state", () => {
     expect(ends).toEqual([]);
   });
 
-  test("says nothing more of it once it can't go on", () => {
+  test("an install never completes after the store has failed", () => {
     const to = started(3, 1, { cacheBytesMax: 0 });
     const answers = installWhileWriting(to, receive(started(12, 3), to));
     to.disk.run();
@@ -396,7 +399,7 @@ describe("a store that takes another node's state", () => {
     expect(answers).toEqual([]);
   });
 
-  test("needs no copy any more of an entry of the old one that was damaged", () => {
+  test("a repair of an old entry that arrives after an install is harmless", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
     const copies = (): Copies => ({
       lendFrom: () => undefined,
@@ -406,14 +409,14 @@ describe("a store that takes another node's state", () => {
     const reads = readDamaged(to);
     to.disk.run();
     expect(answers.length).toBe(1);
-    takeOver(to);
+    installOtherState(to);
     expect(to.names("wal")).not.toContain("0000000001.seg");
     answers[0]?.(LARGE);
     to.disk.run();
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
 
-  test("reads no further in the old one, however slow the disk was", () => {
+  test("a slow read of the old state fails with closed after an install", () => {
     const to = new ToyNode(crc32, { limits: { cacheBytesMax: 0 } });
     const { disk } = to;
     const read = disk.read.bind(disk);
@@ -424,14 +427,14 @@ describe("a store that takes another node's state", () => {
     disk.run();
     disk.read = read;
     expect(slow.length).toBe(1);
-    takeOver(to);
+    installOtherState(to);
     slow[0]?.();
     disk.run();
     expect(reads).toMatchObject([{ ok: false, failure: { code: "closed" } }]);
     expect(to.failures).toEqual([]);
   });
 
-  test("tells who waits for a damaged body of the old one, and nobody gets it later", () => {
+  test("a read that waits for a body repair fails with closed once, when a snapshot is installed", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
     const copies = (): Copies => ({
       lendFrom: () => undefined,
@@ -453,7 +456,7 @@ describe("a store that takes another node's state", () => {
     expect([reads.length, to.failures]).toEqual([1, []]);
   });
 
-  test("tells who still reads the old one that it is gone, which is no failure", () => {
+  test("a read error on the replaced state yields closed and does not fail the store", () => {
     const from = started(12, 3);
     const to = started(3, 1, { cacheBytesMax: 0 });
     const installer = receive(from, to);
@@ -474,20 +477,20 @@ describe("a store that takes another node's state", () => {
   });
 });
 
-describe("a snapshot that is offered", () => {
-  test("is shared until somebody needs a newer one", () => {
+describe("a prepared snapshot", () => {
+  test("a prepared snapshot is shared until a caller needs a newer one", () => {
     const node = started(3, 1);
-    const first = offer(node);
+    const first = createSnapshot(node);
     node.add([body(1)]);
     node.checkpoint();
-    expect(offer(node).meta.index).toBe(3);
-    expect(offer(node, first.meta.index).id).toEqual(first.id);
-    expect(offer(node, 4).meta.index).toBe(4);
+    expect(createSnapshot(node).meta.index).toBe(3);
+    expect(createSnapshot(node, first.meta.index).id).toEqual(first.id);
+    expect(createSnapshot(node, 4).meta.index).toBe(4);
   });
 
-  test("is let go when nobody has read it for a while", () => {
+  test("a prepared snapshot is released after snapshotIdleMs without a read", () => {
     const node = started(3, 1, { snapshotIdleMs: 1_000 });
-    const snapshot = offer(node);
+    const snapshot = createSnapshot(node);
     const canRead = (): boolean => node.call((done) => snapshot.readPiece(0, done)).ok;
     node.run(900);
     expect(canRead()).toBe(true);

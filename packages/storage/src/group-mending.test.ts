@@ -24,7 +24,7 @@ function setUp() {
 
 function read(node: ToyNode, ref: BodyRef): Uint8Array {
   const answer = node.call<readonly Uint8Array[]>((done) => node.store.readBodies([ref], done));
-  return must(answer.ok ? answer.value[0] : undefined, "a record or word that it is lost");
+  return must(answer.ok ? answer.value[0] : undefined, "a record or LOST_BODY");
 }
 
 /** Corrupts a body that compaction has moved to a body segment. */
@@ -42,8 +42,8 @@ function damageMoved(node: ToyNode): { readonly wanted: BodyRef; readonly sent: 
   return { wanted, sent };
 }
 
-describe("a body that came back from another replica", () => {
-  test("is still there after a restart, though nothing was sent since and nobody else has it", () => {
+describe("a repaired body", () => {
+  test("a repaired body survives a restart without further writes or peers", () => {
     const { node, others } = setUp();
     const { wanted, sent } = damageMoved(node);
     others.body = sent;
@@ -55,22 +55,22 @@ describe("a body that came back from another replica", () => {
   });
 });
 
-describe("a snapshot of a state with a damaged body", () => {
+describe("a snapshot of a state with a corrupt body", () => {
   /** Creates a snapshot and returns all of its chunks, concatenated. */
-  function offered(node: ToyNode): Buffer {
+  function snapshotBytes(node: ToyNode): Buffer {
     const answers: StoreResult<SnapshotSender>[] = [];
     node.store.createSnapshot((answer) => answers.push(answer));
     node.run(2_000);
     const snapshot = must(answers[0]?.ok === true ? answers[0].value : undefined, "a snapshot");
     const pieces = Array.from({ length: snapshot.pieceCount }, (_, number) => {
       const piece = node.call<Uint8Array>((done) => snapshot.readPiece(number, done));
-      return must(piece.ok ? piece.value : undefined, "a piece");
+      return must(piece.ok ? piece.value : undefined, "a chunk");
     });
     snapshot.release();
     return Buffer.concat(pieces);
   }
 
-  test("has what others gave of it while its entry is in the log, each time that one is made", () => {
+  test("every snapshot includes a repaired body whose entry is still in the log", () => {
     const { node, others } = setUp();
     const refs = node.add([body(1, KIB), body(2, KIB), body(3, KIB)]);
     node.checkpoint();
@@ -81,18 +81,18 @@ describe("a snapshot of a state with a damaged body", () => {
     others.body = sent;
     node.add([], refs.slice(2));
     for (const body of [first, sent, dead])
-      expect(offered(node).indexOf(must(body, "a body"))).toBeGreaterThan(0);
+      expect(snapshotBytes(node).indexOf(must(body, "a body"))).toBeGreaterThan(0);
     others.body = undefined;
     node.run(70_000);
     node.checkpoint();
     node.run(20_000);
     for (const body of [first, sent])
-      expect(offered(node).indexOf(must(body, "a body"))).toBeGreaterThan(0);
+      expect(snapshotBytes(node).indexOf(must(body, "a body"))).toBeGreaterThan(0);
     expect(node.failures).toEqual([]);
   });
 });
 
-test("a disk that refuses a body that came back ends the store, and who waits is told", () => {
+test("an fsync error on a repaired body fails the store and the waiting read", () => {
   const { node, others } = setUp();
   const { wanted, sent } = damageMoved(node);
   others.body = sent;
@@ -104,7 +104,7 @@ test("a disk that refuses a body that came back ends the store, and who waits is
 });
 
 describe("a body that dies while it is being read", () => {
-  test("is given to the reader, also when its neighbour is got back from another replica", () => {
+  test("a body that dies during a read is returned even if a neighbour's repair moves it", () => {
     const { node, others } = setUp();
     const refs = Array.from({ length: 30 }, (_, at) => {
       return node.add([body(at, 3 * KIB), body(at + 1, 3 * KIB)]);

@@ -61,7 +61,7 @@ function drained(): { node: ToyNode; alive: readonly BodyRef[] } {
 }
 
 /** Applies `fault` to disk requests from the moment that startup has read the WAL and turns to the group's files. */
-function faultBehindLog(node: ToyNode, fault: FaultPlan): void {
+function faultAfterWalRecovery(node: ToyNode, fault: FaultPlan): void {
   let isRead = false;
   node.disk.fault = (request, path) => {
     isRead ||= request === "list" && path === FOLDER;
@@ -70,9 +70,9 @@ function faultBehindLog(node: ToyNode, fault: FaultPlan): void {
 }
 
 /** Opens with request number `rejected` on the group's files failing, then reopens. False if it was never reached. */
-function refuseOne(node: ToyNode, refused: number): boolean {
+function openWithOneFault(node: ToyNode, refused: number): boolean {
   let asked = 0;
-  faultBehindLog(node, (_, path) =>
+  faultAfterWalRecovery(node, (_, path) =>
     path.startsWith("groups") && asked++ === refused ? IO : undefined,
   );
   const opened = node.open();
@@ -83,8 +83,8 @@ function refuseOne(node: ToyNode, refused: number): boolean {
   return asked > refused;
 }
 
-describe("a start", () => {
-  test("finds the vote, the checkpoint, and the log with its terms and memberships behind it", () => {
+describe("opening a group", () => {
+  test("opening recovers the vote, the checkpoint, the term runs and later membership entries", () => {
     const node = new ToyNode(crc32);
     node.start();
     for (const at of [1, 1, 2, 2, 4]) {
@@ -123,7 +123,7 @@ describe("a start", () => {
     expect(node.store.latestCheckpoint()).toMatchObject({ index: 14, hardState: VOTED });
   });
 
-  test("finds the log's beginning where segments were given back", () => {
+  test("opening finds the start of the log after segments were reclaimed", () => {
     const { node, alive } = drained();
     const first = node.store.firstIndex();
     expect(first).toBeGreaterThan(10);
@@ -137,7 +137,7 @@ describe("a start", () => {
     expect(node.machine.refs()).toEqual(alive);
   });
 
-  test("finds a log that begins right behind the checkpoint", () => {
+  test("opening recovers a log that starts right after the checkpoint", () => {
     const node = new ToyNode(crc32);
     node.start();
     const stats = () => node.store.stats();
@@ -157,17 +157,19 @@ describe("a start", () => {
     });
   });
 
-  test("is refused while the disk does not give the log's memberships", () => {
+  test("opening fails while membership entries cannot be read, and succeeds afterwards", () => {
     const node = prepared();
     const index = node.append("membership", Uint8Array.of(1));
-    faultBehindLog(node, (request, path) => (request === "read" && path === LOG ? IO : undefined));
+    faultAfterWalRecovery(node, (request, path) =>
+      request === "read" && path === LOG ? IO : undefined,
+    );
     expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "io" } } });
     node.disk.fault = undefined;
     node.open();
     expect(node.store.recovered).toMatchObject({ membershipEntries: [{ index }] });
   });
 
-  test("finds everything after one for which the disk refused any request", () => {
+  test("no state is lost when an earlier open failed on any disk request", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
       // Use a generation other than the first.
       const node = prepared();
@@ -177,7 +179,7 @@ describe("a start", () => {
       node.add([body(1)]);
       vote(node);
       node.checkpoint();
-      wasRefused = refuseOne(node, refused);
+      wasRefused = openWithOneFault(node, refused);
       expect(node.store.recovered, `request ${refused}`).toMatchObject({
         hardState: VOTED,
         checkpoint: { index: 1 },
@@ -187,7 +189,7 @@ describe("a start", () => {
     }
   });
 
-  test("removes states that were replaced, and keeps one that may still be arriving", () => {
+  test("opening deletes stale generations but keeps the newest, which may be a partial snapshot", () => {
     const node = prepared();
     for (const number of [2, 3, 7, 9])
       node.disk.makeDirectory(`${FOLDER}/gen-0000000${number}`, () => undefined);
@@ -198,7 +200,7 @@ describe("a start", () => {
   });
 });
 
-describe("a state that can't be trusted", () => {
+describe("opening a group with corrupt state", () => {
   /** Returns a function that replaces the node's WAL with a shorter or diverging one. */
   function otherLog(entries: number, at: number): (node: ToyNode) => void {
     return (node) => {
@@ -215,18 +217,22 @@ describe("a state that can't be trusted", () => {
     ["current", (node: ToyNode) => flip(node, `${FOLDER}/current`, 9), "current"],
     ["manifest", (node: ToyNode) => flip(node, `${FOLDER}/gen-00000001/manifest`, 30), "manifest"],
     [
-      "mark",
-      (node: ToyNode) => write(node, `${FOLDER}/damaged`, "a page was damaged"),
+      "marker",
+      (node: ToyNode) => write(node, `${FOLDER}/damaged`, "a page was corrupt"),
       "a page was",
     ],
     [
-      "older mark",
+      "empty marker",
       (node: ToyNode) => write(node, `${FOLDER}/damaged`, ""),
       "when the node last ran",
     ],
-    ["short log", otherLog(2, 1), "the log ends at 2, before the checkpoint's 4"],
-    ["other log", otherLog(4, 2), "entry 4 has term 2 in the log, 1 here"],
-  ])("is set aside, and the vote is kept in probation: %s", (_, harm, why) => {
+    ["short log", otherLog(2, 1), "the Raft log ends at index 2, before the checkpoint at 4"],
+    [
+      "diverging log",
+      otherLog(4, 2),
+      "entry 4 has term 2 in the Raft log but term 1 in the checkpoint",
+    ],
+  ])("corrupt state is quarantined and the vote is kept in probation: %s", (_, harm, why) => {
     const node = prepared();
     harm(node);
     node.open();
@@ -252,49 +258,52 @@ describe("a state that can't be trusted", () => {
     expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000002", "gen-00000003"]);
   });
 
-  test("is one whose checkpoint is gone, with the log that it had", () => {
+  test("opening reports corruption when the checkpoint of a compacted log is missing", () => {
     const { node } = drained();
     const compacted = node.store.firstIndex() - 1;
     node.disk.remove(FOLDER, () => undefined);
     node.disk.run();
     node.open();
-    const why = `the log begins after ${compacted}, the checkpoint ends at 0`;
+    const why = `the Raft log starts after index ${compacted}, but the checkpoint ends at 0`;
     expect(node.store.recovered.damage?.message).toContain(why);
   });
 
-  test("is one with a membership that the disk gives otherwise the second time", () => {
+  test("opening reports corruption when a membership entry changes between two reads", () => {
     const node = prepared();
     const index = node.append("membership", Uint8Array.of(91, 92, 93));
     const at = Buffer.from(node.disk.contents(LOG)).indexOf(Uint8Array.of(91, 92, 93));
-    faultBehindLog(node, (request, path) => {
+    faultAfterWalRecovery(node, (request, path) => {
       if (request === "read" && path === LOG) node.disk.contents(LOG)[at] = 7;
       return undefined;
     });
     node.open();
-    const message = `log segment 1: entry ${index} is damaged`;
+    const message = `WAL segment 1: entry ${index} is corrupt`;
     expect(node.store.recovered).toMatchObject({ last: { index: 0 }, damage: { message } });
   });
 
   test.each([
-    ["does not take that the node forgets", LOG, "cable out"],
-    ["died meanwhile", "wal/draft", "the log took no reset"],
-  ])("stays while the log %s", (_, refused, why) => {
-    const node = prepared();
-    flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
-    // Make the WAL allocate a segment during startup.
-    node.disk.remove("wal/0000000002.seg", () => undefined);
-    node.disk.run();
-    faultBehindLog(node, (request, path) =>
-      request !== "read" && path === refused ? IO : undefined,
-    );
-    const message = expect.stringContaining(why);
-    expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { message } } });
-    node.disk.fault = undefined;
-    node.open();
-    expect(node.store.recovered.damage?.code).toBe("damaged");
-  });
+    ["fails to write the reset", LOG, "cable out"],
+    ["has already failed", "wal/draft", "the WAL rejected the reset of the Raft log"],
+  ])(
+    "opening fails and the corruption is still reported later if the WAL %s",
+    (_, refused, why) => {
+      const node = prepared();
+      flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
+      // Make the WAL allocate a segment during startup.
+      node.disk.remove("wal/0000000002.seg", () => undefined);
+      node.disk.run();
+      faultAfterWalRecovery(node, (request, path) =>
+        request !== "read" && path === refused ? IO : undefined,
+      );
+      const message = expect.stringContaining(why);
+      expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { message } } });
+      node.disk.fault = undefined;
+      node.open();
+      expect(node.store.recovered.damage?.code).toBe("damaged");
+    },
+  );
 
-  test("ends the start while the log has no room for that, and the next one where it has", () => {
+  test("opening fails while the WAL has no space for the reset, and succeeds once it has", () => {
     const node = prepared();
     node.disk.spaceBytes = 0;
     for (let isTaken = true; isTaken; ) {
@@ -316,7 +325,7 @@ describe("a state that can't be trusted", () => {
     expect(node.store.recovered).toMatchObject({ hardState, last: { index: 0 }, damage });
   });
 
-  test("is forgotten entirely or not at all, wherever the process ends meanwhile", () => {
+  test("the reset after corruption completes despite a crash at any step", () => {
     let isOver = false;
     for (let steps = 0; !isOver; steps += 7) {
       const node = prepared();
@@ -330,17 +339,17 @@ describe("a state that can't be trusted", () => {
     }
   });
 
-  test("is forgotten entirely or not at all, whichever request the disk refuses", () => {
+  test("the reset after corruption completes despite an I/O error in any request", () => {
     for (let refused = 0, wasRefused = true; wasRefused; refused++) {
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
-      wasRefused = refuseOne(node, refused);
+      wasRefused = openWithOneFault(node, refused);
       const { hardState, last } = node.store.recovered;
       expect([hardState?.incarnation, last.index], `request ${refused}`).toEqual([0, 0]);
     }
   });
 
-  test("is told when the disk refuses, and stays", () => {
+  test("an I/O error during the reset fails the open, and the corruption is reported later", () => {
     for (const failing of ["list", "makeDirectory", "rename"]) {
       const node = prepared();
       flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
@@ -356,24 +365,24 @@ describe("a state that can't be trusted", () => {
   });
 });
 
-describe("damaged entries of the log", () => {
+describe("opening a group with corrupt log entries", () => {
   /** Creates twenty entries and a checkpoint of the first ten. The peers have either all entries or none. */
-  function scene(haveOthers: boolean) {
-    let others = haveOthers;
+  function setUp(peersHaveData: boolean) {
+    let isAvailable = peersHaveData;
     const data = new Map<number, Uint8Array>();
     const asked: Ask[] = [];
     let open = 0;
-    let most = 0;
+    let peak = 0;
     const copies = (): Copies => ({
       lendFrom: () => undefined,
       ask: (ask, done) => {
         asked.push(ask);
         open += 1;
-        most = Math.max(most, open);
+        peak = Math.max(peak, open);
         const bytes = data.get(ask.wanted.entry);
         node.disk.freeBytes(() => {
           open -= 1;
-          done(others && bytes !== undefined && ask.isRight(bytes) ? bytes : undefined);
+          done(isAvailable && bytes !== undefined && ask.isRight(bytes) ? bytes : undefined);
         });
       },
     });
@@ -396,28 +405,28 @@ describe("damaged entries of the log", () => {
         if (at >= 0) flip(node, path, at + inside);
       }
     };
-    const othersCome = (): void => {
-      others = true;
+    const peersAppear = (): void => {
+      isAvailable = true;
     };
-    return { node, refs: refs.flat(), harm, asked, most: () => most, othersCome };
+    return { node, refs: refs.flat(), harm, asked, most: () => peak, othersCome: peersAppear };
   }
   const HEAD = 1;
   const BODY = 50;
 
-  test("are got back from others before the node speaks for them, a few at a time", () => {
-    const { node, refs, harm, asked, most } = scene(true);
+  test("corrupt entries are repaired from peers during startup, eight at a time", () => {
+    const { node, refs, harm, asked, most: peak } = setUp(true);
     for (let index = 1; index <= 20; index++) harm(index, index % 2 === 0 ? HEAD : BODY);
     node.start();
     expect(node.store.recovered).toMatchObject({ base: { index: 0 }, damage: undefined });
-    expect([asked.length, most()]).toEqual([20, 8]);
+    expect([asked.length, peak()]).toEqual([20, 8]);
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
     expect(read.ok && read.value.every((record) => TOY_FRAMING.verify(record, crc32))).toBe(true);
     node.start();
     expect(asked.length).toBe(20);
   });
 
-  test("stay if only bodies are damaged that nobody has, until somebody comes who does", () => {
-    const { node, refs, harm, othersCome } = scene(false);
+  test("unrepairable bodies are listed as lost until a peer with a copy appears", () => {
+    const { node, refs, harm, othersCome: peersAppear } = setUp(false);
     harm(4, BODY);
     harm(15, BODY);
     node.start();
@@ -427,13 +436,13 @@ describe("damaged entries of the log", () => {
     const lost = refs.filter((_, at) => read.value[at] === LOST_BODY);
     expect(lost.map(({ entry }) => entry)).toEqual([4, 15]);
     expect(node.store.lostBodies()).toEqual(lost);
-    othersCome();
+    peersAppear();
     node.run(6_000);
     expect(node.store.lostBodies()).toEqual([]);
   });
 
-  test("move the log's beginning behind them if the checkpoint has what they did", () => {
-    const { node, harm } = scene(false);
+  test("the log starts after unrepairable entries that the checkpoint covers", () => {
+    const { node, harm } = setUp(false);
     for (const index of [3, 8]) harm(index, HEAD);
     node.start();
     expect(node.store.recovered).toMatchObject({
@@ -444,13 +453,13 @@ describe("damaged entries of the log", () => {
     expect([node.store.firstIndex(), node.machine.refs().length]).toEqual([9, 40]);
   });
 
-  test("take the state with them if it needs them", () => {
-    const { node, harm, asked } = scene(false);
+  test("an unrepairable entry above the checkpoint resets the group", () => {
+    const { node, harm, asked } = setUp(false);
     harm(12, HEAD);
     harm(14, HEAD);
     node.open();
     expect(asked.map(({ isVital }) => isVital)).toEqual([true, true]);
-    const why = "entry 12 is damaged, and no other replica has it";
+    const why = "entry 12 is corrupt, and no other replica has it";
     expect(node.store.recovered.damage?.message).toContain(why);
     expect(node.store.recovered.last.index).toBe(0);
   });

@@ -73,7 +73,7 @@ export function openGroup(
     const names = listed.value;
     readCurrent(ports, names, (current) => {
       if (!current.ok) {
-        giveUp(ports, { context, names, failure: current.failure }, done);
+        resetAfterCorruption(ports, { context, names, failure: current.failure }, done);
         return;
       }
       const number = Math.max(1, current.value, markerGeneration(ports, context.log));
@@ -91,7 +91,7 @@ function currentPath(ports: GroupPorts): string {
  * The corruption marker: a file that says that the group's state cannot be trusted, and why. It is written before
  * anything is discarded, and removed only after the WAL records the probation, so one of the two is always on disk.
  */
-function damagedPath(group: GroupId): string {
+function corruptionMarkerPath(group: GroupId): string {
   return `${groupFolder(group)}/damaged`;
 }
 
@@ -111,7 +111,8 @@ export function markDamaged(
   runSteps(
     [
       (next) => makeFolder(disk, folder, next),
-      (next) => writeWholeFile(disk, { path: damagedPath(mark.group), bytes, reserve }, next),
+      (next) =>
+        writeWholeFile(disk, { path: corruptionMarkerPath(mark.group), bytes, reserve }, next),
     ],
     done,
   );
@@ -124,7 +125,7 @@ function readCurrent(
   done: StoreDone<number>,
 ): void {
   if (names.some((entry) => entry.name === "damaged")) {
-    readMark(ports, done);
+    readCorruptionMarker(ports, done);
     return;
   }
   const path = currentPath(ports);
@@ -142,11 +143,12 @@ function readCurrent(
 }
 
 /** Reports the corruption that the marker describes. Older versions wrote a marker without a message. */
-function readMark(ports: GroupPorts, done: StoreDone<never>): void {
-  readWholeFile(ports.disk, damagedPath(ports.group), (read) => {
+function readCorruptionMarker(ports: GroupPorts, done: StoreDone<never>): void {
+  readWholeFile(ports.disk, corruptionMarkerPath(ports.group), (read) => {
     const bytes = read.ok ? read.value : undefined;
     const text = bytes === undefined || bytes.length < 2 ? undefined : decodeUtf8(bytes);
-    const message = text ?? `${groupFolder(ports.group)}: damage was met when the node last ran`;
+    const message =
+      text ?? `${groupFolder(ports.group)}: corruption was detected when the node last ran`;
     done({ ok: false, failure: { code: "damaged", message } });
   });
 }
@@ -179,7 +181,7 @@ function openGeneration(
 ): void {
   const { context, names, number } = found;
   const fail = (failure: StoreFailure): void => {
-    if (failure.code === "damaged") giveUp(ports, { context, names, failure }, done);
+    if (failure.code === "damaged") resetAfterCorruption(ports, { context, names, failure }, done);
     else done({ ok: false, failure });
   };
   if (context.damage !== undefined) {
@@ -245,15 +247,15 @@ function joinLog(
     done({ ok: false, failure: damage(generation.folder, wrong) });
     return;
   }
-  const placed = { map, source, log, stateIndex: checkpoint.index, base: placeLog(map, log) };
+  const placed = { map, source, log, stateIndex: checkpoint.index, base: addLogToMap(map, log) };
   mendLog(ports, placed, (mended) => {
-    if (mended.ok) goOn(ports, { ...found, log, baseIndex: mended.value }, done);
+    if (mended.ok) buildRecoveredState(ports, { ...found, log, baseIndex: mended.value }, done);
     else done(mended);
   });
 }
 
 /** Builds the state that Raft starts from, once the log is readable. */
-function goOn(
+function buildRecoveredState(
   ports: GroupPorts,
   found: LoadedGeneration & { readonly log: RecoveredGroup; readonly baseIndex: LogIndex },
   done: StoreDone<OpenedGroup>,
@@ -313,13 +315,15 @@ function emptyLog(ports: GroupPorts): RecoveredGroup {
 function gapBetween(checkpoint: LogPoint, log: RecoveredGroup): string | undefined {
   const { index, term } = checkpoint;
   if (log.compacted.index > index) {
-    return `the log begins after ${log.compacted.index}, the checkpoint ends at ${index}`;
+    return `the Raft log starts after index ${log.compacted.index}, but the checkpoint ends at ${index}`;
   }
   if (log.last.index < index) {
-    return `the log ends at ${log.last.index}, before the checkpoint's ${index}`;
+    return `the Raft log ends at index ${log.last.index}, before the checkpoint at ${index}`;
   }
   const held = termIn(log, index);
-  return held === term ? undefined : `entry ${index} has term ${held} in the log, ${term} here`;
+  return held === term
+    ? undefined
+    : `entry ${index} has term ${held} in the Raft log but term ${term} in the checkpoint`;
 }
 
 function termIn(log: RecoveredGroup, index: number): Term | undefined {
@@ -330,7 +334,7 @@ function termIn(log: RecoveredGroup, index: number): Term | undefined {
 }
 
 /** Adds the log's entries to the map. Returns the index after which none has been compacted into a body segment. */
-function placeLog(map: EntryMap, log: RecoveredGroup): LogIndex {
+function addLogToMap(map: EntryMap, log: RecoveredGroup): LogIndex {
   let base = log.compacted.index;
   for (const run of log.placements) {
     for (let at = 0; at < run.placements.count; at++) {
@@ -370,15 +374,15 @@ function readMembershipEntries(
       done({ ok: true, value: entries });
       return;
     }
-    const place = must(parts.map.locate(index), "an entry of the log has a place");
+    const place = must(parts.map.locate(index), "a log entry has a location");
     parts.source.read(place, (read) => {
       if (!read.ok) {
         done(read);
         return;
       }
       if (ports.crc32(read.value) !== place.crc) {
-        const what = `entry ${index} is damaged`;
-        done({ ok: false, failure: damage(`log segment ${place.segment}`, what) });
+        const what = `entry ${index} is corrupt`;
+        done({ ok: false, failure: damage(`WAL segment ${place.segment}`, what) });
         return;
       }
       const term = must(termIn(parts.log, index), "an entry of the log has a term");
@@ -393,7 +397,7 @@ function readMembershipEntries(
  * Restarts the group empty, in a new generation and in probation. The corrupt generation is kept for inspection. A
  * crash between any two steps is safe: the next start finds the corruption marker and repeats them.
  */
-function giveUp(
+function resetAfterCorruption(
   ports: GroupPorts,
   found: {
     readonly context: OpenContext;
@@ -418,9 +422,10 @@ function giveUp(
       (next) => markDamaged(disk, { group, why: failure, reserve }, next),
       (next) => makeFolder(disk, generation.folder, next),
       (next) => writeCurrent(ports, number, next),
-      (next) => emptyTheLog(ports, hardState, next),
-      (next) => setAside(ports, names, next),
-      (next) => disk.remove(damagedPath(group), (gone) => next(failureOf(gone, "damaged"))),
+      (next) => resetLog(ports, hardState, next),
+      (next) => quarantineGenerations(ports, names, next),
+      (next) =>
+        disk.remove(corruptionMarkerPath(group), (gone) => next(failureOf(gone, "damaged"))),
       (next) => disk.syncDirectory(groupFolder(group), (s) => next(failureOf(s, "groups"))),
     ],
     (failed) => {
@@ -459,16 +464,21 @@ function inProbation(before: HardState | undefined): HardState {
  * Empties the Raft log and records the probation in the same write. If the WAL has no space for that, startup fails:
  * the WAL would wait for a tick, and nothing calls `tick` before the node is running.
  */
-function emptyTheLog(ports: GroupPorts, hardState: HardState, done: Outcome): void {
+function resetLog(ports: GroupPorts, hardState: HardState, done: Outcome): void {
   const append = { hardState, resetTo: LOG_START, failsWhenFull: true };
   const admission = ports.wal.append(ports.group, append, (result) =>
     done(result.ok ? undefined : { ...result.failure }),
   );
-  if (admission !== "accepted") done({ code: "io", message: "the log took no reset" });
+  if (admission !== "accepted")
+    done({ code: "io", message: "the WAL rejected the reset of the Raft log" });
 }
 
 /** Renames the corrupt generations to `damaged-…`, after deleting those from any earlier corruption. */
-function setAside(ports: GroupPorts, names: readonly DirectoryEntry[], done: Outcome): void {
+function quarantineGenerations(
+  ports: GroupPorts,
+  names: readonly DirectoryEntry[],
+  done: Outcome,
+): void {
   const { disk, group } = ports;
   const folder = groupFolder(group);
   const steps: ((next: Outcome) => void)[] = [];
@@ -480,8 +490,10 @@ function setAside(ports: GroupPorts, names: readonly DirectoryEntry[], done: Out
   for (const { name } of names) {
     if (numberInName("gen", name) === undefined) continue;
     const path = `${folder}/${name}`;
-    const aside = `${folder}/damaged-${name}`;
-    steps.push((next) => disk.rename(path, aside, (renamed) => next(failureOf(renamed, path))));
+    const quarantined = `${folder}/damaged-${name}`;
+    steps.push((next) =>
+      disk.rename(path, quarantined, (renamed) => next(failureOf(renamed, path))),
+    );
   }
   runSteps(steps, done);
 }

@@ -86,7 +86,7 @@ class Scene {
     );
     this.shelf.disk.run();
     const [answer] = answers;
-    if (answer === undefined || answers.length > 1) throw new Error("one answer");
+    if (answer === undefined || answers.length > 1) throw new Error("expected exactly one result");
     return answer;
   }
 
@@ -119,8 +119,8 @@ function hardState(at: number): HardState {
   return { term: term(at), vote: nodeId(1), incarnation: incarnation(1), commit: logIndex(0) };
 }
 
-describe("a group's log", () => {
-  test("is what a plain list says, whatever new leaders void and checkpoints take away", () => {
+describe("LogTail", () => {
+  test("the log matches a simple model under random appends, truncations and compaction", () => {
     const random = new Prng(9);
     const scene = new Scene(5_000);
     const { tail } = scene;
@@ -167,7 +167,7 @@ describe("a group's log", () => {
     expect(scene.answers.every(({ ok }) => ok)).toBe(true);
   });
 
-  test("looks for entries to void only when a new leader wrote over some", () => {
+  test("the entry map is truncated only when an append overwrites entries", () => {
     const scene = new Scene();
     const truncated = vi.spyOn(scene.shelf.map, "truncateFrom");
     scene.append(entries(1, 3));
@@ -177,25 +177,25 @@ describe("a group's log", () => {
     expect(truncated.mock.calls).toEqual([[5]]);
   });
 
-  test("has nothing more to do with elections from before its beginning", () => {
-    let looks = 0;
+  test("term runs before the start of the log are dropped", () => {
+    let accesses = 0;
     const termRuns = [1, 2, 3, 4].map((at) => ({
       term: term(at),
       get from(): LogIndex {
-        looks += 1;
+        accesses += 1;
         return logIndex(at);
       },
     }));
     const scene = new Scene(0, { ...EMPTY, last: { index: logIndex(4), term: term(4) }, termRuns });
     scene.append(entries(5, 9, 5));
     scene.tail.advance(logIndex(4));
-    expect(looks).toBeGreaterThan(0);
-    looks = 0;
+    expect(accesses).toBeGreaterThan(0);
+    accesses = 0;
     scene.tail.advance(logIndex(5));
-    expect([scene.tail.termAt(6), looks]).toEqual([5, 0]);
+    expect([scene.tail.termAt(6), accesses]).toEqual([5, 0]);
   });
 
-  test("says what is durable in the order of the appends", () => {
+  test("the durable index and hard state advance in append order", () => {
     const scene = new Scene();
     scene.append(entries(1, 3), hardState(1));
     scene.append([], hardState(2));
@@ -216,7 +216,7 @@ describe("a group's log", () => {
     ]);
   });
 
-  test("does not count as durable what was voided while it was written", () => {
+  test("entries truncated while their write is in flight do not count as durable", () => {
     const scene = new Scene();
     scene.append(entries(1, 5));
     scene.append(entries(3, 3, 2));
@@ -232,7 +232,7 @@ describe("a group's log", () => {
     expect([scene.tail.durableIndex, scene.tail.last]).toEqual([0, { index: 1, term: 4 }]);
   });
 
-  test("waits while too much waits for the disk, and loses nothing of it", () => {
+  test("appends wait while the WAL queue is full and are all written later", () => {
     const scene = new Scene();
     scene.append(entries(1, 1));
     scene.admission = "full";
@@ -249,7 +249,7 @@ describe("a group's log", () => {
     expect([scene.answers.length, scene.tail.durableIndex]).toEqual([3, 3]);
   });
 
-  test("tells that it is dead", () => {
+  test("a WAL failure is reported to the store, but a closed WAL is not", () => {
     const scene = new Scene();
     scene.admission = "failed";
     scene.append(entries(1, 1));
@@ -268,7 +268,7 @@ describe("a group's log", () => {
     expect(late.tail.waiting).toBe(0);
   });
 
-  test("answers everybody once when it is closed", () => {
+  test("close fails each pending and later append exactly once", () => {
     const scene = new Scene();
     scene.append(entries(1, 1));
     scene.append(entries(2, 2));
@@ -286,7 +286,7 @@ describe("a group's log", () => {
   });
 });
 
-describe("entries of the log", () => {
+describe("LogTail.readEntries", () => {
   /** Creates twenty entries of 100 bytes, of which the last ten are cached. */
   function filled(): Scene {
     const scene = new Scene(3_560);
@@ -296,7 +296,7 @@ describe("entries of the log", () => {
     return scene;
   }
 
-  test("are read as far as they are wanted and fit, at least one", () => {
+  test("readEntries returns the requested entries that fit in bytesMax, and at least one", () => {
     const scene = filled();
     expect(scene.indexes(12, 14)).toEqual([12, 13, 14]);
     expect(scene.indexes(18, 99)).toEqual([18, 19, 20]);
@@ -316,7 +316,7 @@ describe("entries of the log", () => {
     expect(scene.indexes(6, 7)).toEqual([6, 7]);
   });
 
-  test("are read at once where one begins at the end of another", () => {
+  test("adjacent entries, including an empty one, are read together", () => {
     const scene = new Scene();
     scene.gap = 0;
     scene.append([entry(1), entry(2, 1, 0), entry(3), entry(4)]);
@@ -324,7 +324,7 @@ describe("entries of the log", () => {
     expect(scene.indexes(1, 4)).toEqual([1, 2, 3, 4]);
   });
 
-  test("are read up to a damaged one, which is then got back by itself", () => {
+  test("a read stops before a corrupt entry, and the next read repairs that entry", () => {
     const scene = filled();
     const { position = 0 } = scene.shelf.map.locate(4) ?? {};
     scene.shelf.disk.contents("wal/1")[position + 5] = 255;
@@ -340,7 +340,7 @@ describe("entries of the log", () => {
     expect(scene.salvaged).toEqual([4, 4, 4]);
   });
 
-  test("that the disk does not give are told to their reader", () => {
+  test("readEntries passes an I/O error to the caller", () => {
     const scene = filled();
     scene.shelf.disk.fault = () => ({ code: "io", message: "cable out" });
     expect(scene.read(2, 9)).toMatchObject({ ok: false, failure: { code: "io" } });

@@ -50,7 +50,7 @@ export interface LogStart {
 }
 
 /** An append that is not durable yet. */
-interface Waiting {
+interface PendingAppend {
   readonly request: AppendRequest;
   readonly appended: Appended;
   readonly done: StoreDone<Appended>;
@@ -68,7 +68,7 @@ export class LogTail {
   #hardState: HardState | undefined;
   #termRuns: TermRun[];
   /** Pending appends, in order. Those already submitted to the WAL come first. */
-  #waiting: Waiting[] = [];
+  #waiting: PendingAppend[] = [];
   /** Set by `close`: the failure that all later appends receive. */
   #closed: StoreFailure | undefined;
 
@@ -115,12 +115,15 @@ export class LogTail {
 
   append(request: AppendRequest, done: StoreDone<Appended>): void {
     const first = request.entries[0];
-    assert(first !== undefined || request.hardState !== undefined, "an append appends something");
+    assert(
+      first !== undefined || request.hardState !== undefined,
+      "an append has entries or a hard state",
+    );
     if (first !== undefined) {
-      assert(first.index > this.#base.index, "an append goes behind the log's beginning");
+      assert(first.index > this.#base.index, "an append starts after the base of the log");
       assert(first.index <= this.#last.index + 1, "an append leaves no gap");
-      if (first.index <= this.#last.index) this.#voidFrom(first.index);
-      for (const entry of request.entries) this.#take(entry);
+      if (first.index <= this.#last.index) this.#truncateFrom(first.index);
+      for (const entry of request.entries) this.#addEntry(entry);
     }
     if (this.#closed !== undefined) {
       // The entries are still recorded, because the node may apply committed entries until it learns of the failure.
@@ -128,7 +131,7 @@ export class LogTail {
       return;
     }
     const { index, term } = this.#last;
-    const waiting: Waiting = {
+    const waiting: PendingAppend = {
       request,
       appended: { index, term },
       done,
@@ -156,14 +159,14 @@ export class LogTail {
       if (admission === "full") return;
       waiting.handedOver = true;
       if (admission === "accepted") continue;
-      this.#ports.failed({ code: "io", message: "the log is dead" });
+      this.#ports.failed({ code: "io", message: "cannot append: the WAL has failed or is closed" });
       return;
     }
   }
 
   /** Removes the entries up to `index` from the log. */
   advance(index: LogIndex): void {
-    const term = must(this.termAt(index), "the log's new beginning has a term");
+    const term = must(this.termAt(index), "the new base of the log has a term");
     this.#base = { index, term };
     this.#ports.map.advanceLog(index);
     let covered = 0;
@@ -198,7 +201,7 @@ export class LogTail {
     for (const { done } of waiting) done({ ok: false, failure });
   }
 
-  #voidFrom(index: LogIndex): void {
+  #truncateFrom(index: LogIndex): void {
     const { map, cache } = this.#ports;
     const before = logIndex(index - 1);
     const term = must(this.termAt(before), "an append continues the log");
@@ -212,9 +215,9 @@ export class LogTail {
     if (this.#durable > before) this.#durable = before;
   }
 
-  #take(entry: Entry): void {
+  #addEntry(entry: Entry): void {
     assert(entry.index === this.#last.index + 1, "entries are consecutive");
-    assert(entry.term >= this.#last.term, "terms never fall");
+    assert(entry.term >= this.#last.term, "terms never decrease");
     if (this.#termRuns.at(-1)?.term !== entry.term) {
       this.#termRuns.push({ from: entry.index, term: entry.term });
     }
@@ -226,12 +229,12 @@ export class LogTail {
     this.#last = { index: entry.index, term: entry.term };
   }
 
-  #appended(waiting: Waiting, placements: Placements): void {
+  #appended(waiting: PendingAppend, placements: Placements): void {
     if (this.#closed !== undefined) return;
     assert(this.#waiting[0] === waiting, "appends complete in order");
     this.#waiting.shift();
     const { entries, hardState } = waiting.request;
-    assert(placements.count === entries.length, "every entry was placed");
+    assert(placements.count === entries.length, "every appended entry has a placement");
     for (let at = 0; at < entries.length; at++) {
       const { index } = must(entries[at], "entry");
       if (index > waiting.validUpTo) break;
@@ -244,7 +247,7 @@ export class LogTail {
     waiting.done({ ok: true, value: waiting.appended });
   }
 
-  #failed(waiting: Waiting, failure: StoreFailure): void {
+  #failed(waiting: PendingAppend, failure: StoreFailure): void {
     if (this.#closed !== undefined) return;
     this.#waiting = this.#waiting.filter((other) => other !== waiting);
     waiting.done({ ok: false, failure });
@@ -270,12 +273,12 @@ export class LogTail {
   ): void {
     const { from, upTo, bytesMax } = range;
     const { map, cache, source, crc32 } = this.#ports;
-    const first = must(map.locate(from), "an entry of the log has a place");
-    assert(!isBodySegment(first.segment), "an entry of the log is in the log");
+    const first = must(map.locate(from), "a log entry has a location");
+    assert(!isBodySegment(first.segment), "a log entry is in a WAL segment");
     const found: { index: number; term: Term; place: EntryPlace }[] = [];
     let end = first.position;
     for (let index = from; index <= upTo && cache.get(index) === undefined; index++) {
-      const place = must(map.locate(index), "an entry of the log has a place");
+      const place = must(map.locate(index), "a log entry has a location");
       if (place.segment !== first.segment || place.position < end) break;
       const span = place.position + place.length - first.position;
       if (found.length > 0 && span > bytesMax) break;
@@ -324,8 +327,8 @@ export class LogTail {
         done({ ok: true, value: "compacted" });
         return;
       }
-      const what = `entry ${index} at ${place.position} is damaged, and no other replica has it`;
-      done({ ok: false, failure: damage(`log segment ${place.segment}`, what) });
+      const what = `entry ${index} at offset ${place.position} is corrupt, and no other replica has it`;
+      done({ ok: false, failure: damage(`WAL segment ${place.segment}`, what) });
     });
   }
 }

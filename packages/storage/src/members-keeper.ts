@@ -45,13 +45,17 @@ export class MembersKeeper {
     if (this.#known === undefined) return;
     const { founders, index: before } = this.#known;
     // Readmitting the bootstrap members does not count as a membership change.
-    const isFounding =
+    const isBootstrapMembership =
       before === 0 &&
       sameIds(
         members,
         founders.map((id) => ({ id })),
       );
-    const next = { ...this.#known, members, index: isFounding ? 0 : Math.max(index, before) };
+    const next = {
+      ...this.#known,
+      members,
+      index: isBootstrapMembership ? 0 : Math.max(index, before),
+    };
     if (sameMembers(next, this.#known, this.#ports.crc32)) return;
     this.#known = next;
     this.#isWritten = false;

@@ -19,7 +19,7 @@ import { type DiskRequest, MemoryDisk } from "./testing/memory-disk.ts";
 
 const CLUSTER = new Uint8Array(16).fill(1);
 const THREE = [1, 2, 3].map((id) => address(id));
-const FOUNDED: KnownMembers = {
+const BOOTSTRAPPED: KnownMembers = {
   clusterId: CLUSTER,
   nodeId: nodeId(2),
   diskId: new Uint8Array(16).fill(9),
@@ -28,7 +28,7 @@ const FOUNDED: KnownMembers = {
   founders: ids(THREE),
 };
 const CHANGED: KnownMembers = {
-  ...FOUNDED,
+  ...BOOTSTRAPPED,
   members: [...THREE.slice(1), address(700)],
   index: 2 ** 40,
 };
@@ -42,7 +42,7 @@ function ids(members: readonly MemberAddress[]): NodeId[] {
 }
 
 /** Fields of a members file that a test can override. */
-interface Parts {
+interface Fields {
   readonly magic: number;
   readonly version: number;
   readonly owner: number;
@@ -51,9 +51,9 @@ interface Parts {
   readonly more: readonly number[];
 }
 
-describe("the list of members", () => {
-  test.each([FOUNDED, CHANGED])(
-    "reads back as it was written, and any flipped bit shows",
+describe("the members file format", () => {
+  test.each([BOOTSTRAPPED, CHANGED])(
+    "the members file round-trips, and any flipped bit or truncation is detected",
     (known) => {
       const bytes = encodeMembers(known, crc32);
       expect(decodeMembers(bytes, crc32)).toEqual(known);
@@ -68,30 +68,30 @@ describe("the list of members", () => {
   );
 
   /** Encodes a file independently of the product code, optionally with fields of a newer version. */
-  function written(parts: Partial<Parts>): Uint8Array {
+  function written(fields: Partial<Fields>): Uint8Array {
     const writer = new ByteWriter();
-    writer.u32(parts.magic ?? 0x424d_514b);
-    writer.u16(parts.version ?? 1);
+    writer.u32(fields.magic ?? 0x424d_514b);
+    writer.u16(fields.version ?? 1);
     writer.raw(CLUSTER);
-    writer.u16(parts.owner ?? 2);
-    writer.raw(FOUNDED.diskId);
+    writer.u16(fields.owner ?? 2);
+    writer.raw(BOOTSTRAPPED.diskId);
     writer.u53(5);
     writer.varint(1);
     const record = new ByteWriter();
-    record.u16(parts.member ?? 3);
+    record.u16(fields.member ?? 3);
     record.u8(1);
     record.text("host-3:9325");
-    record.raw(Uint8Array.from(parts.more ?? []));
+    record.raw(Uint8Array.from(fields.more ?? []));
     writer.blob(record.view());
     writer.varint(1);
-    writer.u16(parts.founder ?? 1);
-    writer.raw(Uint8Array.from(parts.more ?? []));
+    writer.u16(fields.founder ?? 1);
+    writer.raw(Uint8Array.from(fields.more ?? []));
     writer.u32(crc32(writer.view()));
     return writer.take();
   }
 
-  test("may hold more than this program knows", () => {
-    const known = { ...FOUNDED, members: [address(3)], index: 5, founders: [1] };
+  test("unknown trailing fields are skipped, and a newer version is reported", () => {
+    const known = { ...BOOTSTRAPPED, members: [address(3)], index: 5, founders: [1] };
     expect(decodeMembers(written({}), crc32)).toEqual(known);
     expect(encodeMembers({ ...known, founders: ids([address(1)]) }, crc32)).toEqual(written({}));
     expect(decodeMembers(written({ more: [1, 2, 3] }), crc32)).toEqual(known);
@@ -102,23 +102,23 @@ describe("the list of members", () => {
     });
   });
 
-  test("was never written with another magic, or with a node 0", () => {
-    const wrong: readonly Partial<Parts>[] = [
+  test("a members file with a wrong magic or a node id of 0 is rejected", () => {
+    const wrong: readonly Partial<Fields>[] = [
       { magic: 7 },
       { owner: 0 },
       { member: 0 },
       { founder: 0 },
     ];
-    for (const parts of wrong) expect(decodeMembers(written(parts), crc32)).toBeUndefined();
+    for (const fields of wrong) expect(decodeMembers(written(fields), crc32)).toBeUndefined();
   });
 
-  test("says who founded the cluster only where others are its members now", () => {
+  test("the founders are stored only after the membership has changed", () => {
     const bytesOf = (known: KnownMembers): number => encodeMembers(known, crc32).length;
-    expect(bytesOf(FOUNDED)).toBe(bytesOf({ ...FOUNDED, founders: [] }));
+    expect(bytesOf(BOOTSTRAPPED)).toBe(bytesOf({ ...BOOTSTRAPPED, founders: [] }));
     expect(bytesOf(CHANGED)).toBe(bytesOf({ ...CHANGED, founders: [] }) + 6);
   });
 
-  test("is known by its nodes, in any order", () => {
+  test("sameIds compares node ids and ignores order and addresses", () => {
     const [one, two, three] = [address(1), address(2), address(3)];
     expect(sameIds([one, two], [two, address(1, "moved")])).toBe(true);
     expect(sameIds([one, two], [one])).toBe(false);
@@ -139,7 +139,7 @@ function open(
   openIdentity(ports, wanted, (result) => answers.push(result));
   disk.run();
   const [answer] = answers;
-  if (answer === undefined || answers.length > 1) throw new Error("one answer");
+  if (answer === undefined || answers.length > 1) throw new Error("expected exactly one result");
   return answer;
 }
 
@@ -152,8 +152,8 @@ function failing(
     request === at && path === where ? { code, message: "no" } : undefined;
 }
 
-describe("a directory", () => {
-  test("has an id of its own, for as long as it is the same one", () => {
+describe("openIdentity", () => {
+  test("a directory keeps its random disk id across opens, and another directory gets its own", () => {
     const disk = new MemoryDisk();
     const first = open(disk);
     const again = open(disk, {}, 2);
@@ -166,7 +166,7 @@ describe("a directory", () => {
     expect(newDiskId(new Prng(3))).not.toEqual(newDiskId(new Prng(4)));
   });
 
-  test("names the members from its first start on, also one that was full then", () => {
+  test("the members file is written at the first open, or at the next if the disk was full", () => {
     const disk = new MemoryDisk();
     disk.fault = failing("write", "members.tmp", "no-space");
     expect(open(disk)).toMatchObject({ value: { isWritten: false, members: { members: THREE } } });
@@ -179,7 +179,7 @@ describe("a directory", () => {
     });
   });
 
-  test("is refused when the disk does not give or take who it is", () => {
+  test("opening fails if the identity files cannot be read or written", () => {
     const disk = new MemoryDisk();
     open(disk);
     const faults = [
@@ -199,7 +199,7 @@ describe("a directory", () => {
     }
   });
 
-  test("with damaged members gets them anew, and is left alone if a later program wrote them", () => {
+  test("a corrupt members file is rewritten, and one of a newer version rejects the open", () => {
     const disk = new MemoryDisk();
     open(disk);
     disk.contents("members").fill(7, 10, 20);
@@ -216,20 +216,23 @@ describe("a directory", () => {
     expect(disk.contents("node.meta")).toEqual(before);
   });
 
-  test.each(["wal", "groups"])("with a folder %s and no identity is none to begin in", (folder) => {
-    const disk = new MemoryDisk();
-    disk.makeDirectory("lost+found", () => undefined);
-    disk.run();
-    expect(open(disk).ok).toBe(true);
-    for (const path of ["node.meta", "members"]) disk.remove(path, () => undefined);
-    disk.makeDirectory(folder, () => undefined);
-    disk.run();
-    expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
-  });
+  test.each(["wal", "groups"])(
+    "a directory with a %s folder but no node.meta is rejected",
+    (folder) => {
+      const disk = new MemoryDisk();
+      disk.makeDirectory("lost+found", () => undefined);
+      disk.run();
+      expect(open(disk).ok).toBe(true);
+      for (const path of ["node.meta", "members"]) disk.remove(path, () => undefined);
+      disk.makeDirectory(folder, () => undefined);
+      disk.run();
+      expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
+    },
+  );
 });
 
-describe("the members that are kept", () => {
-  function keeper(members: KnownMembers | undefined) {
+describe("MembersFileWriter", () => {
+  function setUp(members: KnownMembers | undefined) {
     const disk = new MemoryDisk();
     const failures: StoreFailure[] = [];
     let writes = 0;
@@ -238,7 +241,7 @@ describe("the members that are kept", () => {
       return undefined;
     };
     const ports = { disk, crc32 };
-    const kept = new MembersKeeper(ports, { members, isWritten: true }, (failure) =>
+    const membersFile = new MembersKeeper(ports, { members, isWritten: true }, (failure) =>
       failures.push(failure),
     );
     const onDisk = (): unknown => {
@@ -249,48 +252,48 @@ describe("the members that are kept", () => {
       disk.run();
       return read;
     };
-    return { disk, kept, failures, onDisk, writes: () => writes };
+    return { disk, kept: membersFile, failures, onDisk, writes: () => writes };
   }
 
-  test("are written when they change, one file at a time, and the last word stays", () => {
-    const { disk, kept, onDisk, writes } = keeper(FOUNDED);
-    kept.follow(THREE, 4);
-    expect([disk.pending, kept.isWritten]).toEqual([0, true]);
-    for (const id of [4, 5, 6]) kept.follow([...THREE, address(id)], id + 10);
-    expect([disk.pending, kept.isWritten]).toEqual([1, false]);
+  test("membership changes are written one at a time, and the latest one wins", () => {
+    const { disk, kept: membersFile, onDisk, writes } = setUp(BOOTSTRAPPED);
+    membersFile.follow(THREE, 4);
+    expect([disk.pending, membersFile.isWritten]).toEqual([0, true]);
+    for (const id of [4, 5, 6]) membersFile.follow([...THREE, address(id)], id + 10);
+    expect([disk.pending, membersFile.isWritten]).toEqual([1, false]);
     disk.run();
-    expect([writes(), kept.isWritten]).toEqual([2, true]);
-    expect(onDisk()).toEqual({ ...FOUNDED, members: [...THREE, address(6)], index: 16 });
+    expect([writes(), membersFile.isWritten]).toEqual([2, true]);
+    expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: [...THREE, address(6)], index: 16 });
     // Returning to the founders after a change does not restore the bootstrap index.
-    kept.follow(THREE, 12);
+    membersFile.follow(THREE, 12);
     disk.run();
-    expect(onDisk()).toEqual({ ...FOUNDED, members: THREE, index: 16 });
+    expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: THREE, index: 16 });
   });
 
-  test("wait for room on a full disk; a disk that refuses is told", () => {
-    const { disk, kept, failures, onDisk } = keeper(FOUNDED);
+  test("a write on a full disk can be retried, and an I/O error is reported", () => {
+    const { disk, kept: membersFile, failures, onDisk } = setUp(BOOTSTRAPPED);
     disk.fault = failing("write", "members.tmp", "no-space");
-    kept.follow([address(1)], 7);
+    membersFile.follow([address(1)], 7);
     disk.run();
-    expect([failures, kept.isWritten, kept.known?.index]).toEqual([[], false, 7]);
+    expect([failures, membersFile.isWritten, membersFile.known?.index]).toEqual([[], false, 7]);
     disk.fault = undefined;
-    kept.write();
+    membersFile.write();
     disk.run();
     expect(onDisk()).toMatchObject({ members: [address(1)], index: 7 });
     disk.fault = failing("write", "members.tmp");
-    kept.follow([address(2)], 8);
+    membersFile.follow([address(2)], 8);
     disk.run();
     expect(failures).toMatchObject([{ code: "io" }]);
   });
 
-  test("are none where nobody named them", () => {
-    const { disk, kept } = keeper(undefined);
-    kept.follow(THREE, 4);
-    kept.write();
-    expect([disk.pending, kept.known]).toEqual([0, undefined]);
+  test("nothing is written if no members were configured", () => {
+    const { disk, kept: membersFile } = setUp(undefined);
+    membersFile.follow(THREE, 4);
+    membersFile.write();
+    expect([disk.pending, membersFile.known]).toEqual([0, undefined]);
   });
 
-  test("that can't be read are told apart from those that are not there", () => {
+  test("readMembers distinguishes a read error from a missing file", () => {
     const disk = new MemoryDisk();
     const read = (): unknown => {
       const answers: unknown[] = [];

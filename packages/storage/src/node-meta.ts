@@ -100,9 +100,9 @@ export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | Open
   const boot = reader.u53();
   const used = reader.u8() === 1;
   const body = bytes.subarray(0, META_BYTES - 4);
-  const whole = bytes.length === META_BYTES && magic === MAGIC && reader.ok;
-  if (!whole || new ByteReader(bytes, META_BYTES - 4).u32() !== crc32(body)) {
-    return { kind: "damaged-identity", message: `${META_PATH} is not what was written` };
+  const isWellFormed = bytes.length === META_BYTES && magic === MAGIC && reader.ok;
+  if (!isWellFormed || new ByteReader(bytes, META_BYTES - 4).u32() !== crc32(body)) {
+    return { kind: "damaged-identity", message: `${META_PATH} is corrupt` };
   }
   return { clusterId, nodeId: nodeId(id), boot, used, format };
 }
@@ -156,7 +156,7 @@ export function openIdentity(
     if (read.value === undefined) {
       checkEmpty(disk, (refusal) => {
         if (refusal !== undefined) refuse(refusal);
-        else agree(ports, { expected, meta: emptyMeta(clusterId, id) }, done);
+        else reconcileMembers(ports, { expected, meta: emptyMeta(clusterId, id) }, done);
       });
       return;
     }
@@ -166,7 +166,7 @@ export function openIdentity(
       refuse({ kind: "other-cluster", found: found.clusterId, expected: expected.clusterId });
     } else if (found.nodeId !== expected.nodeId) {
       refuse({ kind: "other-node", found: found.nodeId, expected: expected.nodeId });
-    } else agree(ports, { expected, meta: found }, done);
+    } else reconcileMembers(ports, { expected, meta: found }, done);
   });
 }
 
@@ -175,16 +175,16 @@ function emptyMeta(clusterId: Uint8Array, id: NodeId): NodeMeta {
 }
 
 /** Validates the configured members against the directory's, then advances the boot number. */
-function agree(
+function reconcileMembers(
   ports: IdentityPorts,
   opening: { readonly expected: ExpectedIdentity; readonly meta: NodeMeta },
   done: (result: IdentityResult) => void,
 ): void {
   const { expected, meta } = opening;
   const refuse = (refusal: OpenRefusal): void => done({ ok: false, refusal });
-  const { members: wanted } = expected;
-  if (wanted === undefined) {
-    count(ports, { meta, members: undefined, isWritten: false }, done);
+  const { members: configured } = expected;
+  if (configured === undefined) {
+    recordBoot(ports, { meta, members: undefined, isWritten: false }, done);
     return;
   }
   readMembers(ports, (read) => {
@@ -197,50 +197,57 @@ function agree(
       refuse({ kind: "newer-format", ...known });
       return;
     }
-    const isFounding = known === undefined ? expected.joins !== true : known.index === 0;
-    if (known !== undefined && isFounding && meta.used && !sameIds(known.members, wanted)) {
-      refuse({ kind: "other-members", found: known.members, expected: wanted });
+    const isBootstrapMembership = known === undefined ? expected.joins !== true : known.index === 0;
+    if (
+      known !== undefined &&
+      isBootstrapMembership &&
+      meta.used &&
+      !sameIds(known.members, configured)
+    ) {
+      refuse({ kind: "other-members", found: known.members, expected: configured });
       return;
     }
     const members: KnownMembers = {
       clusterId: meta.clusterId,
       nodeId: meta.nodeId,
       diskId: known?.diskId ?? newDiskId(ports.random),
-      ...(isFounding ? foundedBy(wanted) : changedSince(known, wanted, meta.nodeId)),
+      ...(isBootstrapMembership
+        ? bootstrapMembership(configured)
+        : changedMembership(known, configured, meta.nodeId)),
     };
     const isWritten = known !== undefined && sameMembers(known, members, ports.crc32);
     if (isWritten || (known === undefined && meta.used)) {
-      count(ports, { meta, members, isWritten }, done);
+      recordBoot(ports, { meta, members, isWritten }, done);
       return;
     }
     writeMembers(ports, members, (failure) => {
       // A full disk must not prevent a start. The write is retried while the node runs.
       const isFull = failure?.code === "no-space";
       if (failure !== undefined && !isFull) refuse({ kind: "disk", failure });
-      else count(ports, { meta, members, isWritten: !isFull }, done);
+      else recordBoot(ports, { meta, members, isWritten: !isFull }, done);
     });
   });
 }
 
 type Membership = Pick<KnownMembers, "members" | "index" | "founders">;
 
-function foundedBy(members: readonly MemberAddress[]): Membership {
+function bootstrapMembership(members: readonly MemberAddress[]): Membership {
   return { members, index: 0, founders: members.map(({ id }) => id) };
 }
 
 /** After a membership change the log decides who is a member, and the configuration only overrides addresses. */
-function changedSince(
+function changedMembership(
   known: KnownMembers | undefined,
-  wanted: readonly MemberAddress[],
+  configured: readonly MemberAddress[],
   self: NodeId,
 ): Membership {
   if (known === undefined) {
-    const founders = wanted.map(({ id }) => id).filter((id) => id !== self);
-    return { members: wanted, index: 1, founders };
+    const founders = configured.map(({ id }) => id).filter((id) => id !== self);
+    return { members: configured, index: 1, founders };
   }
   const { index, founders } = known;
   const members = known.members.map(
-    (member) => wanted.find(({ id }) => id === member.id) ?? member,
+    (member) => configured.find(({ id }) => id === member.id) ?? member,
   );
   return { members, index, founders };
 }
@@ -255,7 +262,7 @@ function checkEmpty(disk: Disk, done: (refusal: OpenRefusal | undefined) => void
     const ours = listed.value.find(({ name }) => name === "wal" || name === "groups");
     if (ours === undefined) done(undefined);
     else {
-      const message = `${META_PATH} is missing, yet there is a folder ${ours.name}`;
+      const message = `${META_PATH} is missing, but the directory contains the folder ${ours.name}`;
       done({ kind: "damaged-identity", message });
     }
   });
@@ -268,14 +275,14 @@ export function nextBoot(boot: number, random: Random): number {
   return boot + between(random, 1, Math.min(Math.max(step, 1), 0xffff_ffff));
 }
 
-function count(
+function recordBoot(
   ports: IdentityPorts,
   identity: Identity,
   done: (result: IdentityResult) => void,
 ): void {
   const { meta } = identity;
   const boot = nextBoot(meta.boot, ports.random);
-  assert(Number.isSafeInteger(boot), "boot numbers ran out");
+  assert(Number.isSafeInteger(boot), "boot numbers are exhausted");
   const counted = { ...meta, boot };
   writeIdentity(ports, counted, (failure) => {
     if (failure === undefined) done({ ok: true, value: { ...identity, meta: counted } });

@@ -57,7 +57,7 @@ function open(disk: MemoryDisk, changes: Partial<NodeStorageConfig> = {}): OpenN
 
 function opened(disk: MemoryDisk, changes: Partial<NodeStorageConfig> = {}): NodeStorage {
   const result = open(disk, changes);
-  if (!result.ok) throw new Error(`refused: ${result.refusal.kind}`);
+  if (!result.ok) throw new Error(`open was rejected: ${result.refusal.kind}`);
   return result.storage;
 }
 
@@ -69,8 +69,8 @@ function use(disk: MemoryDisk, storage: NodeStorage): void {
   disk.run();
 }
 
-describe("a data directory", () => {
-  test("is fresh until something was made durable in it", () => {
+describe("opening a data directory", () => {
+  test("a directory is fresh until something is made durable in it", () => {
     const disk = new MemoryDisk();
     expect(opened(disk).fresh).toBe(true);
     disk.crash();
@@ -84,7 +84,7 @@ describe("a data directory", () => {
     expect(third.group(GROUP).recovered.hardState?.term).toBe(1);
   });
 
-  test("is not fresh once its log has something, whether that was noted or not", () => {
+  test("a directory with WAL data is not fresh, even if node.meta does not record that yet", () => {
     const disk = new MemoryDisk();
     opened(disk)
       .group(GROUP)
@@ -95,7 +95,7 @@ describe("a data directory", () => {
     expect([storage.fresh, storage.damage]).toEqual([false, undefined]);
   });
 
-  test("whose log is gone has every group begin anew, once", () => {
+  test("a missing WAL resets every group into probation, and is reported only once", () => {
     const disk = new MemoryDisk();
     const groups = [GROUP, groupId(5)];
     use(disk, opened(disk, { groups }));
@@ -103,7 +103,10 @@ describe("a data directory", () => {
     disk.run();
     disk.crash();
     const storage = opened(disk, { groups });
-    const damage = { code: "damaged", message: "wal: the log is gone, though it was used" };
+    const damage = {
+      code: "damaged",
+      message: "wal: the write-ahead log is missing, but node.meta records that it held data",
+    };
     expect([storage.fresh, storage.damage]).toEqual([false, damage]);
     for (const id of groups) {
       const { damage: found, hardState } = storage.group(id).recovered;
@@ -113,7 +116,7 @@ describe("a data directory", () => {
     expect(opened(disk, { groups }).damage).toBeUndefined();
   });
 
-  test("counts every start, in steps that two copies do not share", () => {
+  test("every open increases the boot number", () => {
     const disk = new MemoryDisk();
     const first = opened(disk).boot;
     disk.crash();
@@ -122,7 +125,7 @@ describe("a data directory", () => {
     expect(second).toBeGreaterThan(first);
   });
 
-  test("has numbers for 50 million starts within the 48 bits that the log has for one", () => {
+  test("boot numbers stay within 48 bits for 50 million starts", () => {
     const random = new Prng(7);
     const last = 2 ** 48 - 1;
     let boot = nextBoot(0, random);
@@ -137,14 +140,14 @@ describe("a data directory", () => {
     expect(Math.min(...after(last))).toBeGreaterThan(last);
   });
 
-  test("and a copy of it do not share the number of their next start", () => {
+  test("copies of a directory get different boot numbers at their next start", () => {
     const random = new Prng(8);
     const next = Array.from({ length: 1_000 }, () => nextBoot(2 ** 33, random));
     expect(new Set(next).size).toBe(next.length);
     expect(Math.max(...next) - 2 ** 33).toBeGreaterThan(0.9 * 2 ** 26);
   });
 
-  test("of another cluster is refused, with both ids", () => {
+  test("a directory of another cluster is rejected, and both ids are reported", () => {
     const disk = new MemoryDisk();
     opened(disk);
     disk.crash();
@@ -155,7 +158,7 @@ describe("a data directory", () => {
     });
   });
 
-  test("of another node is refused, with both ids", () => {
+  test("a directory of another node is rejected, and both ids are reported", () => {
     const disk = new MemoryDisk();
     opened(disk);
     disk.crash();
@@ -165,7 +168,7 @@ describe("a data directory", () => {
     });
   });
 
-  test("of a newer format is refused before anything else in it is read", () => {
+  test("a directory with a newer format is rejected before its checksum is verified", () => {
     const disk = new MemoryDisk();
     opened(disk);
     disk.crash();
@@ -182,7 +185,7 @@ describe("a data directory", () => {
     });
   });
 
-  test("with a damaged or missing identity is refused and left as it is", () => {
+  test("a directory with a corrupt or missing node.meta is rejected", () => {
     const disk = new MemoryDisk();
     use(disk, opened(disk));
     disk.crash();
@@ -194,7 +197,7 @@ describe("a data directory", () => {
     expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
   });
 
-  test("that the host cannot read is refused with the host's words", () => {
+  test("an unreadable directory is rejected with the operating system's error message", () => {
     const disk = new MemoryDisk();
     for (const part of ["", "wal", "groups"]) {
       disk.fault = (_, path) =>
@@ -207,8 +210,8 @@ describe("a data directory", () => {
   });
 });
 
-describe("the identity file", () => {
-  test("says what was written, and any flipped bit shows", () => {
+describe("the node.meta format", () => {
+  test("node.meta round-trips, and any flipped bit is detected", () => {
     const meta = {
       clusterId: CLUSTER,
       nodeId: nodeId(513),
@@ -226,7 +229,7 @@ describe("the identity file", () => {
     }
   });
 
-  test("is laid out as it always was, and anything else is no identity", () => {
+  test("the node.meta layout is stable, and a wrong length or magic is rejected", () => {
     const meta = { clusterId: CLUSTER, nodeId: nodeId(513), boot: 7, used: true, format: 2 };
     const bytes = encodeNodeMeta(meta, crc32);
     const body = `4b514e4402000102${"01".repeat(16)}070000000000000001${"00".repeat(11)}`;
@@ -243,11 +246,11 @@ describe("the identity file", () => {
   });
 });
 
-describe("who belongs together", () => {
+describe("the membership of a directory", () => {
   const three = [1, 2, 3].map((id) => ({ id: nodeId(id), address: `host-${id}:9325` }));
   const alone = three.slice(0, 1);
 
-  test("may be corrected until something was written for the cluster, and is kept from then on", () => {
+  test("the configured members may change until the directory holds data, but not afterwards", () => {
     const disk = new MemoryDisk();
     opened(disk, { members: alone });
     disk.crash();
@@ -263,7 +266,7 @@ describe("who belongs together", () => {
     expect(opened(disk, { members: moved }).namesMembers).toBe(true);
   });
 
-  test("is written once a majority agrees where the directory is older than the file", () => {
+  test("a directory that predates the members file gets one when a quorum confirms the members", () => {
     const disk = new MemoryDisk();
     use(disk, opened(disk));
     disk.crash();
@@ -276,7 +279,7 @@ describe("who belongs together", () => {
     expect(open(disk, { members: alone }).ok).toBe(false);
   });
 
-  test("follows the log once nodes came or went: flags only say where they are reached", () => {
+  test("after a membership change the log decides the members, and flags only set addresses", () => {
     const disk = new MemoryDisk();
     const storage = opened(disk, { members: three });
     use(disk, storage);
@@ -294,7 +297,7 @@ describe("who belongs together", () => {
     expect(known?.founders).toEqual([1, 2, 3]);
   });
 
-  test("may not reach a disk that refuses, which is told until the node is closed", () => {
+  test("a failed write of the members file is reported unless the storage is closed", () => {
     for (const isClosed of [false, true]) {
       const node = new ToyNode(crc32, { members: alone });
       node.start();
@@ -307,7 +310,7 @@ describe("who belongs together", () => {
     }
   });
 
-  test("is known to a node that joins, which is no founder", () => {
+  test("a joining node records the members and is not among the founders", () => {
     const disk = new MemoryDisk();
     const all = [...three, { id: nodeId(4), address: "host-4:9325" }];
     const storage = opened(disk, { nodeId: nodeId(4), members: all, joins: true });
@@ -318,11 +321,11 @@ describe("who belongs together", () => {
   });
 });
 
-describe("a running node", () => {
+describe("an open NodeStorage", () => {
   const LOG = "wal/0000000001.seg";
   const format = (node: ToyNode): unknown => decodeNodeMeta(node.disk.contents("node.meta"), crc32);
 
-  test("writes down which programs can read it, before and after a disk was full", () => {
+  test("a raised format is persisted, with retries while the disk is full", () => {
     const node = new ToyNode(crc32);
     node.start();
     expect(format(node)).toMatchObject({ format: 1, used: false });
@@ -353,7 +356,7 @@ describe("a running node", () => {
     expect(node.failures[0]).toMatchObject({ code: "io" });
   });
 
-  test("has its groups in order, those of the log included", () => {
+  test("groups lists the configured groups and those in the WAL, in ascending order", () => {
     const disk = new MemoryDisk();
     const groups = [9, 2].map((id) => groupId(id));
     const storage = opened(disk, { groups });
@@ -378,12 +381,12 @@ describe("a running node", () => {
     return { node, groups, at };
   }
 
-  test("begins anew with every group when the log that they share is damaged", () => {
+  test("a corrupt WAL is quarantined and every group is reset into probation", () => {
     const { node, groups, at } = damagedLog();
     node.open();
     const storage = must(node.storage, "the node runs");
     expect(storage.damage).toMatchObject({ code: "damaged" });
-    expect(storage.damage?.message).toContain(`log segment 1 at ${at}`);
+    expect(storage.damage?.message).toContain(`WAL segment 1 at offset ${at}`);
     expect([storage.fresh, node.names("").includes("wal.damaged-1")]).toEqual([false, true]);
     for (const id of groups) {
       const { damage, hardState, last } = storage.group(id).recovered;
@@ -400,7 +403,7 @@ describe("a running node", () => {
   });
 
   /** Creates two groups that have voted, then deletes their WAL. */
-  function goneLog(): { node: ToyNode; groups: readonly GroupId[] } {
+  function missingLog(): { node: ToyNode; groups: readonly GroupId[] } {
     const groups = [GROUP, groupId(5)];
     const node = new ToyNode(crc32, { groups });
     node.start();
@@ -413,9 +416,9 @@ describe("a running node", () => {
   }
 
   test.each([
-    ["damaged", damagedLog],
-    ["gone", goneLog],
-  ])("has no group forget that its log was %s, wherever the process ends meanwhile", (_, make) => {
+    ["corrupt", damagedLog],
+    ["missing", missingLog],
+  ])("after a %s WAL, every group ends in probation despite a crash at any step", (_, make) => {
     let isOver = false;
     for (let steps = 0; !isOver; steps += 9) {
       const { node, groups } = make();
@@ -430,9 +433,9 @@ describe("a running node", () => {
   });
 
   test.each([
-    ["mark its groups", "write", "groups/00005/damaged.tmp"],
-    ["set the log aside", "rename", "wal"],
-  ])("does not start on a damaged log when the disk refuses to %s", (_, refused, where) => {
+    ["write the corruption markers", "write", "groups/00005/damaged.tmp"],
+    ["quarantine the WAL", "rename", "wal"],
+  ])("opening a corrupt WAL fails if the disk cannot %s", (_, refused, where) => {
     const { node } = damagedLog();
     node.disk.fault = (request, path) =>
       request === refused && path === where ? { code: "io", message: "cable out" } : undefined;
@@ -442,18 +445,21 @@ describe("a running node", () => {
     expect(node.storage?.damage?.code).toBe("damaged");
   });
 
-  test("does not start on a log that is damaged still after it was set aside", () => {
+  test("opening fails if the WAL is still corrupt after the quarantine", () => {
     const { node } = damagedLog();
     const rename = node.disk.rename.bind(node.disk);
     node.disk.rename = (from, to, done) => {
       if (from === "wal") node.disk.syncDirectory("", done);
       else rename(from, to, done);
     };
-    const failure = { code: "io", message: "a new log is damaged at once" };
+    const failure = {
+      code: "io",
+      message: "the new WAL that replaced a corrupt one is also corrupt",
+    };
     expect(node.open()).toEqual({ ok: false, refusal: { kind: "disk", failure } });
   });
 
-  test("keeps a reserve, and says when there is no room for more of the log", () => {
+  test("the reserve file is created, and isLogFull reports a full disk", () => {
     const node = new ToyNode(crc32, { limits: { reserveBytes: 8_192 } });
     node.start();
     node.run(50);
@@ -464,7 +470,7 @@ describe("a running node", () => {
     expect(node.storage?.isLogFull).toBe(true);
   });
 
-  test("starts again on a full disk, by what it kept in reserve", () => {
+  test("a node restarts on a full disk by releasing its reserve", () => {
     const node = new ToyNode(crc32, { limits: { reserveBytes: 8_192 } });
     node.start();
     node.append("noop", new Uint8Array(9));
@@ -475,7 +481,7 @@ describe("a running node", () => {
     expect(node.names("")).not.toContain("reserve");
   });
 
-  test("knows that its log was used, also when its first entry met a full disk", () => {
+  test("node.meta records that the WAL was used even if the disk is full", () => {
     const node = new ToyNode(crc32, { limits: { reserveBytes: 8_192 } });
     node.start();
     node.run(50);
@@ -488,7 +494,7 @@ describe("a running node", () => {
     expect(node.storage?.damage?.code).toBe("damaged");
   });
 
-  test("does nothing more once it is closed, and says whether all was written", () => {
+  test("closed storage does no more I/O, and close reports a failed final write", () => {
     const members = [{ id: nodeId(1), address: "host-1:9325" }];
     const node = new ToyNode(crc32, { members });
     node.start();
@@ -507,7 +513,7 @@ describe("a running node", () => {
     expect(closed).toMatchObject({ ok: false, failure: { code: "io" } });
   });
 
-  test("changes nothing in its directory once it says that it is closed", () => {
+  test("the directory is not modified after close completes", () => {
     const members = [{ id: nodeId(1), address: "host-1:9325" }];
     const late = new Set<string>();
     for (let steps = 0; steps < 40; steps++) {
@@ -536,7 +542,7 @@ describe("a running node", () => {
     expect([...late]).toEqual([]);
   });
 
-  test("fails nobody who asks for something while it is closed", () => {
+  test("an append during close fails with closed and is not reported as a store failure", () => {
     const node = new ToyNode(crc32);
     node.start();
     const answers: unknown[] = [];
@@ -552,7 +558,7 @@ describe("a running node", () => {
     expect(node.store.recovered.hardState).toEqual(VOTED);
   });
 
-  test("tells that its log is dead, also when nothing waits for it, until it is closed", () => {
+  test("a WAL failure is reported even with no pending append, unless the storage is closed", () => {
     for (const isClosed of [false, true]) {
       const node = new ToyNode(crc32);
       node.start();

@@ -111,29 +111,29 @@ interface Opening {
 
 interface OpenedLog {
   readonly wal: Wal;
-  readonly watch: LogWatch;
+  readonly watch: WalFailureListener;
   readonly fresh: boolean;
   readonly groups: ReadonlyMap<GroupId, RecoveredGroup>;
   readonly damage: StoreFailure | undefined;
 }
 
 /** Receives a WAL failure even if no append is pending. Unset until opening has finished. */
-interface LogWatch {
+interface WalFailureListener {
   told: ((failure: StoreFailure) => void) | undefined;
 }
 
 /** After `close`, failures are not reported through `onFailure`; the result of `close` reports them. */
-interface Life {
+interface Lifecycle {
   isClosed: boolean;
 }
 
 /** Opens the storage in the data directory, or initialises it if the directory is empty. */
 export function openNodeStorage(
   config: NodeStorageConfig,
-  outside: StoragePorts,
+  hostPorts: StoragePorts,
   done: (result: OpenNodeResult) => void,
 ): void {
-  const ports = { ...outside, disk: new SettlingDisk(outside.disk) };
+  const ports = { ...hostPorts, disk: new SettlingDisk(hostPorts.disk) };
   const limits = { ...DEFAULT_LIMITS, ...config.limits };
   const reserve = new ReserveFile(ports.disk, limits.reserveBytes);
   openIdentity({ ...ports, reserve }, config, (identity) => {
@@ -163,32 +163,40 @@ function openLog(
   const { config } = opening;
   const { meta } = opening.identity;
   const walConfig = config.wal ?? {};
-  const watch: LogWatch = { told: undefined };
+  const listener: WalFailureListener = { told: undefined };
   const ports = {
     ...opening.ports,
     owedBytes: () => opening.reserve.owedBytes,
-    failed: (failure: WalFailure): void => watch.told?.({ ...failure }),
+    failed: (failure: WalFailure): void => listener.told?.({ ...failure }),
   };
   openWal(ports, walConfig, (result) => {
     if (result.kind === "open") {
       const { wal, recovered } = result;
       const missing = recovered.fresh && meta.used && before === undefined;
-      const lost = missing ? damage("wal", "the log is gone, though it was used") : before?.damage;
+      const lost = missing
+        ? damage("wal", "the write-ahead log is missing, but node.meta records that it held data")
+        : before?.damage;
       const groups = before === undefined ? recovered.groups : hardStatesOf(before.groups);
-      const log = { wal, watch, fresh: recovered.fresh, groups, damage: lost };
+      const log = { wal, watch: listener, fresh: recovered.fresh, groups, damage: lost };
       if (lost === undefined || !missing) done(log);
-      else markAll(opening, { why: lost, groups: idsOf(config, groups) }, () => done(log));
+      else
+        markAllGroupsCorrupt(opening, { why: lost, groups: idsOf(config, groups) }, () =>
+          done(log),
+        );
     } else if (result.kind === "newer-format") {
       refuse(opening, newerFailure(result.newer));
     } else if (result.kind === "failed") {
       refuse(opening, { ...result.failure });
     } else if (before !== undefined) {
-      refuse(opening, { code: "io", message: "a new log is damaged at once" });
+      refuse(opening, {
+        code: "io",
+        message: "the new WAL that replaced a corrupt one is also corrupt",
+      });
     } else {
       const { segment, position, message } = result.damage;
-      const failure = damage(`log segment ${segment} at ${position}`, message);
+      const failure = damage(`WAL segment ${segment} at offset ${position}`, message);
       const { groups } = result.recovered;
-      markAll(opening, { why: failure, groups: idsOf(config, groups) }, () =>
+      markAllGroupsCorrupt(opening, { why: failure, groups: idsOf(config, groups) }, () =>
         quarantineWal(opening.ports, walConfig, (moved) => {
           if (!moved.ok) refuse(opening, { ...moved.failure });
           else openLog(opening, { damage: failure, groups }, done);
@@ -201,7 +209,7 @@ function openLog(
 /**
  * Writes the corruption marker of every group. All lose their state with the WAL, so all are marked before any opens.
  */
-function markAll(
+function markAllGroupsCorrupt(
   opening: Opening,
   mark: { readonly why: StoreFailure; readonly groups: readonly GroupId[] },
   done: () => void,
@@ -248,16 +256,16 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   const pacer = new Pacer(limits.backgroundBytesPerSecond);
   const { disk, crc32, digest } = ports;
   const { framing } = config;
-  const life: Life = { isClosed: false };
+  const lifecycle: Lifecycle = { isClosed: false };
   const failed = (failure: StoreFailure): void => {
-    if (!life.isClosed) config.onFailure(failure);
+    if (!lifecycle.isClosed) config.onFailure(failure);
   };
   const ids = idsOf(config, log.groups);
   const engines = new Map<GroupId, GroupEngine>();
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
-      const storage = new OpenStorage(opening, { log, engines, pacer, life, failed });
+      const storage = new OpenStorage(opening, { log, engines, pacer, life: lifecycle, failed });
       opening.done({ ok: true, storage });
       return;
     }
@@ -299,10 +307,10 @@ class OpenStorage implements NodeStorage {
   readonly #reclaimer: Reclaimer;
   readonly #failed: (failure: StoreFailure) => void;
   readonly #members: MembersKeeper;
-  readonly #life: Life;
+  readonly #lifecycle: Lifecycle;
   #meta: NodeMeta;
   #format: number;
-  #isMarking = false;
+  #isWritingMeta = false;
 
   constructor(
     opening: Opening,
@@ -310,7 +318,7 @@ class OpenStorage implements NodeStorage {
       readonly log: OpenedLog;
       readonly engines: ReadonlyMap<GroupId, GroupEngine>;
       readonly pacer: Pacer;
-      readonly life: Life;
+      readonly life: Lifecycle;
       readonly failed: (failure: StoreFailure) => void;
     },
   ) {
@@ -327,7 +335,7 @@ class OpenStorage implements NodeStorage {
     this.#pacer = parts.pacer;
     this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseLastsMs);
     this.#failed = failed;
-    this.#life = parts.life;
+    this.#lifecycle = parts.life;
     this.#meta = meta;
     this.#format = meta.format;
     log.watch.told = failed;
@@ -350,11 +358,11 @@ class OpenStorage implements NodeStorage {
   }
 
   membersAgreed(): void {
-    if (!this.#life.isClosed) this.#members.write();
+    if (!this.#lifecycle.isClosed) this.#members.write();
   }
 
   followMembers(members: readonly MemberAddress[], index: number): void {
-    if (!this.#life.isClosed) this.#members.follow(members, index);
+    if (!this.#lifecycle.isClosed) this.#members.follow(members, index);
   }
 
   needFormat(format: number): void {
@@ -370,17 +378,17 @@ class OpenStorage implements NodeStorage {
   }
 
   tick(nowMs: MonotonicMs): void {
-    if (this.#life.isClosed) return;
+    if (this.#lifecycle.isClosed) return;
     this.#pacer.tick(nowMs);
     this.#reserve.tick(nowMs);
     this.#wal.tick(nowMs);
     for (const engine of this.#engines.values()) engine.tick(nowMs);
     this.#reclaimer.tick(nowMs);
-    this.#mark();
+    this.#updateMeta();
   }
 
   close(done: StoreDone<undefined>): void {
-    this.#life.isClosed = true;
+    this.#lifecycle.isClosed = true;
     this.#wal.close((result) => {
       for (const engine of this.#engines.values()) engine.stop();
       this.#ports.disk.settled(() => {
@@ -393,15 +401,15 @@ class OpenStorage implements NodeStorage {
   /**
    * Updates `node.meta` when the format rises or the first data is durable. From then on an empty WAL means data loss.
    */
-  #mark(): void {
-    if (this.#isMarking || this.#life.isClosed) return;
+  #updateMeta(): void {
+    if (this.#isWritingMeta || this.#lifecycle.isClosed) return;
     const used = this.#meta.used || this.#holdsSomething;
     const format = this.#format;
     if (used === this.#meta.used && format === this.#meta.format) return;
-    this.#isMarking = true;
+    this.#isWritingMeta = true;
     const meta = { ...this.#meta, used, format };
     writeIdentity({ ...this.#ports, reserve: this.#reserve }, meta, (failure) => {
-      this.#isMarking = false;
+      this.#isWritingMeta = false;
       if (failure === undefined) this.#meta = meta;
       else if (failure.code !== "no-space") this.#failed(failure);
     });

@@ -12,7 +12,7 @@ function segmentId(value: number): SegmentId {
 }
 
 /** Creates one sealed segment of 1,024 bytes with `live` live bytes, and counts compactions and reclaims. */
-function scene(lastsMs: number) {
+function setUp(observationMs: number) {
   const state = { live: 490, compacted: 0, reclaimed: 0, space: "ample" as "ample" | "full" };
   const info: SegmentInfo = {
     id: SEGMENT,
@@ -42,11 +42,11 @@ function scene(lastsMs: number) {
       state.reclaimed += 1;
     },
   };
-  return { state, reclaimer: new Reclaimer(wal, new Map([[GROUP, group]]), lastsMs) };
+  return { state, reclaimer: new Reclaimer(wal, new Map([[GROUP, group]]), observationMs) };
 }
 
-test("bodies are copied out of a mostly dead segment once it lost little in the time that it is watched", () => {
-  const { state, reclaimer } = scene(2_000);
+test("a sparse segment is compacted once its live data is stable for the observation time", () => {
+  const { state, reclaimer } = setUp(2_000);
   for (let ms = 0; ms < 2_000; ms += 100) reclaimer.tick(ms);
   expect(state.compacted).toBe(0);
   reclaimer.tick(2_000);
@@ -56,8 +56,8 @@ test("bodies are copied out of a mostly dead segment once it lost little in the 
   expect(state.compacted).toBe(2);
 });
 
-test("a segment that is emptied by its queue is given back without a copy", () => {
-  const { state, reclaimer } = scene(2_000);
+test("a segment that is draining steadily is reclaimed without compaction", () => {
+  const { state, reclaimer } = setUp(2_000);
   for (let ms = 0; state.live > 0; ms += 100) {
     reclaimer.tick(ms);
     state.live -= 5;
@@ -69,9 +69,9 @@ test("a segment that is emptied by its queue is given back without a copy", () =
 
 test.each([
   ["on a full disk", 2_000, "full" as const],
-  ["when it is told so", 0, "ample" as const],
-])("nothing is waited for %s", (_, lastsMs, space) => {
-  const { state, reclaimer } = scene(lastsMs);
+  ["when the observation time is 0", 0, "ample" as const],
+])("a sparse segment is compacted immediately %s", (_, observationMs, space) => {
+  const { state, reclaimer } = setUp(observationMs);
   state.space = space;
   reclaimer.tick(0);
   expect(state.compacted).toBe(1);
@@ -84,7 +84,7 @@ interface Uses {
   readonly isBusy?: boolean | undefined;
 }
 
-describe("segments that groups share", () => {
+describe("segments shared by several groups", () => {
   const OTHER = groupId(4);
 
   /** Creates four segments of 1,000 bytes, three of them covered, that two groups use. */
@@ -103,7 +103,7 @@ describe("segments that groups share", () => {
         ]),
       }),
     );
-    const tenant = (name: string, live: number, may: boolean) => ({
+    const fakeGroup = (name: string, live: number, may: boolean) => ({
       mayRelease: (last: number, behind: number) => {
         events.push(`${name} may ${last} ${behind}`);
         return may;
@@ -118,8 +118,8 @@ describe("segments that groups share", () => {
       forgetSegment: (ref: number) => events.push(`${name} forget ${ref}`),
     });
     const groups = new Map([
-      [GROUP, tenant("a", uses.live ?? 0, true)],
-      [OTHER, tenant("b", uses.otherLive ?? 0, uses.mayOther ?? true)],
+      [GROUP, fakeGroup("a", uses.live ?? 0, true)],
+      [OTHER, fakeGroup("b", uses.otherLive ?? 0, uses.mayOther ?? true)],
     ]);
     const wal = {
       coveredSegments: () => [1, 2, 3].map(segmentId),
@@ -132,7 +132,7 @@ describe("segments that groups share", () => {
     return { events, reclaimer };
   }
 
-  test("go when all have let go, with what of the log lies behind them", () => {
+  test("a segment is reclaimed once all groups, given the retained bytes, release it", () => {
     const { events, reclaimer } = shared({});
     expect(events.slice(0, 7)).toEqual([
       ...["a may 10 3000", "b may 11 3000", "a release 10", "b release 11"],
@@ -148,17 +148,17 @@ describe("segments that groups share", () => {
     expect(events.length).toBe(2 * length);
   });
 
-  test("stay in the log of all while one needs them", () => {
+  test("no group releases a segment while one group still needs it", () => {
     const { events } = shared({ mayOther: false });
     expect(events.filter((event) => !/ may /.test(event))).toEqual([]);
   });
 
   test.each([
-    ["is copied from if under half is alive in all", { live: 250, otherLive: 249 }, ["a", "b"]],
-    ["is copied from by those who have something in it", { live: 100 }, ["a"]],
-    ["stays if half is alive", { live: 250, otherLive: 250 }, []],
-    ["stays while nobody may say what is in it", { live: 1, isBusy: true }, []],
-  ])("one %s", (_, uses, names) => {
+    ["is compacted if less than half is live in total", { live: 250, otherLive: 249 }, ["a", "b"]],
+    ["is compacted only by groups with bodies in it", { live: 100 }, ["a"]],
+    ["is kept if half is live", { live: 250, otherLive: 250 }, []],
+    ["is kept while a group cannot report its usage", { live: 1, isBusy: true }, []],
+  ])("a shared segment %s", (_, uses, names) => {
     const { events } = shared(uses);
     const done = events.filter((event) => !/ (may|release) /.test(event));
     expect(done).toEqual([1, 2, 3].flatMap((id) => names.map((name) => `${name} compact ${id}`)));
@@ -168,8 +168,8 @@ describe("segments that groups share", () => {
 test.each([
   [32, 1],
   [33, 0],
-])("a sparse segment that lost %i of 1,024 bytes is copied from %i times", (lost, times) => {
-  const { state, reclaimer } = scene(2_000);
+])("a sparse segment that shrank by %i of 1,024 bytes is compacted %i times", (lost, times) => {
+  const { state, reclaimer } = setUp(2_000);
   reclaimer.tick(0);
   state.live -= lost;
   reclaimer.tick(2_000);

@@ -6,7 +6,7 @@ import { MemoryDisk } from "./testing/memory-disk.ts";
 
 const BYTES = 100;
 
-function bytesHere(disk: MemoryDisk): number | undefined {
+function reserveSize(disk: MemoryDisk): number | undefined {
   let bytes: number | undefined;
   disk.list("", (listed) => {
     if (listed.ok) bytes = listed.value.find(({ name }) => name === "reserve")?.bytes;
@@ -23,16 +23,20 @@ function giveUp(disk: MemoryDisk, reserve: ReserveFile): boolean {
   return answers[0] === true;
 }
 
-test("the reserve is there from the first tick, is given up once, and comes back later", () => {
+test("the reserve is created on the first tick, released once, and recreated later", () => {
   const disk = new MemoryDisk();
   disk.spaceBytes = 150;
   const reserve = new ReserveFile(disk, BYTES);
   reserve.tick(1_000);
   disk.run();
-  expect([bytesHere(disk), disk.spaceBytes]).toEqual([BYTES, 50]);
+  expect([reserveSize(disk), disk.spaceBytes]).toEqual([BYTES, 50]);
   reserve.tick(20_000);
   expect(disk.pending).toBe(0);
-  expect([giveUp(disk, reserve), bytesHere(disk), disk.spaceBytes]).toEqual([true, undefined, 150]);
+  expect([giveUp(disk, reserve), reserveSize(disk), disk.spaceBytes]).toEqual([
+    true,
+    undefined,
+    150,
+  ]);
   expect(giveUp(disk, reserve)).toBe(false);
   reserve.tick(29_999);
   expect(disk.pending).toBe(0);
@@ -40,14 +44,18 @@ test("the reserve is there from the first tick, is given up once, and comes back
   disk.spaceBytes = 50;
   reserve.tick(30_000);
   disk.run();
-  expect([bytesHere(disk), disk.spaceBytes, giveUp(disk, reserve)]).toEqual([undefined, 50, false]);
+  expect([reserveSize(disk), disk.spaceBytes, giveUp(disk, reserve)]).toEqual([
+    undefined,
+    50,
+    false,
+  ]);
   disk.spaceBytes = 150;
   reserve.tick(40_000);
   disk.run();
-  expect(bytesHere(disk)).toBe(BYTES);
+  expect(reserveSize(disk)).toBe(BYTES);
 });
 
-test("a reserve is given up for everybody who needs room while it goes", () => {
+test("concurrent releases of the reserve all succeed", () => {
   const disk = new MemoryDisk();
   const reserve = new ReserveFile(disk, BYTES);
   reserve.tick(0);
@@ -58,7 +66,7 @@ test("a reserve is given up for everybody who needs room while it goes", () => {
   expect(answers).toEqual([true, true]);
 });
 
-test("a reserve that is being made is given up as soon as it is there, or found no room", () => {
+test("a release during creation completes when the creation succeeds or fails", () => {
   for (const space of [150, 50]) {
     const disk = new MemoryDisk();
     disk.spaceBytes = space;
@@ -66,11 +74,11 @@ test("a reserve that is being made is given up as soon as it is there, or found 
     reserve.tick(0);
     disk.step();
     expect(giveUp(disk, reserve)).toBe(true);
-    expect([bytesHere(disk), disk.spaceBytes]).toEqual([undefined, space]);
+    expect([reserveSize(disk), disk.spaceBytes]).toEqual([undefined, space]);
   }
 });
 
-test("what the last process left is kept if it is whole: a full disk has no room for another", () => {
+test("a complete reserve file from the previous process is reused on a full disk", () => {
   for (const left of [BYTES, BYTES - 1]) {
     const disk = new MemoryDisk();
     const before = new ReserveFile(disk, left);
@@ -87,7 +95,7 @@ test("what the last process left is kept if it is whole: a full disk has no room
     reserve.tick(0);
     disk.run();
     expect(isMade).toBe(left !== BYTES);
-    expect(bytesHere(disk)).toBe(left === BYTES ? BYTES : undefined);
+    expect(reserveSize(disk)).toBe(left === BYTES ? BYTES : undefined);
     expect(giveUp(disk, reserve)).toBe(left === BYTES);
   }
   // The file can be released before the first tick has checked it.
@@ -96,27 +104,27 @@ test("what the last process left is kept if it is whole: a full disk has no room
   disk.run();
   const early = new ReserveFile(disk, BYTES);
   expect(giveUp(disk, early)).toBe(true);
-  expect(bytesHere(disk)).toBeUndefined();
+  expect(reserveSize(disk)).toBeUndefined();
   early.tick(9_999);
   expect(disk.pending).toBe(0);
   early.tick(10_000);
   expect(disk.pending).toBe(1);
 });
 
-test("a reserve that finds no room is tried again after a while", () => {
+test("creating the reserve on a full disk is retried every ten seconds", () => {
   const disk = new MemoryDisk();
   disk.spaceBytes = BYTES - 1;
   const reserve = new ReserveFile(disk, BYTES);
-  const asks = [0, 9_999, 10_000, 10_001].map((ms) => {
+  const requests = [0, 9_999, 10_000, 10_001].map((ms) => {
     reserve.tick(ms);
     const { pending } = disk;
     disk.run();
     return pending;
   });
-  expect(asks).toEqual([1, 0, 1, 0]);
+  expect(requests).toEqual([1, 0, 1, 0]);
 });
 
-test("a reserve that the disk refuses to make can't be given up", () => {
+test("releasing a reserve that could not be created frees nothing", () => {
   const disk = new MemoryDisk();
   disk.fault = (request) => (request === "open" ? { code: "io", message: "no" } : undefined);
   const reserve = new ReserveFile(disk, BYTES);
@@ -125,14 +133,14 @@ test("a reserve that the disk refuses to make can't be given up", () => {
   expect(giveUp(disk, reserve)).toBe(false);
 });
 
-test("without a size there is no reserve", () => {
+test("a size of 0 disables the reserve", () => {
   const disk = new MemoryDisk();
   const reserve = new ReserveFile(disk, 0);
   reserve.tick(0);
   expect([disk.pending, giveUp(disk, reserve)]).toEqual([0, false]);
 });
 
-test("the bounds of a group's store are the documented ones unless others are asked for", () => {
+test("the default limits of a group's store match their documentation", () => {
   expect(DEFAULT_LIMITS).toEqual({
     cacheBytesMax: 67_108_864,
     retainedBytesMax: 268_435_456,
@@ -144,7 +152,7 @@ test("the bounds of a group's store are the documented ones unless others are as
   });
 });
 
-test("background work gets so many bytes a second, and a tenth of them at once", () => {
+test("the pacer allows its rate, with a burst of a tenth of a second", () => {
   const pacer = new Pacer(1_000);
   const opens = (nowMs: number, spend = 0): boolean => {
     pacer.tick(nowMs);

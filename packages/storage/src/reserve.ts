@@ -14,10 +14,10 @@ export class ReserveFile implements SpaceReserve {
   readonly #disk: Disk;
   readonly #bytes: number;
   /** The state is `unknown` until the disk has been checked, because a previous process may have left the file. */
-  #state: "unknown" | "absent" | "making" | "here" | "leaving";
+  #state: "unknown" | "absent" | "creating" | "present" | "removing";
   #waiting: ((freed: boolean) => void)[] = [];
   #nowMs = 0;
-  #nextTryMs = 0;
+  #nextAttemptMs = 0;
 
   /** A size of 0 disables the reserve. */
   constructor(disk: Disk, bytes: number) {
@@ -32,39 +32,39 @@ export class ReserveFile implements SpaceReserve {
   }
 
   giveUp(done: (freed: boolean) => void): void {
-    this.#nextTryMs = this.#nowMs + RETRY_MS;
+    this.#nextAttemptMs = this.#nowMs + RETRY_MS;
     if (this.#state === "absent") {
       done(false);
       return;
     }
     this.#waiting.push(done);
-    if (this.#state === "unknown" || this.#state === "here") this.#remove();
+    if (this.#state === "unknown" || this.#state === "present") this.#remove();
   }
 
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#bytes === 0 || nowMs < this.#nextTryMs) return;
+    if (this.#bytes === 0 || nowMs < this.#nextAttemptMs) return;
     if (this.#state !== "unknown" && this.#state !== "absent") return;
-    this.#nextTryMs = nowMs + RETRY_MS;
-    const wasLeft = this.#state === "unknown";
-    this.#state = "making";
-    const finish = (isHere: boolean): void => {
-      this.#state = "here";
+    this.#nextAttemptMs = nowMs + RETRY_MS;
+    const mayExist = this.#state === "unknown";
+    this.#state = "creating";
+    const finish = (isPresent: boolean): void => {
+      this.#state = "present";
       // A failed attempt held the remaining space and has now freed it, so callers that waited meanwhile should retry.
-      if (!isHere) this.#gone(true);
+      if (!isPresent) this.#markAbsent(true);
       else if (this.#waiting.length > 0) this.#remove();
     };
-    if (wasLeft) this.#find((isWhole) => (isWhole ? finish(true) : this.#make(finish)));
-    else this.#make(finish);
+    if (mayExist) this.#find((isComplete) => (isComplete ? finish(true) : this.#create(finish)));
+    else this.#create(finish);
   }
 
   #remove(): void {
-    this.#state = "leaving";
-    this.#disk.remove(PATH, (removed) => this.#gone(removed.ok));
+    this.#state = "removing";
+    this.#disk.remove(PATH, (removed) => this.#markAbsent(removed.ok));
   }
 
   /** Marks the file as absent and notifies every caller that is waiting for its space. */
-  #gone(freed: boolean): void {
+  #markAbsent(freed: boolean): void {
     this.#state = "absent";
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -72,7 +72,7 @@ export class ReserveFile implements SpaceReserve {
   }
 
   /** Checks whether a previous process left a complete file, which could not be recreated on a full disk. */
-  #find(done: (isWhole: boolean) => void): void {
+  #find(done: (isComplete: boolean) => void): void {
     const disk = this.#disk;
     disk.open(PATH, { mode: "read" }, (opened) => {
       if (!opened.ok) {
@@ -85,7 +85,7 @@ export class ReserveFile implements SpaceReserve {
     });
   }
 
-  #make(done: (made: boolean) => void): void {
+  #create(done: (made: boolean) => void): void {
     const disk = this.#disk;
     disk.remove(PATH, () =>
       disk.open(PATH, { mode: "create" }, (opened) => {

@@ -4,6 +4,7 @@
  */
 import type { ByteRange, DirectoryEntry, Disk, DiskDone, FileHandle, OpenOptions } from "./disk.ts";
 
+/** Forwards every request to another disk and reports when all modifications have drained. */
 export class SettlingDisk implements Disk {
   readonly #disk: Disk;
   /** Modifying requests that are in flight or whose callback is still running. */
@@ -21,13 +22,13 @@ export class SettlingDisk implements Disk {
   }
 
   open(path: string, options: OpenOptions, done: DiskDone<FileHandle>): void {
-    this.#disk.open(path, options, options.mode === "read" ? done : this.#change(done));
+    this.#disk.open(path, options, options.mode === "read" ? done : this.#track(done));
   }
   close(file: FileHandle, done: DiskDone<undefined>): void {
-    this.#disk.close(file, this.#change(done));
+    this.#disk.close(file, this.#track(done));
   }
   allocate(file: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
-    this.#disk.allocate(file, range, this.#change(done));
+    this.#disk.allocate(file, range, this.#track(done));
   }
   write(
     file: FileHandle,
@@ -35,10 +36,10 @@ export class SettlingDisk implements Disk {
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void {
-    this.#disk.write(file, position, chunks, this.#change(done));
+    this.#disk.write(file, position, chunks, this.#track(done));
   }
   sync(file: FileHandle, done: DiskDone<undefined>): void {
-    this.#disk.sync(file, this.#change(done));
+    this.#disk.sync(file, this.#track(done));
   }
   read(file: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
     this.#disk.read(file, position, length, done);
@@ -47,16 +48,16 @@ export class SettlingDisk implements Disk {
     this.#disk.size(file, done);
   }
   truncate(file: FileHandle, bytes: number, done: DiskDone<undefined>): void {
-    this.#disk.truncate(file, bytes, this.#change(done));
+    this.#disk.truncate(file, bytes, this.#track(done));
   }
   rename(from: string, to: string, done: DiskDone<undefined>): void {
-    this.#disk.rename(from, to, this.#change(done));
+    this.#disk.rename(from, to, this.#track(done));
   }
   remove(path: string, done: DiskDone<undefined>): void {
-    this.#disk.remove(path, this.#change(done));
+    this.#disk.remove(path, this.#track(done));
   }
   makeDirectory(path: string, done: DiskDone<undefined>): void {
-    this.#disk.makeDirectory(path, this.#change(done));
+    this.#disk.makeDirectory(path, this.#track(done));
   }
   list(path: string, done: DiskDone<readonly DirectoryEntry[]>): void {
     this.#disk.list(path, done);
@@ -65,10 +66,10 @@ export class SettlingDisk implements Disk {
     this.#disk.freeBytes(done);
   }
   syncDirectory(path: string, done: DiskDone<undefined>): void {
-    this.#disk.syncDirectory(path, this.#change(done));
+    this.#disk.syncDirectory(path, this.#track(done));
   }
 
-  #change<T>(done: DiskDone<T>): DiskDone<T> {
+  #track<T>(done: DiskDone<T>): DiskDone<T> {
     this.#changes += 1;
     return (result) => {
       done(result);

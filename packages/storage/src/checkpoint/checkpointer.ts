@@ -32,11 +32,11 @@ import { UnitStream } from "./unit-stream.ts";
 import { UnitDelta } from "./unit-table.ts";
 
 /** Entries that are marked or released in one step. */
-const ENTRIES_A_TURN = 2048;
+const ENTRIES_PER_STEP = 2048;
 /** Chunks of the entry map that are written in one step, up to 336 KiB. */
-const CHUNKS_A_TURN = 16;
+const CHUNKS_PER_STEP = 16;
 /** Maximum bytes that one checkpoint copies out of sparse page files. */
-const TIDY_BYTES_MAX = 64 * 1024 * 1024;
+const MERGE_BYTES_MAX = 64 * 1024 * 1024;
 /** If there are more page files than this, the smallest are merged. */
 const PAGE_FILES_MAX = 32;
 
@@ -59,7 +59,7 @@ export interface CheckpointHost {
   failed(failure: StoreFailure): void;
 }
 
-type Phase = "units" | "gone" | "durable" | "map" | "tidy" | "finish" | "manifest" | "settle";
+type Phase = "units" | "gone" | "durable" | "map" | "merge" | "finish" | "manifest" | "settle";
 
 interface Run {
   readonly source: CheckpointSource | undefined;
@@ -87,7 +87,7 @@ interface ManifestRun {
 
 /** Runs one checkpoint at a time, in small steps that the caller drives with `pump`. */
 export class Checkpointer {
-  readonly #host: CheckpointHost;
+  readonly #deps: CheckpointHost;
   #run: Run | undefined;
   #busy = false;
   #stopped = false;
@@ -95,8 +95,8 @@ export class Checkpointer {
   /** The sequence number of the last manifest started. It is never reused, so later moves wait for the next one. */
   #begun = 0;
 
-  constructor(host: CheckpointHost) {
-    this.#host = host;
+  constructor(deps: CheckpointHost) {
+    this.#deps = deps;
   }
 
   get running(): boolean {
@@ -105,21 +105,21 @@ export class Checkpointer {
 
   /** The sequence number of the first manifest that is certain to reflect the current entry map. */
   get nextSequence(): number {
-    return Math.max(this.#begun, this.#host.generation.sequence) + 1;
+    return Math.max(this.#begun, this.#deps.generation.sequence) + 1;
   }
 
   /** Starts a checkpoint of the current state of `source`. No other run may be in progress. */
   begin(source: CheckpointSource, meta: CheckpointMeta, done: StoreDone<CheckpointMeta>): void {
-    const mode = this.#host.generation.meta === undefined ? "full" : "changed";
+    const mode = this.#deps.generation.meta === undefined ? "full" : "changed";
     source.beginCheckpoint(mode);
-    this.#host.map.beginCheckpoint();
-    if (mode === "full") this.#host.map.markAllDirty();
+    this.#deps.map.beginCheckpoint();
+    if (mode === "full") this.#deps.map.markAllDirty();
     this.#start(source, meta, done);
   }
 
   /** Starts a run that rewrites only the entry map of the durable checkpoint. No other run may be in progress. */
   beginMaintenance(done: StoreDone<CheckpointMeta>): void {
-    this.#start(undefined, must(this.#host.generation.meta, "there is a checkpoint"), done);
+    this.#start(undefined, must(this.#deps.generation.meta, "there is a checkpoint"), done);
   }
 
   /** Returns the bytes of I/O since the previous call. */
@@ -138,18 +138,18 @@ export class Checkpointer {
         this.#copyUnits(run, bytesMax);
         break;
       case "gone":
-        if (this.#host.map.markGone(ENTRIES_A_TURN)) run.phase = "durable";
+        if (this.#deps.map.markGone(ENTRIES_PER_STEP)) run.phase = "durable";
         break;
       case "durable":
         // Entries have a disk location only once they are durable.
-        if (this.#host.durableIndex() < run.meta.index) return false;
+        if (this.#deps.durableIndex() < run.meta.index) return false;
         run.phase = "map";
         break;
       case "map":
         this.#copyMap(run);
         break;
-      case "tidy":
-        this.#copyLiving(run, bytesMax);
+      case "merge":
+        this.#mergePageFiles(run, bytesMax);
         break;
       case "finish":
         this.#step(run, (next) => run.writer.finish(next), "manifest");
@@ -184,12 +184,12 @@ export class Checkpointer {
     done: StoreDone<CheckpointMeta>,
   ): void {
     assert(this.#run === undefined, "one checkpoint at a time");
-    const { disk, crc32, reserve, generation } = this.#host;
+    const { disk, crc32, reserve, generation } = this.#deps;
     const { folder, group } = generation;
     const nextNumber = (): number => generation.takePageNumber();
     const sequence = this.nextSequence;
     this.#begun = sequence;
-    this.#host.map.former.begin();
+    this.#deps.map.former.begin();
     this.#run = {
       source,
       meta,
@@ -233,24 +233,24 @@ export class Checkpointer {
 
   /** Writes the chunks that were dirty when this phase started. Later changes belong to the next run. */
   #copyMap(run: Run): void {
-    const { map } = this.#host;
+    const { map } = this.#deps;
     run.chunks ??= map.takeDirty();
     const range = { upTo: run.meta.index, keepGone: run.source === undefined };
-    const end = Math.min(run.chunks.length, run.chunksDone + CHUNKS_A_TURN);
+    const end = Math.min(run.chunks.length, run.chunksDone + CHUNKS_PER_STEP);
     for (; run.chunksDone < end; run.chunksDone++) {
       const number = must(run.chunks[run.chunksDone], "a dirty chunk");
       const bytes = map.encodeChunk(number, range);
       if (bytes === undefined) run.map.remove(number);
       else run.map.set(number, run.writer.add("map", { key: number, bytes }));
     }
-    const phase = end < run.chunks.length ? "map" : "tidy";
+    const phase = end < run.chunks.length ? "map" : "merge";
     this.#flush(run, phase);
   }
 
   /** Copies the live units out of sparse page files, so that those files can be deleted. */
-  #copyLiving(run: Run, bytesMax: number): void {
+  #mergePageFiles(run: Run, bytesMax: number): void {
     if (run.tidy === undefined) {
-      const stream = this.#chooseTidy(run);
+      const stream = this.#choosePageFilesToMerge(run);
       if (stream === undefined) run.phase = "finish";
       else run.tidy = { stream };
       return;
@@ -268,13 +268,13 @@ export class Checkpointer {
         const delta = unit.kind === "machine" ? run.machine : run.map;
         if (!delta.hides(unit.key)) delta.set(unit.key, run.writer.copy(unit));
       }
-      const phase = read.value.length === 0 ? "finish" : "tidy";
+      const phase = read.value.length === 0 ? "finish" : "merge";
       this.#flush(run, phase);
     });
   }
 
-  #chooseTidy(run: Run): UnitStream | undefined {
-    const { disk, crc32, generation } = this.#host;
+  #choosePageFilesToMerge(run: Run): UnitStream | undefined {
+    const { disk, crc32, generation } = this.#deps;
     const files = [...generation.liveWith(run.machine, run.map)]
       .filter(([, file]) => file.live > 0)
       .sort(([, a], [, b]) => a.live - b.live);
@@ -282,8 +282,8 @@ export class Checkpointer {
     let copied = 0;
     for (const [number, file] of files) {
       const sparse = file.live * 2 < file.bytes - FILE_HEADER_BYTES;
-      const crowded = files.length - chosen.size > PAGE_FILES_MAX;
-      if ((!sparse && !crowded) || copied + file.live > TIDY_BYTES_MAX) continue;
+      const isOverLimit = files.length - chosen.size > PAGE_FILES_MAX;
+      if ((!sparse && !isOverLimit) || copied + file.live > MERGE_BYTES_MAX) continue;
       copied += file.live;
       chosen.add(number);
     }
@@ -300,7 +300,7 @@ export class Checkpointer {
   }
 
   #beginManifest(run: Run): void {
-    const { disk, crc32, reserve, generation } = this.#host;
+    const { disk, crc32, reserve, generation } = this.#deps;
     const files: ManifestFile[] = [];
     for (const [number, file] of generation.liveWith(run.machine, run.map)) {
       if (file.live > 0) files.push({ number, bytes: file.bytes });
@@ -310,7 +310,7 @@ export class Checkpointer {
       sequence: run.sequence,
       meta: run.meta,
       pageFiles: files,
-      bodySegments: this.#host.bodySegments(),
+      bodySegments: this.#deps.bodySegments(),
     };
     const slices = encodeManifest(
       generation.group,
@@ -348,7 +348,7 @@ export class Checkpointer {
       this.#step(run, (next) => appender.write([slice.value], next), "manifest");
       return;
     }
-    const { disk, generation } = this.#host;
+    const { disk, generation } = this.#deps;
     this.#busy = true;
     runSteps(
       [
@@ -356,7 +356,7 @@ export class Checkpointer {
         (next) => appender.close(next),
         (next) =>
           renameDurably(disk, { from: appender.path, to: generation.manifestPath }, (failure) =>
-            next(final(failure)),
+            next(asFatal(failure)),
           ),
       ],
       (failure) => {
@@ -369,15 +369,15 @@ export class Checkpointer {
   }
 
   #publish(run: Run): void {
-    const { disk, generation } = this.#host;
+    const { disk, generation } = this.#deps;
     const { files } = must(run.manifest, "a manifest was written");
     const { sequence, meta, machine, map } = run;
     generation.publish({ sequence, meta }, files, { machine, map });
-    this.#host.map.former.published();
+    this.#deps.map.former.published();
     run.phase = "settle";
-    run.lastRead = this.#host.lastRead();
+    run.lastRead = this.#deps.lastRead();
     run.source?.endCheckpoint(true);
-    this.#host.published(meta);
+    this.#deps.published(meta);
     generation.collect(disk);
     const done = run.done;
     run.done = undefined;
@@ -387,8 +387,8 @@ export class Checkpointer {
   /** Releases the entries that the new manifest omitted, once no read needs them. */
   #settle(run: Run): boolean {
     if (run.source !== undefined) {
-      if (!this.#host.maySettle(run.lastRead)) return false;
-      if (!this.#host.map.settle(ENTRIES_A_TURN)) return true;
+      if (!this.#deps.maySettle(run.lastRead)) return false;
+      if (!this.#deps.map.settle(ENTRIES_PER_STEP)) return true;
     }
     this.#run = undefined;
     return false;
@@ -396,11 +396,11 @@ export class Checkpointer {
 
   /** Cleans up after a failed run. The store survives only if the cause was a full disk. */
   #abort(run: Run, failure: StoreFailure): void {
-    for (const number of run.chunks ?? []) this.#host.map.markDirty(number);
+    for (const number of run.chunks ?? []) this.#deps.map.markDirty(number);
     if (failure.code !== "no-space") {
       this.#stopped = true;
       run.done?.({ ok: false, failure });
-      this.#host.failed(failure);
+      this.#deps.failed(failure);
       return;
     }
     this.#busy = true;
@@ -412,16 +412,16 @@ export class Checkpointer {
       run.done?.({ ok: false, failure });
     };
     const discardPages = (): void => run.writer.discard(finish);
-    const closeTidy = (): void => {
+    const closeMerge = (): void => {
       if (run.tidy === undefined) discardPages();
       else run.tidy.stream.close(discardPages);
     };
-    if (run.manifest === undefined) closeTidy();
-    else run.manifest.appender.discard(closeTidy);
+    if (run.manifest === undefined) closeMerge();
+    else run.manifest.appender.discard(closeMerge);
   }
 }
 
 /** Makes any failure fatal. A rename that reports an error may still have happened, so the store cannot continue. */
-function final(failure: StoreFailure | undefined): StoreFailure | undefined {
+function asFatal(failure: StoreFailure | undefined): StoreFailure | undefined {
   return failure === undefined ? undefined : { code: "io", message: failure.message };
 }

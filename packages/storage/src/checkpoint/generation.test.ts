@@ -25,14 +25,14 @@ function adopted(...files: readonly number[]): Generation {
   return generation;
 }
 
-describe("a generation", () => {
-  test("gives no page file a number that one had", () => {
+describe("Generation", () => {
+  test("page file numbers are never reused", () => {
     expect(new Generation({ group: groupId(3), number: 7 }).takePageNumber()).toBe(1);
     const generation = adopted(2, 6, 5);
     expect([generation.takePageNumber(), generation.takePageNumber()]).toEqual([7, 8]);
   });
 
-  test("removes each page file once, when nothing names it any more", () => {
+  test("a page file is deleted exactly once after the manifest stops referencing it", () => {
     const generation = adopted(1, 2);
     const disk = new MemoryDisk();
     const removed: string[] = [];

@@ -73,7 +73,10 @@ export class Generation {
     }
     for (const table of [this.machineUnits, this.mapUnits]) {
       for (let row = 0; row < table.size; row++) {
-        const file = must(this.#pageFiles.get(table.fileAt(row)), "a unit's page file is named");
+        const file = must(
+          this.#pageFiles.get(table.fileAt(row)),
+          "the manifest lists the unit's page file",
+        );
         file.live += table.lengthAt(row);
       }
     }
@@ -91,7 +94,8 @@ export class Generation {
       const hide = (key: number): void => {
         const place = table.get(key);
         if (place === undefined) return;
-        must(result.get(place.file), "a unit's page file is named").live -= place.length;
+        must(result.get(place.file), "the manifest lists the unit's page file").live -=
+          place.length;
       };
       for (const key of delta.places.keys()) hide(key);
       for (const key of delta.removed) hide(key);
@@ -114,7 +118,7 @@ export class Generation {
     }
     for (const delta of [deltas.machine, deltas.map]) {
       for (const place of delta.places.values()) {
-        must(named.get(place.file), "a unit's page file is named").live += place.length;
+        must(named.get(place.file), "the manifest lists the unit's page file").live += place.length;
       }
     }
     for (const number of this.#pageFiles.keys()) {

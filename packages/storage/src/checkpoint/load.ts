@@ -64,7 +64,7 @@ export function loadGeneration(
     readManifest(ports, generation, (read) => {
       if (!read.ok) done(read);
       else if (read.value === undefined) {
-        removeStrangers(disk, { folder, files, manifest: undefined });
+        removeOrphanFiles(disk, { folder, files, manifest: undefined });
         done({ ok: true, value: loaded });
       } else loadContents(ports, { ...loaded, files, manifest: read.value }, done);
     });
@@ -117,10 +117,12 @@ function loadContents(
     const wrong = lengthProblem(lengths.get(numberedName("bodies", number)), bytes);
     if (wrong === undefined) source.addBodySegment(number, bytes);
   }
-  removeStrangers(ports.disk, { folder, files, manifest });
+  removeOrphanFiles(ports.disk, { folder, files, manifest });
   generation.adopt(manifest);
   const take = (unit: CheckpointUnit): string | undefined =>
-    map.loadChunk(unit.key, unit.bytes) ? undefined : `chunk ${unit.key} of the map is damaged`;
+    map.loadChunk(unit.key, unit.bytes)
+      ? undefined
+      : `chunk ${unit.key} of the entry map is corrupt`;
   loadUnits(ports, { generation, kind: "map", table: manifest.mapUnits }, take, (failure) => {
     const missing = failure ?? missingSegment(map, source, folder);
     if (missing === undefined) done({ ok: true, value: { generation, map, source } });
@@ -142,14 +144,14 @@ function missingSegment(
   for (const ref of map.ledger.refs()) {
     if (source.has(ref)) continue;
     const number = segmentNumber(ref);
-    const name = isBodySegment(ref) ? numberedName("bodies", number) : `log segment ${number}`;
-    return damage(folder, `${name} has live bodies and is missing or cut off`);
+    const name = isBodySegment(ref) ? numberedName("bodies", number) : `WAL segment ${number}`;
+    return damage(folder, `${name} has live bodies but is missing or truncated`);
   }
   return undefined;
 }
 
 /** Deletes files that the manifest does not reference. They are left over from work that a crash interrupted. */
-function removeStrangers(
+function removeOrphanFiles(
   disk: Disk,
   found: {
     readonly folder: string;

@@ -72,8 +72,8 @@ function withUnits(
   return decodeManifest(bytes, GROUP, crc32);
 }
 
-describe("a manifest", () => {
-  test("reads back with the changes in it", () => {
+describe("the manifest", () => {
+  test("a manifest round-trips with its deltas applied", () => {
     const manifest = decodeManifest(encoded(), GROUP, crc32);
     if ("wrong" in manifest) throw new Error(String(manifest.wrong));
     expect(manifest.meta).toEqual(HEAD.meta);
@@ -88,7 +88,7 @@ describe("a manifest", () => {
     expect([manifest.mapUnits.size, manifest.mapUnits.get(4_999)]).toEqual([5_000, place(5_015)]);
   });
 
-  test("is written as it always was", () => {
+  test("the manifest's byte layout is stable", () => {
     const table = new UnitTable();
     table.set(258, { file: 2, position: 16, length: 20, crc: 7 });
     const units = [
@@ -107,7 +107,7 @@ describe("a manifest", () => {
     expect(bytes.subarray(16, -4).toString("hex")).toBe(written.join(""));
   });
 
-  test("names any files, with a hard state or without", () => {
+  test("a manifest round-trips extreme file numbers and sizes, with or without a hard state", () => {
     const files = [
       { number: 0xffff_ffff, bytes: 2 ** 40 },
       { number: 2, bytes: 7 },
@@ -127,31 +127,33 @@ describe("a manifest", () => {
     }
   });
 
-  test("has every unit inside of a file that it names", () => {
+  test("a manifest is rejected if a unit is outside its listed files or a key is duplicated", () => {
     const last = { file: 2, position: 999_980, length: 20, crc: 1 };
     expect(withUnits([place(16), last])).not.toHaveProperty("wrong");
     for (const [outside, wrong] of [
-      [{ ...last, length: 21 }, "places a unit outside file 2"],
-      [place(15), "places a unit outside file 2"],
-      [{ ...last, file: 3 }, "names no file 3, yet a unit in it"],
+      [{ ...last, length: 21 }, "has a unit outside the bounds of page file 2"],
+      [place(15), "has a unit outside the bounds of page file 2"],
+      [{ ...last, file: 3 }, "has a unit in page file 3, which it does not list"],
     ] as const) {
       expect(withUnits([place(16), outside])).toEqual({ wrong });
     }
-    expect(withUnits([place(16), last], {}, 7), "a key twice").toEqual({ wrong: "cannot be read" });
+    expect(withUnits([place(16), last], {}, 7), "duplicate key").toEqual({ wrong: "is malformed" });
   });
 
-  test("has lists as long as it says", () => {
+  test("a manifest is rejected if its length does not match its unit counts", () => {
     const bytes = encoded();
     const cut = bytes.subarray(0, bytes.length - 28);
     const trailer = Buffer.alloc(4);
     trailer.writeUInt32LE(crc32(cut));
-    const wrong = "its lists do not have the length that it states";
+    const wrong = "its unit counts do not match its length";
     expect(decodeManifest(Buffer.concat([cut, trailer]), GROUP, crc32)).toEqual({ wrong });
-    expect(decodeManifest(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is cut off" });
-    expect(decodeManifest(bytes.subarray(0, 20), GROUP, crc32)).toEqual({ wrong: "is damaged" });
+    expect(decodeManifest(bytes.subarray(0, 19), GROUP, crc32)).toEqual({ wrong: "is truncated" });
+    expect(decodeManifest(bytes.subarray(0, 20), GROUP, crc32)).toEqual({
+      wrong: "is corrupt (checksum mismatch)",
+    });
   });
 
-  test("is refused for another group, when cut off, and with any byte changed", () => {
+  test("a manifest is rejected if it is for another group, truncated or altered", () => {
     const bytes = encoded();
     expect(decodeManifest(bytes, groupId(4), crc32)).toHaveProperty("wrong");
     for (const length of [0, 10, 16, 20, 100, bytes.length - 1]) {
@@ -165,7 +167,7 @@ describe("a manifest", () => {
   });
 });
 
-describe("a unit table", () => {
+describe("UnitTable", () => {
   const placeOf = (value: number): UnitPlace => ({
     file: value,
     position: value * 3,
@@ -183,7 +185,7 @@ describe("a unit table", () => {
     return found;
   }
 
-  test("has what was put in last, also once changes that were collected are part of it", () => {
+  test("a unit table matches a model after each delta is applied", () => {
     const random = new Prng(1);
     const table = new UnitTable();
     const model = new Map<number, UnitPlace>();
@@ -206,7 +208,7 @@ describe("a unit table", () => {
       expect(delta.hides(1)).toBe(false);
       delta.applyTo(table);
       expect(rowsOf(table)).toEqual(model);
-      expect(rowsOf(frozen), "frozen rows stay as they were").toEqual(before);
+      expect(rowsOf(frozen), "frozen rows do not change").toEqual(before);
     }
     expect(table.size).toBeGreaterThan(128);
     for (const [key, at] of model) expect([table.has(key), table.get(key)]).toEqual([true, at]);
@@ -215,8 +217,8 @@ describe("a unit table", () => {
   });
 });
 
-describe("a unit in a page file", () => {
-  test("is written as it always was", () => {
+describe("unit records in a page file", () => {
+  test("the unit record's byte layout is stable", () => {
     const crcless = (): number => 0x01020304;
     const unit = { key: 5, bytes: Uint8Array.of(1, 2, 3) };
     for (const [kind, code] of [
@@ -228,24 +230,24 @@ describe("a unit in a page file", () => {
     }
   });
 
-  test("is the one that was meant, to its last bit", () => {
+  test("a unit record is rejected for a wrong kind, key or checksum, or any flipped bit", () => {
     const unit = { key: 2 ** 52, bytes: Uint8Array.of(1, 2, 3) };
     const { header, length, crc } = encodeUnitRecord("map", unit, crc32);
     const record = Buffer.concat([header, unit.bytes]);
-    const meant = { kind: "map", key: unit.key, crc } as const;
+    const expected = { kind: "map", key: unit.key, crc } as const;
     expect(record).toHaveLength(length);
-    expect(checkUnitRecord(record, meant, crc32)).toEqual(Buffer.from(unit.bytes));
+    expect(checkUnitRecord(record, expected, crc32)).toEqual(Buffer.from(unit.bytes));
     for (const other of [{ kind: "machine" }, { key: 7 }, { crc: crc + 1 }] as const)
-      expect(checkUnitRecord(record, { ...meant, ...other }, crc32)).toBeUndefined();
+      expect(checkUnitRecord(record, { ...expected, ...other }, crc32)).toBeUndefined();
     for (let bit = 0; bit < record.length * 8; bit++) {
       const changed = Buffer.from(record);
       changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      expect(checkUnitRecord(changed, meant, crc32), `bit ${bit}`).toBeUndefined();
+      expect(checkUnitRecord(changed, expected, crc32), `bit ${bit}`).toBeUndefined();
     }
   });
 });
 
-describe("log that lies there for nothing", () => {
+describe("SparseLogDetector", () => {
   const segment = {
     id: 1 as SegmentId,
     state: "sealed" as const,
@@ -258,41 +260,41 @@ describe("log that lies there for nothing", () => {
   const few = { live: 449, isFull: false, covered: 19 };
 
   /** Returns the detector's result at each time, for a WAL with one segment that has `live` live bytes. */
-  function asked(
+  function resultsAt(
     changes: Partial<SegmentInfo>,
     times: readonly number[],
     { live, isFull, covered } = few,
   ) {
-    const unused = new UnusedLog({ segments: () => [{ ...segment, ...changes }], isFull }, GROUP);
+    const detector = new UnusedLog({ segments: () => [{ ...segment, ...changes }], isFull }, GROUP);
     return times.map((nowMs) =>
-      unused.isWorthACheckpoint({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
+      detector.isWorthACheckpoint({ liveBytes: () => live }, { covered, applied: 20, nowMs }),
     );
   }
 
-  test("is worth a checkpoint after five seconds, and at once on a full disk", () => {
-    expect(asked({}, [1_000, 5_999, 6_000])).toEqual([false, false, true]);
-    expect(asked({}, [1_000], { ...few, isFull: true })).toEqual([true]);
+  test("a sparse segment triggers a checkpoint after five seconds, or at once on a full disk", () => {
+    expect(resultsAt({}, [1_000, 5_999, 6_000])).toEqual([false, false, true]);
+    expect(resultsAt({}, [1_000], { ...few, isFull: true })).toEqual([true]);
   });
 
-  test("is none while it is written, covered, not applied or half alive", () => {
+  test("a segment that is active, covered, unapplied or half live triggers no checkpoint", () => {
     const times = [0, 10_000];
     const none = [false, false];
-    expect(asked({ state: "active" }, times)).toEqual(none);
+    expect(resultsAt({ state: "active" }, times)).toEqual(none);
     for (const last of [19, 21])
-      expect(asked({ lastIndexes: new Map([[GROUP, logIndex(last)]]) }, times)).toEqual(none);
-    expect(asked({ lastIndexes: new Map() }, times, { ...few, covered: 0 })).toEqual(none);
-    expect(asked({}, times, { ...few, live: 450 })).toEqual(none);
+      expect(resultsAt({ lastIndexes: new Map([[GROUP, logIndex(last)]]) }, times)).toEqual(none);
+    expect(resultsAt({ lastIndexes: new Map() }, times, { ...few, covered: 0 })).toEqual(none);
+    expect(resultsAt({}, times, { ...few, live: 450 })).toEqual(none);
   });
 
-  test("counts from when it was seen last", () => {
+  test("the five-second delay restarts when the segment stops being sparse", () => {
     let live = 0;
-    const unused = new UnusedLog({ segments: () => [segment], isFull: false }, GROUP);
-    const ask = (nowMs: number): boolean =>
-      unused.isWorthACheckpoint({ liveBytes: () => live }, { ...state, nowMs });
-    const before = ask(0);
+    const detector = new UnusedLog({ segments: () => [segment], isFull: false }, GROUP);
+    const check = (nowMs: number): boolean =>
+      detector.isWorthACheckpoint({ liveBytes: () => live }, { ...state, nowMs });
+    const before = check(0);
     live = 900;
-    const between = ask(4_000);
+    const between = check(4_000);
     live = 0;
-    expect([before, between, ask(5_000), ask(10_000)]).toEqual([false, false, false, true]);
+    expect([before, between, check(5_000), check(10_000)]).toEqual([false, false, false, true]);
   });
 });

@@ -161,9 +161,9 @@ export function decodeManifest(
   const wrongHeader = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
   if (wrongHeader !== undefined) return { wrong: wrongHeader };
   const end = bytes.length - 4;
-  if (end < FILE_HEADER_BYTES) return { wrong: "is cut off" };
+  if (end < FILE_HEADER_BYTES) return { wrong: "is truncated" };
   if (new ByteReader(bytes, end).u32() !== crc32(bytes.subarray(0, end))) {
-    return { wrong: "is damaged" };
+    return { wrong: "is corrupt (checksum mismatch)" };
   }
   const reader = new ByteReader(bytes, FILE_HEADER_BYTES, end);
   const sequence = reader.u53();
@@ -173,11 +173,11 @@ export function decodeManifest(
   const machineCount = reader.u32();
   const mapCount = reader.u32();
   if (reader.remaining !== (machineCount + mapCount) * UNIT_BYTES) {
-    return { wrong: "its lists do not have the length that it states" };
+    return { wrong: "its unit counts do not match its length" };
   }
   const machineUnits = decodeUnits(reader, machineCount);
   const mapUnits = decodeUnits(reader, mapCount);
-  if (!reader.ok) return { wrong: "cannot be read" };
+  if (!reader.ok) return { wrong: "is malformed" };
   const manifest = { sequence, meta, pageFiles, bodySegments, machineUnits, mapUnits };
   const wrong = checkPlaces(manifest);
   return wrong === undefined ? manifest : { wrong };
@@ -212,9 +212,10 @@ function checkPlaces(manifest: Manifest): string | undefined {
     for (let row = 0; row < table.size; row++) {
       const place = table.placeAt(row);
       const length = lengths.get(place.file);
-      if (length === undefined) return `names no file ${place.file}, yet a unit in it`;
+      if (length === undefined)
+        return `has a unit in page file ${place.file}, which it does not list`;
       if (place.position < FILE_HEADER_BYTES || place.position + place.length > length) {
-        return `places a unit outside file ${place.file}`;
+        return `has a unit outside the bounds of page file ${place.file}`;
       }
     }
   }

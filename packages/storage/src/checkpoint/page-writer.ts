@@ -49,13 +49,13 @@ export class PageWriter {
   add(kind: UnitKind, unit: CheckpointUnit): UnitPlace {
     const record = encodeUnitRecord(kind, unit, this.#ports.crc32);
     this.#chunks.push(record.header, unit.bytes);
-    return this.#placed(record.length, record.crc);
+    return this.#allocate(record.length, record.crc);
   }
 
   /** Queues a record that was read from another page file. */
   copy(unit: StreamedUnit): UnitPlace {
     this.#chunks.push(unit.record);
-    return this.#placed(unit.record.length, unit.crc);
+    return this.#allocate(unit.record.length, unit.crc);
   }
 
   /** Writes the queued records, and fsyncs if enough unsynced data has accumulated. */
@@ -123,7 +123,7 @@ export class PageWriter {
     else open.appender.discard(removeNext);
   }
 
-  #placed(length: number, crc: number): UnitPlace {
+  #allocate(length: number, crc: number): UnitPlace {
     const file = this.#openFile();
     const position = this.#position;
     this.#position += length;

@@ -17,7 +17,7 @@ export interface StreamedUnit {
   readonly crc: number;
 }
 
-interface Wanted {
+interface UnitRef {
   readonly kind: UnitKind;
   readonly key: number;
   readonly place: UnitPlace;
@@ -34,18 +34,18 @@ export interface PageFolder {
 /** A pull-based reader over a fixed set of units. */
 export class UnitStream {
   readonly #pages: PageFolder;
-  readonly #wanted: Wanted[];
+  readonly #units: UnitRef[];
   #at = 0;
   #file: { readonly number: number; readonly handle: FileHandle } | undefined;
   #reading = false;
   /** The callback of a `close` that was called during a read. */
   #closing: (() => void) | undefined;
 
-  private constructor(pages: PageFolder, wanted: Wanted[]) {
+  private constructor(pages: PageFolder, wanted: UnitRef[]) {
     // Read the newest file first: frequently changing units, such as a queue's, are needed before the static ones.
     wanted.sort((a, b) => b.place.file - a.place.file || a.place.position - b.place.position);
     this.#pages = pages;
-    this.#wanted = wanted;
+    this.#units = wanted;
   }
 
   /** Streams all units of `tables`, or only those in the page files that `inFile` accepts. */
@@ -54,7 +54,7 @@ export class UnitStream {
     tables: readonly { readonly kind: UnitKind; readonly table: UnitRows }[],
     inFile: (file: number) => boolean = () => true,
   ): UnitStream {
-    const wanted: Wanted[] = [];
+    const wanted: UnitRef[] = [];
     for (const { kind, table } of tables) {
       for (let row = 0; row < table.size; row++) {
         if (!inFile(table.fileAt(row))) continue;
@@ -66,7 +66,7 @@ export class UnitStream {
 
   /** Reads about `bytesMax` bytes of units, at least one, or none at the end. Calls must not overlap. */
   next(bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
-    const first = this.#wanted[this.#at];
+    const first = this.#units[this.#at];
     if (first === undefined) {
       this.close(() => done({ ok: true, value: [] }));
       return;
@@ -143,12 +143,12 @@ export class UnitStream {
 
   /** Reads the next units of one file with a single read of about `bytesMax` bytes, including dead records between. */
   #readRun(file: FileHandle, bytesMax: number, done: StoreDone<readonly StreamedUnit[]>): void {
-    const first = must(this.#wanted[this.#at], "a wanted unit");
+    const first = must(this.#units[this.#at], "the next unit to read");
     const start = first.place.position;
     let end = start + first.place.length;
     let count = 1;
     for (;;) {
-      const next = this.#wanted[this.#at + count];
+      const next = this.#units[this.#at + count];
       if (next === undefined || next.place.file !== first.place.file) break;
       const nextEnd = next.place.position + next.place.length;
       if (nextEnd - start > bytesMax) break;
@@ -164,14 +164,14 @@ export class UnitStream {
       }
       const units: StreamedUnit[] = [];
       for (let i = 0; i < count; i++) {
-        const unit = this.#cut(
-          must(this.#wanted[this.#at + i], "a wanted unit"),
+        const unit = this.#extract(
+          must(this.#units[this.#at + i], "the next unit to read"),
           start,
           read.value,
         );
         if (unit === undefined) {
-          const at = this.#wanted[this.#at + i]?.place.position;
-          done({ ok: false, failure: damage(path, `the unit at ${at} is damaged`) });
+          const at = this.#units[this.#at + i]?.place.position;
+          done({ ok: false, failure: damage(path, `the unit at offset ${at} is corrupt`) });
           return;
         }
         units.push(unit);
@@ -181,7 +181,7 @@ export class UnitStream {
     });
   }
 
-  #cut(wanted: Wanted, start: number, window: Uint8Array): StreamedUnit | undefined {
+  #extract(wanted: UnitRef, start: number, window: Uint8Array): StreamedUnit | undefined {
     const { kind, key, place } = wanted;
     const from = place.position - start;
     const record = window.subarray(from, from + place.length);

@@ -80,7 +80,7 @@ export class UnitTable implements UnitRows {
 
   /** Rows are numbered 0 … size - 1. A row number is valid only until the table changes. */
   keyAt(row: number): number {
-    assert(row < this.#count, "row of the unit table");
+    assert(row < this.#count, "unit table row is in range");
     return this.#keys[row] ?? 0;
   }
   fileAt(row: number): number {
@@ -90,7 +90,7 @@ export class UnitTable implements UnitRows {
     return this.#lengths[row] ?? 0;
   }
   placeAt(row: number): UnitPlace {
-    assert(row < this.#count, "row of the unit table");
+    assert(row < this.#count, "unit table row is in range");
     return {
       file: this.#files[row] ?? 0,
       position: this.#positions[row] ?? 0,

@@ -7,7 +7,7 @@ import type { SegmentLedger } from "../bodies/segment-ledger.ts";
 import type { Wal } from "../wal/types.ts";
 
 /** Delay before triggering. A busy WAL gets checkpoints anyway, and a draining queue should not cause two. */
-const LASTS_MS = 5_000;
+const DELAY_MS = 5_000;
 
 /** Watches one group's sealed WAL segments for sparse ones that no checkpoint covers yet. */
 export class UnusedLog {
@@ -29,17 +29,17 @@ export class UnusedLog {
     state: { readonly covered: number; readonly applied: number; readonly nowMs: number },
   ): boolean {
     const { covered, applied, nowMs } = state;
-    const isUnused = this.#wal.segments().some((segment) => {
+    const hasSparseSegment = this.#wal.segments().some((segment) => {
       const last = segment.lastIndexes.get(this.#group) ?? 0;
-      const isNext = segment.state === "sealed" && last > covered && last <= applied;
+      const becomesCovered = segment.state === "sealed" && last > covered && last <= applied;
       // Less than half is live, so compaction will move the live bodies out.
-      return isNext && ledger.liveBytes(segment.id) * 2 < segment.dataBytes;
+      return becomesCovered && ledger.liveBytes(segment.id) * 2 < segment.dataBytes;
     });
-    if (!isUnused) {
+    if (!hasSparseSegment) {
       this.#sinceMs = undefined;
       return false;
     }
     this.#sinceMs ??= nowMs;
-    return nowMs - this.#sinceMs >= LASTS_MS || this.#wal.isFull;
+    return nowMs - this.#sinceMs >= DELAY_MS || this.#wal.isFull;
   }
 }
