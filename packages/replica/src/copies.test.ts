@@ -1,5 +1,5 @@
 import { groupId, logIndex, monotonic, type NodeId, nodeId, Prng } from "@kqueuey/base";
-import type { Lender } from "@kqueuey/storage";
+import type { RepairSource } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
 import { CopyExchange } from "./copies.ts";
 import { type CopyMessage, decodeCopyMessage, encodeCopyMessage } from "./wire/copy-message.ts";
@@ -48,8 +48,8 @@ class Nodes {
     }
   }
 
-  lend(id: number, lender: Lender): void {
-    this.#nodes.get(nodeId(id))?.of(GROUP).lendFrom(lender);
+  lend(id: number, lender: RepairSource): void {
+    this.#nodes.get(nodeId(id))?.of(GROUP).serveFrom(lender);
   }
 
   /** Why node 1 can't go on. */
@@ -69,7 +69,7 @@ class Nodes {
     this.#nodes
       .get(nodeId(id))
       ?.of(group)
-      .ask(ask, (bytes) => {
+      .fetch(ask, (bytes) => {
         result.answer = bytes;
         result.answers += 1;
       });
@@ -188,7 +188,7 @@ describe("a node that asks", () => {
       log: () => undefined,
     });
     const question = { wanted: WANTED, where: "x", isVital: true, isRight: () => true };
-    exchange.of(GROUP).ask(question, (answer) => answers.push(answer));
+    exchange.of(GROUP).fetch(question, (answer) => answers.push(answer));
     return { sent, answers };
   };
 

@@ -5,7 +5,7 @@
 import type { GroupId, LogIndex, MonotonicMs, NodeId, Random } from "@kqueuey/base";
 import { monotonic } from "@kqueuey/base";
 import { majoritySize } from "@kqueuey/raft";
-import type { Ask, Copies, Lender } from "@kqueuey/storage";
+import type { RepairPeers, RepairRequest, RepairSource } from "@kqueuey/storage";
 import type { CopyMessage } from "./wire/copy-message.ts";
 
 /** Who says nothing for this long is not waited for any more, but for what is vital. */
@@ -36,7 +36,7 @@ export interface CopiesOutside {
   ): void;
 }
 
-interface Question extends Ask {
+interface Question extends RepairRequest {
   readonly group: GroupId;
   /** Who is still to answer. */
   readonly open: Set<NodeId>;
@@ -53,7 +53,7 @@ interface Question extends Ask {
 
 export class CopyExchange {
   readonly #outside: CopiesOutside;
-  readonly #lenders = new Map<GroupId, Lender>();
+  readonly #lenders = new Map<GroupId, RepairSource>();
   readonly #questions = new Map<number, Question>();
   /** They let a question pass: the next ones do not wait for them. */
   readonly #silent = new Set<NodeId>();
@@ -72,10 +72,10 @@ export class CopyExchange {
   }
 
   /** The other replicas of a group. */
-  of(group: GroupId): Copies {
+  of(group: GroupId): RepairPeers {
     return {
-      ask: (ask, done) => this.#ask(group, ask, done),
-      lendFrom: (lender) => this.#lenders.set(group, lender),
+      fetch: (ask, done) => this.#ask(group, ask, done),
+      serveFrom: (lender) => this.#lenders.set(group, lender),
     };
   }
 
@@ -93,7 +93,7 @@ export class CopyExchange {
   /** What keeps this node waiting that other disks have lost, too, in words for people; undefined if nothing does. */
   whyStuck(): string | undefined {
     for (const question of this.#questions.values()) {
-      if (question.isVital && question.lost.size > 0) return this.#describe(question);
+      if (question.isRequired && question.lost.size > 0) return this.#describe(question);
     }
     return undefined;
   }
@@ -124,7 +124,7 @@ export class CopyExchange {
     });
   }
 
-  #ask(group: GroupId, ask: Ask, done: Question["done"]): void {
+  #ask(group: GroupId, ask: RepairRequest, done: Question["done"]): void {
     this.#serial += 1;
     const serial = this.#serial;
     const question: Question = {
@@ -150,10 +150,10 @@ export class CopyExchange {
 
   #send(serial: number, question: Question): void {
     question.againAtMs = this.#nowMs + ASK_AGAIN_MS;
-    const { group, wanted } = question;
+    const { group, target } = question;
     for (const to of question.open) {
       if (this.#outside.understands(to) !== true) continue;
-      this.#outside.send(to, group, { kind: "ask", serial, wanted });
+      this.#outside.send(to, group, { kind: "ask", serial, wanted: target });
     }
   }
 
@@ -168,47 +168,47 @@ export class CopyExchange {
     if (lent === undefined) question.without.add(from);
     if (lent === "lost") question.lost.add(from);
     else question.lost.delete(from);
-    if (lent instanceof Uint8Array && question.isRight(lent)) this.#end(serial, question, lent);
+    if (lent instanceof Uint8Array && question.isValid(lent)) this.#end(serial, question, lent);
     else this.#endIfHopeless(serial, question);
   }
 
   /** Nobody waits for ever for what is not vital. For what is, all are asked again who may get it back. */
   #loseThePatience(question: Question): void {
-    const { open, without, wanted, where, isVital } = question;
+    const { open, without, target, where, isRequired } = question;
     for (const peer of open) {
       this.#silent.add(peer);
       // An older program gives nothing, and takes in again who began anew.
       if (this.#outside.understands(peer) === false) without.add(peer);
     }
-    if (!isVital) return;
+    if (!isRequired) return;
     question.patienceMs = Math.min(2 * question.patienceMs, PATIENCE_MS_MAX);
     question.patientUntilMs = this.#nowMs + question.patienceMs;
     for (const peer of this.#outside.peers()) if (!without.has(peer)) open.add(peer);
     const isLost = question.lost.size > 0;
     const what = isLost
       ? this.#describe(question)
-      : `entry ${wanted.entry} is damaged and needed: this node goes on when another one gives it`;
+      : `entry ${target.entry} is damaged and needed: this node goes on when another one gives it`;
     const asked = [...open].join(", ");
     this.#outside.log(isLost ? "error" : "warn", "storage.waiting", { what, where, asked });
   }
 
-  #describe({ wanted, lost, without }: Question): string {
+  #describe({ target, lost, without }: Question): string {
     const names = (ids: readonly NodeId[]): string =>
       `node${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;
     const others = this.#outside.peers();
     const damaged = others.filter((id) => lost.has(id));
     const silent = others.filter((id) => !lost.has(id) && !without.has(id));
-    const what = `entry ${wanted.entry} of the log is damaged here and on ${names(damaged)}`;
+    const what = `entry ${target.entry} of the log is damaged here and on ${names(damaged)}`;
     if (silent.length > 0) return `${what}: start ${names(silent)}, which may have it`;
     const next = "put back a copy of one node's directory that has it, or begin anew";
     return `${what}: no node has it any more, and this one can't go on without; ${next}`;
   }
 
   #endIfHopeless(serial: number, question: Question): boolean {
-    const { open, without, isVital } = question;
+    const { open, without, isRequired } = question;
     const others = this.#outside.peers().length;
     const majority = Math.min(others, majoritySize(others + 1));
-    const isHopeless = isVital
+    const isHopeless = isRequired
       ? without.size >= majority
       : [...open].every((peer) => this.#silent.has(peer));
     if (isHopeless) this.#end(serial, question, undefined);
@@ -217,7 +217,7 @@ export class CopyExchange {
 
   #end(serial: number, question: Question, bytes: Uint8Array | undefined): void {
     this.#questions.delete(serial);
-    this.#where = `${question.where}, entry ${question.wanted.entry}`;
+    this.#where = `${question.where}, entry ${question.target.entry}`;
     if (bytes === undefined) this.#lost += 1;
     else this.#mended += 1;
     question.done(bytes);

@@ -36,7 +36,7 @@ class Bench {
             return { ok: true, to };
           },
         },
-        store: { logRoomBytes: () => this.roomBytes },
+        store: { logHeadroomBytes: () => this.roomBytes },
       },
       { isStorageFull: () => this.full.has(id), fullPeers: this.full },
     );

@@ -85,7 +85,7 @@ export class FullDisks {
    */
   admit(append: AppendRequest, nowMs: MonotonicMs): AppendRequest | undefined {
     if (!this.#outside.isStorageFull()) return append;
-    const room = Math.max(0, this.#parts.store.logRoomBytes() - this.#admittedBytes);
+    const room = Math.max(0, this.#parts.store.logHeadroomBytes() - this.#admittedBytes);
     const dropped = this.#dropped;
     if (dropped !== undefined && room < dropped.bytes && nowMs < dropped.untilMs) return undefined;
     const bytes = append.entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);

@@ -72,10 +72,10 @@ test("lost bytes are asked for by the one connection, and given by the other", (
       log: () => undefined,
     },
   );
-  const wanted = { kind: "body", entry: logIndex(1), offset: 0 } as const;
+  const target = { kind: "body", entry: logIndex(1), offset: 0 } as const;
   const group = copies.of(GROUP);
-  group.ask({ wanted, where: "", isVital: true, isRight: () => true }, () => undefined);
-  group.lendFrom((_, done) => done("lost"));
-  copies.onMessage(three, GROUP, { kind: "ask", serial: 1, wanted });
+  group.fetch({ target, where: "", isRequired: true, isValid: () => true }, () => undefined);
+  group.serveFrom((_, done) => done("lost"));
+  copies.onMessage(three, GROUP, { kind: "ask", serial: 1, wanted: target });
   expect(sent).toEqual(["2 main copy 3", "3 bulk copy 3"]);
 });

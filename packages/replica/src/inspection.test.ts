@@ -212,8 +212,8 @@ describe("the directory of a node that does not run", () => {
     salvage.copy((copied) => {
       if (!copied.ok) return;
       const { value } = copied;
-      for (let piece = 0; piece < value.pieceCount; piece++)
-        value.readPiece(piece, (read) => read.ok && pieces.push(read.value));
+      for (let piece = 0; piece < value.chunkCount; piece++)
+        value.readChunk(piece, (read) => read.ok && pieces.push(read.value));
     });
     node.pass((nowMs) => salvage.tick(nowMs));
     const text = Buffer.concat(pieces).toString("latin1");

@@ -103,7 +103,7 @@ export class Inspection {
       }
       this.#storage = opened.storage;
       const store = opened.storage.group(GROUP);
-      const damage = opened.storage.damage ?? store.recovered.damage;
+      const damage = opened.storage.damage ?? store.recovered.corruption;
       if (damage !== undefined) this.#fail(damage);
       else {
         loadMachine(store, (loaded) => {

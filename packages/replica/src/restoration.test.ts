@@ -37,9 +37,9 @@ function waitFor<T>(disk: MemoryDisk, tick: (ms: number) => void, found: () => T
 }
 
 function readCopy(disk: MemoryDisk, sender: SnapshotSender, tick: (ms: number) => void): Copy {
-  const pieces = Array.from({ length: sender.pieceCount }, (_, number) => {
+  const pieces = Array.from({ length: sender.chunkCount }, (_, number) => {
     let piece: Uint8Array | undefined;
-    sender.readPiece(number, (read) => {
+    sender.readChunk(number, (read) => {
       if (read.ok) piece = read.value.slice();
     });
     return waitFor(disk, tick, () => piece);

@@ -28,7 +28,7 @@ function offered(
   const installer: SnapshotInstaller = {
     meta: META,
     id: ID,
-    pieceCount: pieces,
+    chunkCount: pieces,
     missingCount: pieces,
     nextMissing: (from) => (from < pieces ? from : undefined),
     accept: () => undefined,
@@ -70,7 +70,7 @@ function receivingOne(): {
   const installer: SnapshotInstaller = {
     meta: META,
     id: ID,
-    pieceCount: 1,
+    chunkCount: 1,
     get missingCount() {
       return missing;
     },
@@ -199,7 +199,7 @@ class Bench {
     return {
       meta: META,
       id: ID.with(0, manifest[0] ?? 0),
-      pieceCount: missing.size,
+      chunkCount: missing.size,
       get missingCount() {
         return missing.size;
       },

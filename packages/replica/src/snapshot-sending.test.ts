@@ -18,9 +18,9 @@ function offering(bytes = 3) {
     },
     id: ID,
     manifest: new Uint8Array(1),
-    pieceCount: 3,
+    chunkCount: 3,
     bytes,
-    readPiece: (piece) => read.push(piece),
+    readChunk: (piece) => read.push(piece),
     release: () => undefined,
   };
   const read: number[] = [];
@@ -109,9 +109,9 @@ class Bench {
       meta: { index: logIndex(73), term: term(2), membership: ID, hardState: undefined },
       id: ID,
       manifest: new Uint8Array(1),
-      pieceCount: 3,
+      chunkCount: 3,
       bytes: 3,
-      readPiece: (piece, done) =>
+      readChunk: (piece, done) =>
         this.pieces.push((ok) =>
           done(ok ? { ok, value: Uint8Array.of(piece) } : { ok, failure: FAILED }),
         ),

@@ -88,7 +88,7 @@ export class SnapshotSending {
       }
       transfer.lastAskedMs = nowMs;
       const { piece } = message;
-      if (piece >= sender.pieceCount) return;
+      if (piece >= sender.chunkCount) return;
       // A follower that waits long for a piece asks again: it is on its way.
       const isWanted = this.#wanted.some(
         (each) => each.to === from && each.sender === sender && each.piece === piece,
@@ -129,14 +129,14 @@ export class SnapshotSending {
       if (next === undefined) return;
       const { to, sender, piece } = next;
       if (this.#transfers.get(to)?.sender !== sender) continue;
-      const bytes = sender.bytes / sender.pieceCount;
+      const bytes = sender.bytes / sender.chunkCount;
       this.#freeAtMs = nowMs + (bytes * 1_000) / BYTES_PER_SECOND;
       this.#read(to, sender, piece);
     }
   }
 
   #read(to: NodeId, sender: SnapshotSender, piece: number): void {
-    sender.readPiece(piece, (result) => {
+    sender.readChunk(piece, (result) => {
       this.#outside.later(() => {
         if (this.#transfers.get(to)?.sender !== sender) return;
         if (result.ok) {

@@ -199,12 +199,12 @@ export class StartUp {
     let left = groups.length;
     for (const group of groups) {
       const store = storage.group(group);
-      const { damage } = store.recovered;
-      const damaged = damage !== undefined;
+      const { corruption } = store.recovered;
+      const damaged = corruption !== undefined;
       // Of the log, which all groups share, it was said.
       if (damaged && storage.damage === undefined) {
         this.#events.log("error", "storage.damaged", {
-          what: damage.message,
+          what: corruption.message,
           next: this.#afterDamage,
         });
       }

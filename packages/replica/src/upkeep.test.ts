@@ -46,7 +46,7 @@ class Bench {
         },
         createSnapshot: (_done, from) => this.log.push(`snapshot from ${from}`),
         firstIndex: () => logIndex(this.firstIndex),
-        isWorthACheckpoint: (applied) => this.isWorthIt && applied === 3,
+        isCheckpointWorthwhile: (applied) => this.isWorthIt && applied === 3,
         latestCheckpoint: () =>
           this.covered === undefined
             ? undefined

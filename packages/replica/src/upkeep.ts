@@ -96,7 +96,7 @@ export class Upkeep {
     const isDue =
       isWanted ||
       (isNew && stats.uncheckpointedBytes >= due) ||
-      this.#store.isWorthACheckpoint(applied);
+      this.#store.isCheckpointWorthwhile(applied);
     if (isDue && this.#checkpoint(context)) context.began();
   }
 

@@ -18,7 +18,7 @@ import { engineConfig } from "./config/engine-config.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
 import type { ServerConfig } from "./config/spec.ts";
-import { invalid, refusalError } from "./config/startup-errors.ts";
+import { configInvalid, startupError } from "./config/startup-errors.ts";
 import { nodeClock } from "./host/clock.ts";
 import { nodeCrc32 } from "./host/crc32.ts";
 import { SpareDescriptors } from "./host/descriptors.ts";
@@ -192,7 +192,7 @@ class ServerNode implements RunningServer {
   async start(): Promise<void> {
     const { storageDirectory, nodeId: id, clusterId } = this.#config;
     if (isMarkedRemoved(storageDirectory)) {
-      throw invalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
+      throw configInvalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
     }
     if (await this.#startReserve.makeRoom()) this.#conditions.set("disk.full", true, DISK_FULL);
     this.#releaseLock = await lockDirectory(storageDirectory, () =>
@@ -349,7 +349,8 @@ class ServerNode implements RunningServer {
       this.#conditions.set("disk.full", true, DISK_FULL);
       return;
     }
-    if (!result.ok) throw invalid(`the storage directory cannot be used: ${result.error.message}`);
+    if (!result.ok)
+      throw configInvalid(`the storage directory cannot be used: ${result.error.message}`);
     const { mode, rounds } = result.value;
     this.#syncMode = mode;
     const slowestMs = Number((rounds[mode]?.slowestMs ?? 0).toFixed(3));
@@ -412,7 +413,7 @@ class ServerNode implements RunningServer {
   }
 
   #onOpenRejected(refusal: OpenRefusal): void {
-    this.#openError = refusalError(refusal, this.#config);
+    this.#openError = startupError(refusal, this.#config);
     // While the directory is being opened, `start` throws this error. After that, it is fatal to the node.
     if (this.#engine.phase !== "opening") this.#fatal(this.#openError.message);
   }

@@ -316,7 +316,7 @@ export class SimCluster {
         cacheBytesMax: options.cacheBytesMax ?? 64 * 1024,
         ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
         // Allow compaction immediately, so that it happens in short runs.
-        sparseLastsMs: 0,
+        sparseObservationMs: 0,
       },
       walSegmentBytes: options.walSegmentBytes ?? 256 * 1024,
       walSyncMode: () => "dsync",

@@ -53,7 +53,7 @@ function damageIsMet(harness: StoreHarness): boolean {
   harness.crash("process");
   const opened = harness.open();
   assert(opened.ok, "a damaged store still opens");
-  if (harness.store.recovered.damage !== undefined) {
+  if (harness.store.recovered.corruption !== undefined) {
     expect(harness.store.recovered.checkpoint).toBeUndefined();
     expect(harness.store.recovered.last.index).toBe(0);
     return true;
@@ -255,7 +255,7 @@ describe("damage", () => {
     harness.crash("process");
     const opened = harness.open();
     assert(opened.ok, "it opens");
-    expect(harness.store.recovered.damage).toEqual(failure);
+    expect(harness.store.recovered.corruption).toEqual(failure);
     expect(harness.store.recovered.hardState?.incarnation).toBe(0);
     expect(harness.store.recovered.last.index).toBe(0);
     expect(filesLike(harness, /damaged-gen-/).length).toBeGreaterThan(0);

@@ -56,15 +56,15 @@ function beginInstall(receiver: StoreHarness, manifest: Uint8Array): SnapshotIns
 }
 
 function piece(sender: StoreHarness, snapshot: SnapshotSender, number: number): Uint8Array {
-  const read = sender.call<Uint8Array>((done) => snapshot.readPiece(number, done));
+  const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
   assert(read.ok, `a piece is read: ${JSON.stringify(read)}`);
   return read.value;
 }
 
 /** What reading all pieces comes to: the first failure's code, if any. */
 function readAll(sender: StoreHarness, snapshot: SnapshotSender): string | undefined {
-  for (let number = 0; number < snapshot.pieceCount; number++) {
-    const read = sender.call<Uint8Array>((done) => snapshot.readPiece(number, done));
+  for (let number = 0; number < snapshot.chunkCount; number++) {
+    const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
     if (!read.ok) return read.failure.code;
   }
   return undefined;
@@ -119,7 +119,7 @@ describe("a snapshot", () => {
   test("brings an empty node to the sender's checkpoint", () => {
     const sender = sendingNode(1);
     const snapshot = offer(sender);
-    expect(snapshot.pieceCount).toBeGreaterThan(3);
+    expect(snapshot.chunkCount).toBeGreaterThan(3);
     const receiver = new StoreHarness(new Prng(2));
     receiver.start();
     const installer = beginInstall(receiver, snapshot.manifest);
@@ -181,7 +181,7 @@ describe("a snapshot", () => {
         installer = beginInstall(receiver, snapshot.manifest);
       }
       // A process that ends takes nothing written with it; the host's memory keeps it.
-      if (kind === "process") expect(installer.missingCount).toBe(installer.pieceCount - sent);
+      if (kind === "process") expect(installer.missingCount).toBe(installer.chunkCount - sent);
       transfer({ sender, receiver }, { snapshot, installer });
       finish(sender, receiver, installer);
     },
@@ -202,7 +202,7 @@ describe("a snapshot", () => {
     const second = offer(sender);
     expect(second.id).not.toEqual(first.id);
     const installer = beginInstall(receiver, second.manifest);
-    expect(installer.missingCount).toBeLessThan(installer.pieceCount);
+    expect(installer.missingCount).toBeLessThan(installer.chunkCount);
     transfer({ sender, receiver }, { snapshot: second, installer });
     finish(sender, receiver, installer);
   });
@@ -248,7 +248,7 @@ describe("a snapshot", () => {
     sender.run(20_000);
     const left = sender.disk.files().reduce((sum, file) => sum + file.bytes, 0);
     expect(left).toBeLessThan(held);
-    const gone = sender.call<Uint8Array>((done) => snapshot.readPiece(0, done));
+    const gone = sender.call<Uint8Array>((done) => snapshot.readChunk(0, done));
     expect(gone.ok).toBe(false);
     finish(sender, receiver, installer);
   });

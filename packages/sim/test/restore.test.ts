@@ -41,10 +41,10 @@ function copyOf(cluster: SimCluster, node: NodeId): Copy {
   const replica = must(cluster.replica(node), "the node is up");
   const made = ask<StoreResult<SnapshotSender>>(cluster, node, (done) => replica.snapshot(done));
   assert(made.ok, "a snapshot");
-  const { manifest, pieceCount } = made.value;
-  const pieces = Array.from({ length: pieceCount }, (_, number) => {
+  const { manifest, chunkCount } = made.value;
+  const pieces = Array.from({ length: chunkCount }, (_, number) => {
     const read = ask<StoreResult<Uint8Array>>(cluster, node, (done) =>
-      made.value.readPiece(number, done),
+      made.value.readChunk(number, done),
     );
     assert(read.ok, "a piece");
     return read.value.slice();

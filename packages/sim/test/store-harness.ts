@@ -24,12 +24,12 @@ import type { Entry } from "@kqueuey/raft";
 import {
   type BodyRef,
   type CheckpointMeta,
-  type Copies,
   type Disk,
   type GroupStore,
   type NodeStorage,
   type OpenNodeResult,
   openNodeStorage,
+  type RepairPeers,
   type StoreFailure,
   type StoreResult,
 } from "@kqueuey/storage";
@@ -140,7 +140,7 @@ export class StoreHarness {
           bodySegmentBytes: this.#options.bodySegmentBytes ?? 64 * 1024,
           reserveBytes: 64 * 1024,
           retainedBytesMax: 128 * 1024,
-          sparseLastsMs: 0,
+          sparseObservationMs: 0,
         },
         wal: {
           segmentBytes: this.#options.segmentBytes ?? 64 * 1024,
@@ -166,7 +166,7 @@ export class StoreHarness {
   start(): void {
     const opened = this.open();
     assert(opened.ok, `the store opens: ${JSON.stringify(opened)}`);
-    assert(this.store.recovered.damage === undefined, text(this.store.recovered.damage));
+    assert(this.store.recovered.corruption === undefined, text(this.store.recovered.corruption));
     this.#checkRecovered();
     this.restore();
   }
@@ -333,18 +333,18 @@ export class StoreHarness {
     return must(result, "a result");
   }
 
-  #copies(): Copies {
+  #copies(): RepairPeers {
     return {
-      lendFrom: () => undefined,
-      ask: ({ wanted, isRight }, done) => {
+      serveFrom: () => undefined,
+      fetch: ({ target, isValid }, done) => {
         this.asked += 1;
-        const entry = this.entries.get(wanted.entry);
-        const from = wanted.kind === "body" ? wanted.offset : 0;
+        const entry = this.entries.get(target.entry);
+        const from = target.kind === "body" ? target.offset : 0;
         let bytes = entry?.data.subarray(from);
-        if (bytes !== undefined && wanted.kind === "body") {
+        if (bytes !== undefined && target.kind === "body") {
           bytes = bytes.subarray(0, TOY_FRAMING.recordLength(bytes, 0));
         }
-        const isThere = bytes !== undefined && isRight(bytes);
+        const isThere = bytes !== undefined && isValid(bytes);
         this.world.schedule(1, () => done(isThere ? bytes : undefined));
       },
     };

@@ -386,7 +386,7 @@ export class WalHarness {
   #checkData(recovered: ReadonlyMap<GroupId, RecoveredGroup>): string | undefined {
     for (const [group, found] of recovered) {
       const model = this.#groups.get(group);
-      const lacking = new Set<number>(found.lacking);
+      const lacking = new Set<number>(found.corruptEntries);
       for (const { from, placements } of found.placements) {
         for (let i = 0; i < placements.count; i++) {
           const index = from + i;

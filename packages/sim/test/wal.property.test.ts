@@ -107,7 +107,7 @@ describe("damage below what was confirmed", () => {
       harness.medium.flipBit(segmentFile(segment.id), position, harness.random.between(0, 7));
       const opened = harness.open();
       const lacking = opened.kind === "open" ? [...opened.recovered.groups.values()] : [];
-      if (opened.kind === "damaged" || lacking.some((group) => group.lacking.length > 0)) {
+      if (opened.kind === "damaged" || lacking.some((group) => group.corruptEntries.length > 0)) {
         damaged += 1;
       } else {
         const groups = opened.kind === "open" ? opened.recovered.groups : new Map();
@@ -136,7 +136,7 @@ describe("damage below what was confirmed", () => {
       const again = harness.open();
       if (again.kind !== "open") throw new Error(`seed ${seed}: ${again.kind}`);
       const { groups } = again.recovered;
-      const lacking = [...groups.values()].flatMap((group) => group.lacking);
+      const lacking = [...groups.values()].flatMap((group) => group.corruptEntries);
       expect(lacking, `seed ${seed}`).toHaveLength(1);
       for (const [id, group] of groups) {
         expect({ ...group, lacking: [] }, `seed ${seed}`).toEqual(before.get(id));

@@ -8,7 +8,7 @@
 import type { LogIndex } from "@kqueuey/base";
 
 /** The complete data of an entry. The checksum distinguishes it from an overwritten entry with the same index. */
-export interface WantedEntry {
+export interface EntryRepairTarget {
   readonly kind: "entry";
   readonly entry: LogIndex;
   readonly length: number;
@@ -17,7 +17,7 @@ export interface WantedEntry {
 }
 
 /** One body record of an applied entry. Applied entries are identical on every replica. */
-export interface WantedBody {
+export interface BodyRepairTarget {
   readonly kind: "body";
   readonly entry: LogIndex;
   /** Offset of the record in the entry's data. */
@@ -25,7 +25,7 @@ export interface WantedBody {
 }
 
 /** The data that a repair request asks for. */
-export type Wanted = WantedEntry | WantedBody;
+export type RepairTarget = EntryRepairTarget | BodyRepairTarget;
 
 /**
  * A replica's response to a repair request:
@@ -33,14 +33,14 @@ export type Wanted = WantedEntry | WantedBody;
  * - undefined if it never had them, or if its checkpoint covers them and it can send a snapshot instead;
  * - `lost` if its own copy is corrupt too and its checkpoint does not cover the entry.
  */
-export type Lent = Uint8Array | "lost" | undefined;
+export type RepairResponse = Uint8Array | "lost" | undefined;
 
 /** Serves a repair request from verified local data. Calls `done` once, possibly synchronously. */
-export type Lender = (wanted: Wanted, done: (lent: Lent) => void) => void;
+export type RepairSource = (wanted: RepairTarget, done: (lent: RepairResponse) => void) => void;
 
 /** A request to the other replicas for an intact copy of corrupt data. */
-export interface Ask {
-  readonly wanted: Wanted;
+export interface RepairRequest {
+  readonly target: RepairTarget;
   /** Location of the corruption on the local disk, for the log output. */
   readonly where: string;
   /**
@@ -48,18 +48,18 @@ export interface Ask {
    * and must be readmitted, so the request waits until a quorum of the other replicas confirms that it can continue
    * without this one. Abandoning it sooner could discard the last copy of all the other data.
    */
-  readonly isVital: boolean;
+  readonly isRequired: boolean;
   /** Validates the bytes that a peer returned. */
-  isRight(bytes: Uint8Array): boolean;
+  isValid(bytes: Uint8Array): boolean;
 }
 
 /** The other replicas of a group, as a source of repairs. */
-export interface Copies {
+export interface RepairPeers {
   /**
    * Sends the request to the peers. Completes with undefined once all of them have replied that they lack the data or,
    * unless the request is required, after a timeout if some are unreachable. Never completes synchronously.
    */
-  ask(fetch: Ask, done: (bytes: Uint8Array | undefined) => void): void;
+  fetch(fetch: RepairRequest, done: (bytes: Uint8Array | undefined) => void): void;
   /** Sets the function that serves the peers' repair requests from now on. */
-  lendFrom(lender: Lender): void;
+  serveFrom(lender: RepairSource): void;
 }

@@ -1,6 +1,6 @@
 /** The 16-byte header of every file in a group's store, which records its kind, format, group and number. */
 import { ByteReader, ByteWriter, type Crc32, type GroupId } from "@kqueuey/base";
-import type { Wrong } from "./store-types.ts";
+import type { DecodeProblem } from "./store-types.ts";
 
 /** Bytes of the header: magic u32, format u16, group u16, number u32, CRC-32 of those. */
 export const FILE_HEADER_BYTES = 16;
@@ -43,7 +43,7 @@ export function checkFileHeader(
   bytes: Uint8Array,
   identity: FileIdentity,
   crc32: Crc32,
-): Wrong | undefined {
+): DecodeProblem | undefined {
   const reader = new ByteReader(bytes);
   const magic = reader.u32();
   const format = reader.u16();

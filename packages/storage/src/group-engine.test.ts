@@ -10,7 +10,7 @@ import {
   sparse,
   started,
 } from "../test/store-fixture.ts";
-import type { Copies } from "./copies.ts";
+import type { RepairPeers } from "./copies.ts";
 import type { BodyRef, StoreResult } from "./store-types.ts";
 import { body } from "./testing/shelf.ts";
 import { ToyNode } from "./testing/toy-node.ts";
@@ -285,9 +285,9 @@ describe("GroupEngine", () => {
   test("a repaired body survives a restart after an earlier repaired body has died", () => {
     const records = new Map<string, Uint8Array>();
     const key = ({ entry, offset }: BodyRef): string => `${entry} ${offset}`;
-    const ask: Copies["ask"] = ({ wanted }, done) =>
-      done(wanted.kind === "body" ? records.get(key(wanted)) : undefined);
-    const copies = (): Copies => ({ lendFrom: () => undefined, ask });
+    const fetch: RepairPeers["fetch"] = ({ target }, done) =>
+      done(target.kind === "body" ? records.get(key(target)) : undefined);
+    const copies = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
     const node = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
     node.start();
     const alive = sparse(node);
@@ -419,10 +419,10 @@ describe("GroupEngine", () => {
     const node = started();
     sparse(node);
     const applied = logIndex(node.machine.appliedIndex);
-    expect(node.store.isWorthACheckpoint(applied)).toBe(false);
+    expect(node.store.isCheckpointWorthwhile(applied)).toBe(false);
     node.run(6_000);
-    expect(node.store.isWorthACheckpoint(applied)).toBe(true);
+    expect(node.store.isCheckpointWorthwhile(applied)).toBe(true);
     node.checkpoint();
-    expect(node.store.isWorthACheckpoint(applied)).toBe(false);
+    expect(node.store.isCheckpointWorthwhile(applied)).toBe(false);
   });
 });

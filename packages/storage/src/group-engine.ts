@@ -207,7 +207,7 @@ export class GroupEngine implements GroupStore {
     return true;
   }
 
-  isWorthACheckpoint(applied: LogIndex): boolean {
+  isCheckpointWorthwhile(applied: LogIndex): boolean {
     const { map, generation } = this.#components;
     const covered = generation.meta?.index ?? 0;
     if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
@@ -255,8 +255,8 @@ export class GroupEngine implements GroupStore {
     this.#fullFollowerFrom = fullFollowerIndex ?? Number.MAX_SAFE_INTEGER;
   }
 
-  logRoomBytes(): number {
-    return this.#ports.wal.roomBytes();
+  logHeadroomBytes(): number {
+    return this.#ports.wal.headroomBytes();
   }
 
   firstIndex(): LogIndex {
@@ -427,7 +427,7 @@ export class GroupEngine implements GroupStore {
       failed,
     });
     const reader = new BodyReader({ ...ports, mender });
-    this.#ports.copies?.lendFrom(makeLender(ports));
+    this.#ports.copies?.serveFrom(makeLender(ports));
     const tail = new LogTail({ ...ports, wal, group, failed, mender: mender.entries }, log);
     const checkpointerDeps: CheckpointHost = {
       disk,

@@ -88,7 +88,7 @@ describe("a failed or closed store", () => {
       { code: "damaged", message: expect.stringContaining(why) },
     ]);
     node.open();
-    expect(node.store.recovered.damage).toEqual(node.failures[0]);
+    expect(node.store.recovered.corruption).toEqual(node.failures[0]);
   });
 
   test("the corruption marker is written even on a full disk", () => {
@@ -193,7 +193,7 @@ describe("a failed or closed store", () => {
     // An I/O error does not mean that the data is corrupt.
     node.disk.fault = undefined;
     node.start();
-    expect([node.store.recovered.damage, node.machine.refs()]).toEqual([undefined, refs]);
+    expect([node.store.recovered.corruption, node.machine.refs()]).toEqual([undefined, refs]);
   });
 });
 

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { Copies } from "./copies.ts";
+import type { RepairPeers } from "./copies.ts";
 import type { GroupStoreLimits } from "./group-ports.ts";
 import type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";
 import type { BodyRef, CheckpointMeta, StoreResult } from "./store-types.ts";
@@ -39,8 +39,8 @@ function receive(from: ToyNode, to: ToyNode): SnapshotInstaller {
     to.store.beginInstall(snapshot.manifest, done),
   );
   assert(begun.ok, "an installation begins");
-  for (let number = 0; number < snapshot.pieceCount; number++) {
-    const piece = from.call<Uint8Array>((done) => snapshot.readPiece(number, done));
+  for (let number = 0; number < snapshot.chunkCount; number++) {
+    const piece = from.call<Uint8Array>((done) => snapshot.readChunk(number, done));
     assert(piece.ok, "a chunk is read");
     to.call((done) => begun.value.accept(number, piece.value, done));
   }
@@ -210,13 +210,14 @@ describe("log retention on the sender of a snapshot", () => {
 
   test("a new checkpoint is requested once most bodies of a follower's snapshot have died", () => {
     const from = started(6, 1);
-    const wants = (): boolean => from.store.isWorthACheckpoint(logIndex(from.machine.appliedIndex));
+    const wants = (): boolean =>
+      from.store.isCheckpointWorthwhile(logIndex(from.machine.appliedIndex));
     createSnapshot(from);
     from.add([], from.machine.refs().slice(0, 1));
     expect(wants()).toBe(false);
     from.add([], from.machine.refs());
     expect(wants()).toBe(true);
-    expect(from.store.isWorthACheckpoint(logIndex(6)), "not at the same index").toBe(false);
+    expect(from.store.isCheckpointWorthwhile(logIndex(6)), "not at the same index").toBe(false);
   });
 
   test("extra log retention does not resume after the disk has been full", () => {
@@ -288,7 +289,7 @@ describe("installing a snapshot", () => {
       for (let step = 0; step < steps; step++) to.disk.step();
       to.start();
       const { lastIndex } = to.store.stats();
-      expect([steps, to.store.recovered.damage, to.failures]).toEqual([steps, undefined, []]);
+      expect([steps, to.store.recovered.corruption, to.failures]).toEqual([steps, undefined, []]);
       expect(to.machine.refs()).toEqual(lastIndex === 3 ? own : from.machine.refs());
       if (lastIndexes.at(-1) !== lastIndex) lastIndexes.push(lastIndex);
     }
@@ -356,7 +357,7 @@ describe("installing a snapshot", () => {
       const begun = to.call<SnapshotInstaller>((done) =>
         to.store.beginInstall(snapshot.manifest, done),
       );
-      const piece = from.call<Uint8Array>((done) => snapshot.readPiece(0, done));
+      const piece = from.call<Uint8Array>((done) => snapshot.readChunk(0, done));
       assert(begun.ok && piece.ok, "a chunk is available");
       begun.value.accept(0, piece.value, () => undefined);
       if (!isWriting) to.disk.run();
@@ -401,9 +402,9 @@ describe("installing a snapshot", () => {
 
   test("a repair of an old entry that arrives after an install is harmless", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
-    const copies = (): Copies => ({
-      lendFrom: () => undefined,
-      ask: (_, done) => answers.push(done),
+    const copies = (): RepairPeers => ({
+      serveFrom: () => undefined,
+      fetch: (_, done) => answers.push(done),
     });
     const to = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
     const reads = readDamaged(to);
@@ -436,9 +437,9 @@ describe("installing a snapshot", () => {
 
   test("a read that waits for a body repair fails with closed once, when a snapshot is installed", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
-    const copies = (): Copies => ({
-      lendFrom: () => undefined,
-      ask: (_, done) => answers.push(done),
+    const copies = (): RepairPeers => ({
+      serveFrom: () => undefined,
+      fetch: (_, done) => answers.push(done),
     });
     const to = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
     to.start();
@@ -491,7 +492,7 @@ describe("a prepared snapshot", () => {
   test("a prepared snapshot is released after snapshotIdleMs without a read", () => {
     const node = started(3, 1, { snapshotIdleMs: 1_000 });
     const snapshot = createSnapshot(node);
-    const canRead = (): boolean => node.call((done) => snapshot.readPiece(0, done)).ok;
+    const canRead = (): boolean => node.call((done) => snapshot.readChunk(0, done)).ok;
     node.run(900);
     expect(canRead()).toBe(true);
     node.run(900);

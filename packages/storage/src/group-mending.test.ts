@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { Copies } from "./copies.ts";
+import type { RepairPeers } from "./copies.ts";
 import type { SnapshotSender } from "./snapshot/types.ts";
 import type { BodyRef, StoreResult } from "./store-types.ts";
 import { body } from "./testing/shelf.ts";
@@ -14,9 +14,9 @@ const BODIES = "groups/00000/gen-00000001/bodies-00000001";
 /** Starts a node whose peers respond to every body request with `peers.body`. */
 function setUp() {
   const others: { body: Uint8Array | undefined } = { body: undefined };
-  const ask: Copies["ask"] = ({ wanted }, done) =>
-    done(wanted.kind === "body" ? others.body : undefined);
-  const copies = (): Copies => ({ lendFrom: () => undefined, ask });
+  const fetch: RepairPeers["fetch"] = ({ target }, done) =>
+    done(target.kind === "body" ? others.body : undefined);
+  const copies = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
   const node = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
   node.start();
   return { node, others };
@@ -62,8 +62,8 @@ describe("a snapshot of a state with a corrupt body", () => {
     node.store.createSnapshot((answer) => answers.push(answer));
     node.run(2_000);
     const snapshot = must(answers[0]?.ok === true ? answers[0].value : undefined, "a snapshot");
-    const pieces = Array.from({ length: snapshot.pieceCount }, (_, number) => {
-      const piece = node.call<Uint8Array>((done) => snapshot.readPiece(number, done));
+    const pieces = Array.from({ length: snapshot.chunkCount }, (_, number) => {
+      const piece = node.call<Uint8Array>((done) => snapshot.readChunk(number, done));
       return must(piece.ok ? piece.value : undefined, "a chunk");
     });
     snapshot.release();

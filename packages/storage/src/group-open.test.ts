@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
-import type { Ask, Copies } from "./copies.ts";
+import type { RepairPeers, RepairRequest } from "./copies.ts";
 import { type BodyRef, LOST_BODY } from "./store-types.ts";
 import type { FaultPlan } from "./testing/memory-disk.ts";
 import { body } from "./testing/shelf.ts";
@@ -117,7 +117,7 @@ describe("opening a group", () => {
         { index: 11, term: 4, kind: "membership", data: Uint8Array.of(11) },
         { index: 13, term: 5, kind: "membership", data: Uint8Array.of(13) },
       ],
-      damage: undefined,
+      corruption: undefined,
     });
     node.checkpoint();
     expect(node.store.latestCheckpoint()).toMatchObject({ index: 14, hardState: VOTED });
@@ -153,7 +153,7 @@ describe("opening a group", () => {
       base: { index: checkpointIndex, term: 1 },
       termRuns: [{ from: lastIndex, term: 1 }],
       membershipEntries: [{ index: lastIndex }],
-      damage: undefined,
+      corruption: undefined,
     });
   });
 
@@ -184,7 +184,7 @@ describe("opening a group", () => {
         hardState: VOTED,
         checkpoint: { index: 1 },
         last: { index: 1 },
-        damage: undefined,
+        corruption: undefined,
       });
     }
   });
@@ -242,7 +242,7 @@ describe("opening a group with corrupt state", () => {
       checkpoint: undefined,
       base: { index: 0 },
       last: { index: 0 },
-      damage: { code: "damaged", message: expect.stringContaining(why) },
+      corruption: { code: "damaged", message: expect.stringContaining(why) },
     });
     expect(node.names(FOLDER)).toEqual(["current", "damaged-gen-00000001", "gen-00000002"]);
     // The group continues from an empty state, and the next start finds no corruption.
@@ -250,7 +250,7 @@ describe("opening a group with corrupt state", () => {
     const refs = node.add([body(1)]);
     node.checkpoint();
     node.start();
-    expect(node.store.recovered).toMatchObject({ hardState: probation, damage: undefined });
+    expect(node.store.recovered).toMatchObject({ hardState: probation, corruption: undefined });
     expect(node.machine.refs()).toEqual(refs);
     // A second corruption replaces the previously quarantined generation.
     flip(node, `${FOLDER}/gen-00000002/manifest`, 30);
@@ -265,7 +265,7 @@ describe("opening a group with corrupt state", () => {
     node.disk.run();
     node.open();
     const why = `the Raft log starts after index ${compacted}, but the checkpoint ends at 0`;
-    expect(node.store.recovered.damage?.message).toContain(why);
+    expect(node.store.recovered.corruption?.message).toContain(why);
   });
 
   test("opening reports corruption when a membership entry changes between two reads", () => {
@@ -278,7 +278,7 @@ describe("opening a group with corrupt state", () => {
     });
     node.open();
     const message = `WAL segment 1: entry ${index} is corrupt`;
-    expect(node.store.recovered).toMatchObject({ last: { index: 0 }, damage: { message } });
+    expect(node.store.recovered).toMatchObject({ last: { index: 0 }, corruption: { message } });
   });
 
   test.each([
@@ -299,7 +299,7 @@ describe("opening a group with corrupt state", () => {
       expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { message } } });
       node.disk.fault = undefined;
       node.open();
-      expect(node.store.recovered.damage?.code).toBe("damaged");
+      expect(node.store.recovered.corruption?.code).toBe("damaged");
     },
   );
 
@@ -321,8 +321,8 @@ describe("opening a group with corrupt state", () => {
     node.disk.spaceBytes = 1_000_000;
     expect(node.open()?.ok).toBe(true);
     const hardState = { ...VOTED, incarnation: 0 };
-    const damage = { code: "damaged" };
-    expect(node.store.recovered).toMatchObject({ hardState, last: { index: 0 }, damage });
+    const corruption = { code: "damaged" };
+    expect(node.store.recovered).toMatchObject({ hardState, last: { index: 0 }, corruption });
   });
 
   test("the reset after corruption completes despite a crash at any step", () => {
@@ -360,7 +360,7 @@ describe("opening a group with corrupt state", () => {
       expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "io" } } });
       node.disk.fault = undefined;
       node.open();
-      expect(node.store.recovered.damage?.code).toBe("damaged");
+      expect(node.store.recovered.corruption?.code).toBe("damaged");
     }
   });
 });
@@ -370,19 +370,19 @@ describe("opening a group with corrupt log entries", () => {
   function setUp(peersHaveData: boolean) {
     let isAvailable = peersHaveData;
     const data = new Map<number, Uint8Array>();
-    const asked: Ask[] = [];
+    const asked: RepairRequest[] = [];
     let open = 0;
     let peak = 0;
-    const copies = (): Copies => ({
-      lendFrom: () => undefined,
-      ask: (ask, done) => {
+    const copies = (): RepairPeers => ({
+      serveFrom: () => undefined,
+      fetch: (ask, done) => {
         asked.push(ask);
         open += 1;
         peak = Math.max(peak, open);
-        const bytes = data.get(ask.wanted.entry);
+        const bytes = data.get(ask.target.entry);
         node.disk.freeBytes(() => {
           open -= 1;
-          done(isAvailable && bytes !== undefined && ask.isRight(bytes) ? bytes : undefined);
+          done(isAvailable && bytes !== undefined && ask.isValid(bytes) ? bytes : undefined);
         });
       },
     });
@@ -417,7 +417,7 @@ describe("opening a group with corrupt log entries", () => {
     const { node, refs, harm, asked, most: peak } = setUp(true);
     for (let index = 1; index <= 20; index++) harm(index, index % 2 === 0 ? HEAD : BODY);
     node.start();
-    expect(node.store.recovered).toMatchObject({ base: { index: 0 }, damage: undefined });
+    expect(node.store.recovered).toMatchObject({ base: { index: 0 }, corruption: undefined });
     expect([asked.length, peak()]).toEqual([20, 8]);
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
     expect(read.ok && read.value.every((record) => TOY_FRAMING.verify(record, crc32))).toBe(true);
@@ -430,7 +430,7 @@ describe("opening a group with corrupt log entries", () => {
     harm(4, BODY);
     harm(15, BODY);
     node.start();
-    expect(node.store.recovered).toMatchObject({ base: { index: 0 }, damage: undefined });
+    expect(node.store.recovered).toMatchObject({ base: { index: 0 }, corruption: undefined });
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(refs, done));
     if (!read.ok) throw new Error("bodies are read");
     const lost = refs.filter((_, at) => read.value[at] === LOST_BODY);
@@ -448,7 +448,7 @@ describe("opening a group with corrupt log entries", () => {
     expect(node.store.recovered).toMatchObject({
       base: { index: 8, term: 2 },
       termRuns: [9, 13, 17].map((from) => ({ from, term: (from + 3) / 4 })),
-      damage: undefined,
+      corruption: undefined,
     });
     expect([node.store.firstIndex(), node.machine.refs().length]).toEqual([9, 40]);
   });
@@ -458,9 +458,9 @@ describe("opening a group with corrupt log entries", () => {
     harm(12, HEAD);
     harm(14, HEAD);
     node.open();
-    expect(asked.map(({ isVital }) => isVital)).toEqual([true, true]);
+    expect(asked.map(({ isRequired }) => isRequired)).toEqual([true, true]);
     const why = "entry 12 is corrupt, and no other replica has it";
-    expect(node.store.recovered.damage?.message).toContain(why);
+    expect(node.store.recovered.corruption?.message).toContain(why);
     expect(node.store.recovered.last.index).toBe(0);
   });
 });

@@ -280,7 +280,7 @@ function buildRecoveredState(
       last: log.last,
       termRuns,
       membershipEntries: read.value,
-      damage: undefined,
+      corruption: undefined,
     };
     done({ ok: true, value: { generation, map, source, log: start, recovered } });
   });
@@ -307,7 +307,7 @@ function emptyLog(ports: GroupPorts): RecoveredGroup {
     last: LOG_START,
     termRuns: [],
     placements: [],
-    lacking: [],
+    corruptEntries: [],
   };
 }
 
@@ -341,7 +341,7 @@ function addLogToMap(map: EntryMap, log: RecoveredGroup): LogIndex {
       const index = logIndex(run.from + at);
       if (index <= log.compacted.index || index > log.last.index) continue;
       const known = map.locate(index);
-      if (known === undefined) map.place(index, placeFrom(run.placements, at));
+      if (known === undefined) map.setLocation(index, placeFrom(run.placements, at));
       else if (isBodySegment(known.segment) && index > base) base = index;
     }
   }
@@ -446,7 +446,7 @@ function resetAfterCorruption(
           last: LOG_START,
           termRuns: [],
           membershipEntries: [],
-          damage: failure,
+          corruption: failure,
         };
         done({ ok: true, value: { ...loaded.value, log: start, recovered } });
       });

@@ -1,6 +1,6 @@
 /** The dependencies and limits that a group's store is constructed with. */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import type { Copies } from "./copies.ts";
+import type { RepairPeers } from "./copies.ts";
 import type { Disk } from "./disk.ts";
 import type { SpaceReserve } from "./files.ts";
 import type { BodyFraming, Digest, StoreFailure } from "./store-types.ts";
@@ -30,7 +30,7 @@ export interface GroupStoreLimits {
    * How long a sparse WAL segment is observed before it is compacted. If its live data still shrinks quickly, it may
    * soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
    */
-  readonly sparseLastsMs: number;
+  readonly sparseObservationMs: number;
 }
 
 const MIB = 1024 * 1024;
@@ -43,7 +43,7 @@ export const DEFAULT_LIMITS: GroupStoreLimits = {
   snapshotIdleMs: 60_000,
   bodySegmentBytes: 64 * MIB,
   reserveBytes: 16 * MIB,
-  sparseLastsMs: 2_000,
+  sparseObservationMs: 2_000,
 };
 
 /** Dependencies of a group's store. */
@@ -59,7 +59,7 @@ export interface GroupPorts {
   /** The rate limiter for background work, shared by all groups. */
   readonly pacer: Pacer;
   /** The group's other replicas, or undefined if there are none to repair from. */
-  readonly copies: Copies | undefined;
+  readonly copies: RepairPeers | undefined;
   readonly failed: (failure: StoreFailure) => void;
 }
 

@@ -103,7 +103,7 @@ export interface GroupStore {
     done: StoreDone<CheckpointMeta>,
   ): boolean;
   /** Whether a checkpoint at `applied` would free WAL space that would otherwise stay in use for long. */
-  isWorthACheckpoint(applied: LogIndex): boolean;
+  isCheckpointWorthwhile(applied: LogIndex): boolean;
   /** Writes up to about `bytesMax` bytes of the running checkpoint. Returns true if more work is ready. */
   pump(bytesMax: number): boolean;
   /** The newest durable checkpoint, if any. */
@@ -121,7 +121,7 @@ export interface GroupStore {
    */
   setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void;
   /** See `Wal.headroomBytes`. */
-  logRoomBytes(): number;
+  logHeadroomBytes(): number;
   /** The first readable index of the log. When it advances, call `raft.compact` with the index before it. */
   firstIndex(): LogIndex;
 

@@ -3,7 +3,15 @@
  * the message bodies, checkpoints and snapshots. All I/O goes through the `Disk` port and completes by callback; the
  * package uses no promises.
  */
-export type { Ask, Copies, Lender, Lent, Wanted, WantedBody, WantedEntry } from "./copies.ts";
+export type {
+  BodyRepairTarget,
+  EntryRepairTarget,
+  RepairPeers,
+  RepairRequest,
+  RepairResponse,
+  RepairSource,
+  RepairTarget,
+} from "./copies.ts";
 export type {
   ByteRange,
   DirectoryEntry,
@@ -38,7 +46,7 @@ export {
   type SnapshotRoot,
 } from "./snapshot/root.ts";
 export type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";
-export { PIECE_BYTES_MAX } from "./snapshot/types.ts";
+export { SNAPSHOT_CHUNK_BYTES_MAX } from "./snapshot/types.ts";
 export type {
   Appended,
   AppendRequest,
@@ -74,9 +82,9 @@ export type {
   WalAppend,
   WalAppended,
   WalConfig,
+  WalDeps,
   WalDone,
   WalFailure,
-  WalPorts,
   WalRecovered,
   WalStats,
 } from "./wal/types.ts";

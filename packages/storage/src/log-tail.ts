@@ -225,7 +225,13 @@ export class LogTail {
     // A leader may apply an entry that a quorum has before its own write completes, so the map must know it now.
     const kind = entryKindCode(entry.kind);
     const length = entry.data.length;
-    this.#ports.map.place(entry.index, { segment: IN_MEMORY, position: 0, length, kind, crc: 0 });
+    this.#ports.map.setLocation(entry.index, {
+      segment: IN_MEMORY,
+      position: 0,
+      length,
+      kind,
+      crc: 0,
+    });
     this.#last = { index: entry.index, term: entry.term };
   }
 
@@ -238,7 +244,7 @@ export class LogTail {
     for (let at = 0; at < entries.length; at++) {
       const { index } = must(entries[at], "entry");
       if (index > waiting.validUpTo) break;
-      this.#ports.map.place(index, placeFrom(placements, at));
+      this.#ports.map.setLocation(index, placeFrom(placements, at));
       this.#durable = index;
     }
     if (hardState !== undefined) this.#hardState = hardState;

@@ -109,7 +109,7 @@ describe("opening a data directory", () => {
     };
     expect([storage.fresh, storage.damage]).toEqual([false, damage]);
     for (const id of groups) {
-      const { damage: found, hardState } = storage.group(id).recovered;
+      const { corruption: found, hardState } = storage.group(id).recovered;
       expect([found, hardState?.incarnation]).toEqual([damage, 0]);
     }
     disk.crash();
@@ -389,15 +389,15 @@ describe("an open NodeStorage", () => {
     expect(storage.damage?.message).toContain(`WAL segment 1 at offset ${at}`);
     expect([storage.fresh, node.names("").includes("wal.damaged-1")]).toEqual([false, true]);
     for (const id of groups) {
-      const { damage, hardState, last } = storage.group(id).recovered;
-      expect([damage, last.index]).toEqual([storage.damage, 0]);
+      const { corruption, hardState, last } = storage.group(id).recovered;
+      expect([corruption, last.index]).toEqual([storage.damage, 0]);
       expect(hardState).toEqual({ ...VOTED, incarnation: 0 });
     }
     node.open();
     const again = must(node.storage, "the node runs");
     for (const id of groups) {
-      const { damage, hardState } = again.group(id).recovered;
-      expect([damage, hardState?.incarnation]).toEqual([undefined, 0]);
+      const { corruption, hardState } = again.group(id).recovered;
+      expect([corruption, hardState?.incarnation]).toEqual([undefined, 0]);
     }
     expect(again.damage).toBeUndefined();
   });

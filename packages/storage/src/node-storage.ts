@@ -3,7 +3,7 @@
  * validates that this node may use the data directory, and runs recovery.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import type { Copies } from "./copies.ts";
+import type { RepairPeers } from "./copies.ts";
 import { type Outcome, runSteps } from "./files.ts";
 import { GroupEngine } from "./group-engine.ts";
 import { markDamaged, openGroup } from "./group-open.ts";
@@ -50,7 +50,7 @@ export interface NodeStorageConfig {
   /** Called with the directory's members before the WAL is read, because recovery may need repairs from them. */
   readonly onMembers?: (members: KnownMembers | undefined) => void;
   /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
-  readonly copies?: (group: GroupId) => Copies;
+  readonly copies?: (group: GroupId) => RepairPeers;
   /**
    * Called on a fatal failure (`io` or `damaged`). The process must stop, and after corruption the next start is in
    * probation. Also called with `no-space` each time that background work starts waiting for disk space.
@@ -193,7 +193,7 @@ function openLog(
         message: "the new WAL that replaced a corrupt one is also corrupt",
       });
     } else {
-      const { segment, position, message } = result.damage;
+      const { segment, position, message } = result.corruption;
       const failure = damage(`WAL segment ${segment} at offset ${position}`, message);
       const { groups } = result.recovered;
       markAllGroupsCorrupt(opening, { why: failure, groups: idsOf(config, groups) }, () =>
@@ -245,7 +245,7 @@ function hardStatesOf(
       last: LOG_START,
       termRuns: [],
       placements: [],
-      lacking: [],
+      corruptEntries: [],
     });
   }
   return hints;
@@ -333,7 +333,7 @@ class OpenStorage implements NodeStorage {
     this.#engines = engines;
     this.#reserve = opening.reserve;
     this.#pacer = parts.pacer;
-    this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseLastsMs);
+    this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseObservationMs);
     this.#failed = failed;
     this.#lifecycle = parts.life;
     this.#meta = meta;

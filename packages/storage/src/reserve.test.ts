@@ -148,7 +148,7 @@ test("the default limits of a group's store match their documentation", () => {
     snapshotIdleMs: 60_000,
     bodySegmentBytes: 67_108_864,
     reserveBytes: 16_777_216,
-    sparseLastsMs: 2_000,
+    sparseObservationMs: 2_000,
   });
 });
 

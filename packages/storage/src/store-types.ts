@@ -108,7 +108,7 @@ export interface GroupRecovered {
   /** The entries of kind `membership` above the checkpoint, ascending. */
   readonly membershipEntries: readonly Entry[];
   /** Set if recovery found corruption. The replica must not vote; whatever is readable is still returned. */
-  readonly damage: StoreFailure | undefined;
+  readonly corruption: StoreFailure | undefined;
 }
 
 /** Metadata of a checkpoint or snapshot. */
@@ -160,10 +160,10 @@ export function diskFailure(error: DiskError, path: string): StoreFailure {
 }
 
 /** Why data cannot be used: a description of the corruption, or the newer format that it is in. */
-export type Wrong = string | NewerFormat;
+export type DecodeProblem = string | NewerFormat;
 
 /** Builds the failure for an unusable file: corruption, or `newer-format` if a newer version wrote it. */
-export function damage(path: string, problem: Wrong): StoreFailure {
+export function damage(path: string, problem: DecodeProblem): StoreFailure {
   if (typeof problem === "string") return { code: "damaged", message: `${path}: ${problem}` };
   return newerFailure({ ...problem, what: `${path}: ${problem.what}` });
 }

@@ -125,7 +125,13 @@ export class CheckpointFixture {
 
   /** An entry of the log's first segment in which `count` bodies were born. */
   bear(index: number, count = 1): void {
-    this.map.place(index, { segment: 1, position: index * 7, length: 100, kind: 1, crc: index });
+    this.map.setLocation(index, {
+      segment: 1,
+      position: index * 7,
+      length: 100,
+      kind: 1,
+      crc: index,
+    });
     this.map.born(index, count);
     this.index = Math.max(this.index, index);
   }
@@ -143,7 +149,7 @@ export class CheckpointFixture {
       placements.position(0),
       placements.crc(0),
     ];
-    this.map.place(index, { segment, position, length, kind: 1, crc });
+    this.map.setLocation(index, { segment, position, length, kind: 1, crc });
     this.map.born(index, 2);
     this.data.set(index, data);
     this.index = index;

@@ -108,7 +108,7 @@ export class Sender {
   }
 
   read(snapshot: SnapshotSender, number: number): StoreResult<Uint8Array> {
-    return answerOf(this.disk, (done) => snapshot.readPiece(number, done));
+    return answerOf(this.disk, (done) => snapshot.readChunk(number, done));
   }
 
   /** What a receiver must have: all but the entry after the checkpoint. */
@@ -228,7 +228,7 @@ export class Receiver {
 
 /** All pieces of a snapshot. */
 export function piecesOf(sender: Sender, snapshot: SnapshotSender): Uint8Array[] {
-  return Array.from({ length: snapshot.pieceCount }, (_, number) => {
+  return Array.from({ length: snapshot.chunkCount }, (_, number) => {
     const read = sender.read(snapshot, number);
     assert(read.ok, "a piece is read");
     return read.value;

@@ -28,7 +28,7 @@ function flip(sender: Sender, index: number): void {
 function received(sender: Sender, snapshot: SnapshotSender): ReceivedState {
   const receiver = new Receiver();
   const installer = receiver.begun(snapshot.manifest);
-  for (let number = 0; number < snapshot.pieceCount; number++) {
+  for (let number = 0; number < snapshot.chunkCount; number++) {
     const read = sender.read(snapshot, number);
     assert(read.ok, "a piece is read");
     receiver.accept(installer, number, read.value);
@@ -114,7 +114,7 @@ describe("a snapshot that is offered", () => {
     senders.tick(2_000);
     expect(senders.neededFrom).toBe(snapshot.meta.index + 1);
     let isRead = false;
-    snapshot.readPiece(snapshot.pieceCount - 1, (read) => {
+    snapshot.readChunk(snapshot.chunkCount - 1, (read) => {
       isRead = read.ok;
     });
     senders.tick(9_000);
@@ -203,7 +203,7 @@ describe("a snapshot that is offered", () => {
     const snapshot = sender.created();
     vi.spyOn(ports.wal, "isFull", "get").mockReturnValue(true);
     expect(isOffered()).toBe(true);
-    snapshot.readPiece(snapshot.pieceCount - 1, () => undefined);
+    snapshot.readChunk(snapshot.chunkCount - 1, () => undefined);
     snapshot.release();
     expect(isOffered()).toBe(true);
     disk.run();
@@ -423,7 +423,7 @@ describe("bodies that are damaged at the sender", () => {
     const sender = new Sender();
     const snapshot = sender.created();
     flip(sender, 1);
-    const last = snapshot.pieceCount - 1;
+    const last = snapshot.chunkCount - 1;
     expect(sender.read(snapshot, last)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect(sender.failures).toEqual([]);
     sender.mend = (index) => flip(sender, index);

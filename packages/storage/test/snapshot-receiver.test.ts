@@ -256,7 +256,7 @@ describe("pieces that arrive", () => {
     for (let at = 0; at < 64; at++) accept();
     expect(accept).toThrow("no more than 64 pieces");
     receiver.disk.run();
-    expect([taken, installer.missingCount]).toEqual([64, snapshot.pieceCount - 1]);
+    expect([taken, installer.missingCount]).toEqual([64, snapshot.chunkCount - 1]);
   });
 
   test("are refused from the moment that somebody gives up, also in the answer to one of them", () => {
@@ -306,7 +306,7 @@ describe("a receiver", () => {
       spoil(receiver);
       receiver.disk.run();
       const again = receiver.restarted();
-      expect(again.begun(snapshot.manifest).missingCount).toBe(snapshot.pieceCount);
+      expect(again.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
       expect(again.names()).toEqual(["gen-00000003"]);
     }
   });

@@ -116,7 +116,7 @@ describe("what was received", () => {
     refuse(receiver, "write", SICK);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
-    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.pieceCount - 1);
+    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount - 1);
     receiver.installations.stop();
     receiver.disk.run();
     expect(openFiles()).toEqual([]);
@@ -127,7 +127,7 @@ describe("what was received", () => {
     refuse(receiver, "write", FULL);
     expect(receiver.begin(later.manifest).ok).toBe(false);
     receiver.disk.fault = undefined;
-    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.pieceCount);
+    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
     expect(receiver.reserveAsked).toBe(0);
   });
 

@@ -20,7 +20,7 @@ describe("a snapshot", () => {
     receiver.disk.makeDirectory(FOLDER, () => undefined);
     const open = openFilesOf(receiver.disk);
     const installer = receiver.begun(snapshot.manifest);
-    expect([installer.id, installer.pieceCount]).toEqual([snapshot.id, snapshot.pieceCount]);
+    expect([installer.id, installer.chunkCount]).toEqual([snapshot.id, snapshot.chunkCount]);
     send(receiver, installer, pieces);
     expect(receiver.install(installer)).toEqual({ ok: true, value: snapshot.meta });
     expect(open().filter((path) => path.startsWith("groups"))).toEqual([]);
@@ -58,7 +58,7 @@ describe("a snapshot", () => {
     const second = sender.created(first.meta.index + 1);
     const installer = receiver.begun(second.manifest);
     expect(installer.missingCount).toBeGreaterThan(0);
-    expect(installer.missingCount).toBeLessThan(installer.pieceCount);
+    expect(installer.missingCount).toBeLessThan(installer.chunkCount);
     expect(receiver.names()).toEqual(["gen-00000003"]);
     send(receiver, installer, piecesOf(sender, second));
     expect(receiver.install(installer).ok).toBe(true);
@@ -76,10 +76,10 @@ describe("a snapshot", () => {
         ok: true,
         value: { accepted: false },
       });
-    expect(installer.missingCount).toBe(installer.pieceCount);
+    expect(installer.missingCount).toBe(installer.chunkCount);
     for (const missing of [1, 1]) {
       receiver.accept(installer, 0, piece);
-      expect(installer.missingCount).toBe(installer.pieceCount - missing);
+      expect(installer.missingCount).toBe(installer.chunkCount - missing);
     }
   });
 
@@ -121,7 +121,7 @@ describe("a snapshot", () => {
     expect(receiver.install(installer)).toMatchObject({ ok: false, failure: { code: "closed" } });
     expect(receiver.names()).toEqual([]);
     expect(receiver.begun(snapshot.manifest).missingCount, "it begins anew").toBe(
-      snapshot.pieceCount,
+      snapshot.chunkCount,
     );
   });
 
@@ -172,7 +172,7 @@ describe("a snapshot", () => {
     expect(receiver.accept(installer, 0, pieces[0] ?? new Uint8Array(0))).toMatchObject({
       ok: false,
     });
-    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.pieceCount);
+    expect(receiver.begun(snapshot.manifest).missingCount).toBe(snapshot.chunkCount);
   });
 
   test("begins once at a time, and not at all after the end", () => {

@@ -54,7 +54,7 @@ describe("what no crash leaves", () => {
     bytes.copyWithin(second, third, fourth);
     expect(fixture.open()).toMatchObject({
       kind: "damaged",
-      damage: { segment: 1, position: second, message: "group 3 follows group 1" },
+      corruption: { segment: 1, position: second, message: "group 3 follows group 1" },
     });
   });
 
@@ -64,7 +64,7 @@ describe("what no crash leaves", () => {
       const position = groups[at] ?? 0;
       forge(bytes, position, (header) => header.setUint16(6, at === 0 ? 0 : 1, true));
       const message = "a head that is not the first group";
-      expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { position, message } });
+      expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { position, message } });
     }
   });
 
@@ -72,7 +72,7 @@ describe("what no crash leaves", () => {
     const { fixture, bytes, groups } = fourGroups();
     const position = groups[1] ?? 0;
     forge(bytes, position, (header) => header.setUint32(48, 99, true));
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { position } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { position } });
   });
 
   test("is a file of another length", () => {
@@ -84,7 +84,7 @@ describe("what no crash leaves", () => {
       fixture.disk.run();
       const opened = fixture.open();
       if (opened.kind !== "damaged") throw new Error(`${opened.kind} with ${length} bytes`);
-      expect(opened.damage.message).toBe(
+      expect(opened.corruption.message).toBe(
         length < BLOCK_BYTES
           ? "the file is shorter than any segment"
           : `the file has ${length} bytes and not ${SEGMENT_BYTES}`,
@@ -100,7 +100,7 @@ describe("what no crash leaves", () => {
     fixture.disk.run();
     fixture.disk.crash();
     const message = "the file is missing, 3 is there";
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 2, message } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 2, message } });
   });
 
   test("is told with everything that stands before it", () => {
@@ -112,8 +112,8 @@ describe("what no crash leaves", () => {
     fixture.disk.crash();
     const opened = fixture.open();
     if (opened.kind !== "damaged") throw new Error(opened.kind);
-    expect(opened.damage).toMatchObject({ segment: 1, position });
-    expect(opened.damage.message).toMatch(/^a bad directory, before its last group \d+$/);
+    expect(opened.corruption).toMatchObject({ segment: 1, position });
+    expect(opened.corruption.message).toMatch(/^a bad directory, before its last group \d+$/);
     expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(2);
   });
 });
@@ -157,6 +157,9 @@ describe("a first segment", () => {
     fixture.append({ entries: entries(1, 1) });
     segmentOf(fixture, 1)[0] = 99;
     fixture.disk.crash();
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 1, position: 0 } });
+    expect(fixture.open()).toMatchObject({
+      kind: "damaged",
+      corruption: { segment: 1, position: 0 },
+    });
   });
 });

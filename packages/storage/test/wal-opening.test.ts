@@ -146,7 +146,7 @@ describe("a start", () => {
     ]);
     expect(fixture.reopened().recovered.groups.get(GROUP)).toMatchObject({
       last: { index: 3 },
-      lacking: [],
+      corruptEntries: [],
     });
   });
 
@@ -215,7 +215,7 @@ describe("entries larger than what is read at a time", () => {
     const end = bytes.lastIndexOf(3, last);
     bytes[end] = 4;
     const { recovered } = fixture.reopened();
-    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 4 }, lacking: [3] });
+    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 4 }, corruptEntries: [3] });
   });
 
   test("do not hide that a group after them was durable", () => {
@@ -224,7 +224,7 @@ describe("entries larger than what is read at a time", () => {
     const position = must(groupsOf(bytes)[3], "the group of the last large one");
     bytes[position + 64] = 99;
     fixture.disk.crash();
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 1, position } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 1, position } });
   });
 
   test("do not hide it wherever it stands behind them", () => {
@@ -235,7 +235,7 @@ describe("entries larger than what is read at a time", () => {
     const position = must(groupsOf(bytes).at(-2), "the group of the large one");
     bytes[position + 64] = 99;
     fixture.disk.crash();
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 1, position } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 1, position } });
   });
 
   test("are whole if they end at the last byte of their segment", () => {
@@ -248,7 +248,7 @@ describe("entries larger than what is read at a time", () => {
     expect(placements.position(0) + placements.length(0)).toBe(4 * MIB);
     const { recovered } = fixture.reopened();
     expect(recovered).toMatchObject({ tornTail: false });
-    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 2 }, lacking: [] });
+    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 2 }, corruptEntries: [] });
   });
 
   test("are torn like small ones", () => {

@@ -89,12 +89,12 @@ describe("records of a log", () => {
     const placements = found?.placements[0]?.placements;
     expect([0, 1, 2, 3].map((at) => placements?.position(at))).toEqual([164, 174, 174, 204]);
     expect([0, 1, 2, 3].map((at) => placements?.crc(at))).toEqual([1, 2, 3, 4]);
-    expect(found?.lacking).toEqual([2, 4]);
+    expect(found?.corruptEntries).toEqual([2, 4]);
     expect(segment.info()).toMatchObject({ state: "sealed", dataBytes: 45 });
     expect(segment.info().lastIndexes.get(group)).toBe(4);
     expect(segment.lastGroup).toBe(70);
     state.apply(segment, groupOf(segment.id, [truncate(4)]));
-    expect(state.recovered().get(group)?.lacking, "what was cut lacks nothing").toEqual([2]);
+    expect(state.recovered().get(group)?.corruptEntries, "what was cut lacks nothing").toEqual([2]);
   });
 
   test.each<[string, readonly (readonly WalRecord[])[], string]>([
@@ -196,7 +196,10 @@ describe("records of a log", () => {
     const at = { term: term(3), incarnation: incarnation(0), commit: logIndex(0) };
     const hardState: HardState = { ...at, vote: 0 };
     const { state } = stateOf([{ kind: "hardState", group, hardState }]);
-    expect(state.recovered().get(group)).toMatchObject({ hardState: { term: 3 }, lacking: [] });
+    expect(state.recovered().get(group)).toMatchObject({
+      hardState: { term: 3 },
+      corruptEntries: [],
+    });
     expect(logOf(state)).toEqual({ log: "0:0 0:0", terms: "", placed: "" });
   });
 });

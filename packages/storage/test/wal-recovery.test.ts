@@ -148,7 +148,7 @@ describe("recovery", () => {
       fixture.disk.crash();
       const opened = fixture.open();
       if (opened.kind !== "damaged") throw new Error(`${opened.kind} at ${at}`);
-      expect(opened.damage).toMatchObject({ segment: 1, position: second });
+      expect(opened.corruption).toMatchObject({ segment: 1, position: second });
       expect(segmentOf(fixture, 1)).toEqual(before);
     }
   });
@@ -162,7 +162,10 @@ describe("recovery", () => {
     damageData(bytes, groups.at(-3));
     const { recovered } = fixture.reopened();
     expect(recovered.tornTail).toBe(false);
-    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 4 }, lacking: [2, 3] });
+    expect(recovered.groups.get(GROUP)).toMatchObject({
+      last: { index: 4 },
+      corruptEntries: [2, 3],
+    });
   });
 
   test("cuts a last group whose data is bad: nothing proves that it was durable", () => {
@@ -172,7 +175,7 @@ describe("recovery", () => {
     damageData(bytes, groupsOf(bytes).at(-1));
     const { recovered } = fixture.reopened();
     expect(recovered.tornTail).toBe(true);
-    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 3 }, lacking: [] });
+    expect(recovered.groups.get(GROUP)).toMatchObject({ last: { index: 3 }, corruptEntries: [] });
   });
 
   test("a durable last group of a sealed segment lacks its data and is not cut", () => {
@@ -184,7 +187,7 @@ describe("recovery", () => {
     const bytes = segmentOf(fixture, 1);
     damageData(bytes, groupsOf(bytes).at(-1));
     const group = fixture.reopened().recovered.groups.get(GROUP);
-    expect(group).toMatchObject({ last: { index: 9 }, lacking: [8] });
+    expect(group).toMatchObject({ last: { index: 9 }, corruptEntries: [8] });
   });
 
   test("takes a bad head that later groups follow for damage, not for the end of the log", () => {
@@ -196,7 +199,7 @@ describe("recovery", () => {
       fixture.disk.crash();
       expect(fixture.open(), `at ${at}`).toMatchObject({
         kind: "damaged",
-        damage: { segment: 2, position: 0 },
+        corruption: { segment: 2, position: 0 },
       });
     }
   });
@@ -258,11 +261,11 @@ describe("recovery", () => {
     fixture.disk.remove("wal/0000000002.seg", () => undefined);
     fixture.disk.run();
     fixture.disk.crash();
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 2 } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 2 } });
     fixture.disk.open("wal/0000000002.seg", { mode: "create" }, () => undefined);
     fixture.disk.run();
     fixture.disk.crash();
-    expect(fixture.open()).toMatchObject({ kind: "damaged", damage: { segment: 2 } });
+    expect(fixture.open()).toMatchObject({ kind: "damaged", corruption: { segment: 2 } });
   });
 
   test("goes on with segments of another length when the configuration changes", () => {

@@ -51,10 +51,14 @@ class Fixture {
       },
     };
     const config = walConfig({ segmentBytes: BYTES, aheadSegments: 2, spareSegments: 1 });
-    this.supply = new SegmentSupply({ disk, events, owedBytes: () => this.owedBytes }, config, {
-      ready,
-      lastId: 4,
-    });
+    this.supply = new SegmentSupply(
+      { disk, events, reserveDeficitBytes: () => this.owedBytes },
+      config,
+      {
+        ready,
+        lastId: 4,
+      },
+    );
   }
 
   work(): void {

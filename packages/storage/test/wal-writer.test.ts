@@ -228,7 +228,7 @@ describe("bytes of a segment", () => {
     const { fixture, place } = damaged();
     const data = new Uint8Array(8_000).fill(1);
     let mended: Uint8Array | undefined;
-    fixture.wal.mend(place, data, (result) => {
+    fixture.wal.repair(place, data, (result) => {
       expect(result.ok).toBe(true);
       mended = segmentOf(fixture, 1).slice(place.position, place.position + 8_000);
     });
@@ -243,7 +243,7 @@ describe("bytes of a segment", () => {
     const { fixture, place } = damaged();
     fixture.wal.close(() => undefined);
     fixture.disk.run();
-    fixture.wal.mend(place, new Uint8Array(8_000).fill(1), () => undefined);
+    fixture.wal.repair(place, new Uint8Array(8_000).fill(1), () => undefined);
     expect(fixture.disk.pending).toBe(0);
   });
 
@@ -251,7 +251,7 @@ describe("bytes of a segment", () => {
     const { fixture, place } = damaged();
     fixture.disk.fault = (request) => (request === "write" ? IO : undefined);
     let told: unknown;
-    fixture.wal.mend(place, new Uint8Array(8_000), (result) => {
+    fixture.wal.repair(place, new Uint8Array(8_000), (result) => {
       told = result;
     });
     fixture.disk.run();
@@ -272,7 +272,11 @@ describe("the end of a log", () => {
         requests.push(request);
         return request === "open" ? IO : undefined;
       };
-      fixture.wal.mend({ segment: 1 as SegmentId, position: 0 }, Uint8Array.of(1), () => undefined);
+      fixture.wal.repair(
+        { segment: 1 as SegmentId, position: 0 },
+        Uint8Array.of(1),
+        () => undefined,
+      );
       const waiting = isWriting ? fixture.begin({ entries: entries(9, 1) }) : undefined;
       fixture.disk.run();
       expect(waiting?.result?.ok).toBe(isWriting ? false : undefined);
@@ -294,7 +298,7 @@ describe("the end of a log", () => {
       const place = { segment: 1 as SegmentId, position: 0 };
       const done = (): unknown => order.push(request);
       if (request === "read") fixture.wal.read({ ...place, length: 9 }, done);
-      else fixture.wal.mend(place, segmentOf(fixture, 1).slice(0, 9), done);
+      else fixture.wal.repair(place, segmentOf(fixture, 1).slice(0, 9), done);
       fixture.wal.close(() => order.push("closed"));
       expect(fixture.wal.stats().state).toBe("open");
       fixture.disk.run();

@@ -8,11 +8,11 @@
  *     lost    u8 5 · u53 serial                                          my disk has lost it, too, or all that it had
  */
 import { ByteReader, ByteWriter, logIndex } from "@kqueuey/base";
-import type { Lent, Wanted } from "@kqueuey/storage";
+import type { RepairResponse, RepairTarget } from "@kqueuey/storage";
 
 export type CopyMessage =
-  | { readonly kind: "ask"; readonly serial: number; readonly wanted: Wanted }
-  | { readonly kind: "answer"; readonly serial: number; readonly lent: Lent };
+  | { readonly kind: "ask"; readonly serial: number; readonly wanted: RepairTarget }
+  | { readonly kind: "answer"; readonly serial: number; readonly lent: RepairResponse };
 
 const ENTRY = 1;
 const BODY = 2;
@@ -60,7 +60,7 @@ export function decodeCopyMessage(bytes: Uint8Array): CopyMessage | undefined {
   return reader.ok && reader.remaining === 0 ? message : undefined;
 }
 
-function readWanted(reader: ByteReader, kind: typeof ENTRY | typeof BODY): Wanted {
+function readWanted(reader: ByteReader, kind: typeof ENTRY | typeof BODY): RepairTarget {
   const entry = logIndex(reader.u53());
   if (kind === BODY) return { kind: "body", entry, offset: reader.u32() };
   return { kind: "entry", entry, length: reader.u32(), crc: reader.u32() };

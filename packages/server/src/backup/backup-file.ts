@@ -16,7 +16,7 @@ import {
   wallTime,
 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DIGEST_BYTES, decodeRoot, PIECE_BYTES_MAX, PieceList } from "@kqueuey/storage";
+import { DIGEST_BYTES, decodeRoot, PieceList, SNAPSHOT_CHUNK_BYTES_MAX } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { isSound, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-keys.ts";
 
@@ -90,7 +90,7 @@ export class BackupReader {
   async *pieces({ list }: BackupHead): AsyncGenerator<BackupPiece, void> {
     for (let number = 0; number < list.count; number++) {
       const length = new ByteReader(await this.#take(4, CUT)).u32();
-      if (length > PIECE_BYTES_MAX) throw wrong(`piece ${number + 1} is damaged`);
+      if (length > SNAPSHOT_CHUNK_BYTES_MAX) throw wrong(`piece ${number + 1} is damaged`);
       const bytes = await this.#take(length, CUT);
       const digest = createHash("sha256").update(bytes).digest().subarray(0, DIGEST_BYTES);
       if (!equalBytes(digest, list.digest(number))) throw wrong(`piece ${number + 1} is damaged`);

@@ -50,8 +50,8 @@ export async function* salvageCopy(salvage: Salvage): AsyncGenerator<Uint8Array,
     const madeAtMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
     const snapshot = await asked<SnapshotSender>((done) => salvage.copy(done));
     yield encodeBackupHead(snapshot.manifest, madeAtMs);
-    for (let number = 0; number < snapshot.pieceCount; number++) {
-      const piece = await asked<Uint8Array>((done) => snapshot.readPiece(number, done));
+    for (let number = 0; number < snapshot.chunkCount; number++) {
+      const piece = await asked<Uint8Array>((done) => snapshot.readChunk(number, done));
       yield encodePieceLength(piece.length);
       yield piece;
     }

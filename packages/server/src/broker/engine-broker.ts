@@ -33,7 +33,7 @@ import { CATALOGUE } from "./queue-directory.ts";
 import { QueuePauses } from "./queue-pauses.ts";
 import { Receiver, type ReceiverPorts } from "./receiver.ts";
 import { Sender, type SenderPorts } from "./sender.ts";
-import { Settling } from "./settling.ts";
+import { ReceiptActions } from "./settling.ts";
 
 /** Dependencies of `EngineBroker`. */
 export interface EngineBrokerDeps extends SenderPorts, ReceiverPorts {
@@ -50,7 +50,7 @@ export class EngineBroker implements Broker {
   readonly #moves: MoveTasks;
   readonly #sender: Sender;
   readonly #receiver: Receiver;
-  readonly #receiptActions: Settling;
+  readonly #receiptActions: ReceiptActions;
   readonly #pauses: QueuePauses;
   readonly #inspector: Inspector;
 
@@ -64,7 +64,7 @@ export class EngineBroker implements Broker {
     this.#moves = new MoveTasks(calls);
     this.#sender = new Sender(calls, options);
     this.#receiver = new Receiver(calls, options);
-    this.#receiptActions = new Settling(calls);
+    this.#receiptActions = new ReceiptActions(calls);
   }
 
   createQueue(
@@ -210,7 +210,8 @@ export class EngineBroker implements Broker {
     entries: readonly { readonly receiptHandle: string; readonly delayMs: number }[],
     options?: { readonly notBegun: boolean },
   ): Promise<readonly ReceiptResult[]> {
-    if (options?.notBegun === true) return this.#receiptActions.giveBack(context, queue, entries);
+    if (options?.notBegun === true)
+      return this.#receiptActions.releaseUnprocessed(context, queue, entries);
     return this.#receiptActions.release(context, queue, entries);
   }
 

@@ -14,7 +14,7 @@ import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { QueuePauses } from "./queue-pauses.ts";
 import { Sender } from "./sender.ts";
-import { Settling } from "./settling.ts";
+import { ReceiptActions } from "./settling.ts";
 
 const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };
@@ -74,7 +74,7 @@ test("calls reach a recreated queue even if the local replica still lists the de
   calls.directory.findLocal = () => OLD;
   const ports = { crc32: nodeCrc32, wallMs: () => wallTime(cluster.nowMs()) };
   const sender = new Sender(calls, ports);
-  const actions = new Settling(calls);
+  const actions = new ReceiptActions(calls);
   const pauses = new QueuePauses({ engine, calls }, { ...ports, settings: memorySettings() });
   const admin = new QueueAdmin(calls, pauses);
   const sent = await sender.send(call, "q", [MESSAGE, MESSAGE, MESSAGE]);

@@ -12,7 +12,7 @@ import type { Broker, ReceiptResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { RequestIds } from "./request-ids.ts";
-import { Settling } from "./settling.ts";
+import { ReceiptActions } from "./settling.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
 const BAD = "not a receipt";
@@ -20,7 +20,7 @@ const BAD = "not a receipt";
 interface Fixture {
   readonly cluster: MemoryCluster;
   readonly broker: Broker;
-  readonly settling: Settling;
+  readonly actions: ReceiptActions;
 }
 
 async function setUp(count: number): Promise<Fixture> {
@@ -33,8 +33,8 @@ async function setUp(count: number): Promise<Fixture> {
     "q",
     bodies.map((body) => ({ body, attributes: [] })),
   );
-  const actions = new Settling(new QueueCalls(cluster.node.engine));
-  return { cluster, broker: cluster.broker, settling: actions };
+  const actions = new ReceiptActions(new QueueCalls(cluster.node.engine));
+  return { cluster, broker: cluster.broker, actions };
 }
 
 async function receive(broker: Broker, maxMessages: number): Promise<string[]> {
@@ -60,7 +60,7 @@ function show(results: readonly ReceiptResult[]): string[] {
 }
 
 test("each receipt in a batch gets its own timeout, delay and result", async () => {
-  const { broker, settling: actions } = await setUp(6);
+  const { broker, actions } = await setUp(6);
   const [a = "", b = "", c = "", d = "", e = "", f = ""] = await receive(broker, 6);
   const entries = [
     { receiptHandle: BAD, visibilityTimeoutMs: 1_000 },
@@ -98,7 +98,7 @@ test("each receipt in a batch gets its own timeout, delay and result", async () 
 });
 
 test("an expired lease is stale, and a lease cannot be extended beyond twelve hours", async () => {
-  const { cluster, broker, settling: actions } = await setUp(1);
+  const { cluster, broker, actions } = await setUp(1);
   const [first = ""] = await receive(broker, 1);
   const extend = async (visibilityTimeoutMs: number, revives = false): Promise<string[]> => {
     const entries = [{ receiptHandle: first, visibilityTimeoutMs }];
@@ -116,7 +116,7 @@ test("an expired lease is stale, and a lease cannot be extended beyond twelve ho
 });
 
 test("results of packed receipts keep their order, even next to invalid runs", async () => {
-  const { broker, settling: actions } = await setUp(4);
+  const { broker, actions } = await setUp(4);
   const runs = [];
   for (const maxMessages of [2, 1, 1]) {
     const delivery = await broker.receive(call, "q", { maxMessages });
@@ -143,7 +143,7 @@ test("results of packed receipts keep their order, even next to invalid runs", a
 });
 
 test("the request id of a packed tombstone covers the receipt bytes and is stable across versions", async () => {
-  const { cluster, broker, settling: actions } = await setUp(2);
+  const { cluster, broker, actions } = await setUp(2);
   const runs = [];
   for (const maxMessages of [1, 1]) {
     const packed = (await broker.receive(call, "q", { maxMessages })).packed();
@@ -162,16 +162,16 @@ test("the request id of a packed tombstone covers the receipt bytes and is stabl
 });
 
 test("releasing an unprocessed message does not count as a receive", async () => {
-  const { broker, settling: actions } = await setUp(1);
+  const { broker, actions } = await setUp(1);
   const [handle = ""] = await receive(broker, 1);
   const entries = [{ receiptHandle: handle, delayMs: 9_000 }];
-  expect(show(await actions.giveBack(call, "q", entries))).toEqual(["done"]);
+  expect(show(await actions.releaseUnprocessed(call, "q", entries))).toEqual(["done"]);
   const { messages } = await broker.receive(call, "q", { maxMessages: 1 });
   expect(messages).toMatchObject([{ receiveCount: 1 }]);
 });
 
 test("many receipts can be tombstoned in one call, as handles or as one packed run", async () => {
-  const { broker, settling: actions } = await setUp(20);
+  const { broker, actions } = await setUp(20);
   const handles = await receive(broker, 10);
   const packed = (await broker.receive(call, "q", { maxMessages: 10 })).packed();
   const done = Array.from({ length: 10 }, () => "done");
@@ -182,7 +182,7 @@ test("many receipts can be tombstoned in one call, as handles or as one packed r
 });
 
 test("a long failure reason is truncated at a character boundary", async () => {
-  const { broker, settling: actions } = await setUp(3);
+  const { broker, actions } = await setUp(3);
   const [a = "", b = "", c = ""] = await receive(broker, 3);
   const reasons = [`a${"é".repeat(200)}`, "b".repeat(257), "c".repeat(256)];
   const entries = [a, b, c].map((receiptHandle, at) => {
@@ -197,7 +197,7 @@ test("a long failure reason is truncated at a character boundary", async () => {
 });
 
 test("with an older leader, releases fall back to a plain release that has no reason and counts the receive", async () => {
-  const { cluster, broker, settling: actions } = await setUp(2);
+  const { cluster, broker, actions } = await setUp(2);
   const [a = "", b = ""] = await receive(broker, 2);
   const spy = new HeardEngine(cluster.node.engine);
   const rejectOnce = (): void => {
@@ -208,7 +208,9 @@ test("with an older leader, releases fall back to a plain release that has no re
   };
   rejectOnce();
   const named = { ...call, requestId: "r" };
-  expect(show(await actions.giveBack(named, "q", [{ receiptHandle: a }]))).toEqual(["done"]);
+  expect(show(await actions.releaseUnprocessed(named, "q", [{ receiptHandle: a }]))).toEqual([
+    "done",
+  ]);
   rejectOnce();
   const failed = [{ receiptHandle: b, delayMs: 3_000, failure: "a time-out" }];
   expect(show(await actions.release(named, "q", failed))).toEqual(["done"]);

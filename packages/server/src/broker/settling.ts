@@ -42,10 +42,10 @@ interface ReceiptAction {
   readonly action: string;
   readonly handles: readonly string[];
   /** The content that the request id covers. Defaults to the handles. */
-  readonly asked?: unknown;
+  readonly content?: unknown;
   readonly encode: Encode;
   /** A fallback command, proposed if the leader rejects the first one with "wrong-state". */
-  readonly otherwise?: Encode;
+  readonly fallback?: Encode;
 }
 
 /** Encodes a command. `positions` gives, for each lease, the index of its handle in the request. */
@@ -58,7 +58,7 @@ interface ReceiptCommand {
 }
 
 /** Serves the broker's calls that act on receipts. */
-export class Settling {
+export class ReceiptActions {
   readonly #calls: QueueCalls;
 
   constructor(calls: QueueCalls) {
@@ -88,7 +88,7 @@ export class Settling {
     return this.#settle(context, queue, {
       action: "extend",
       handles: entries.map((entry) => entry.receiptHandle),
-      asked: entries,
+      content: entries,
       encode: (writer, command, positions) => {
         const leases = command.leases.map((lease, i) => {
           return { ms: entries[positions[i] ?? 0]?.visibilityTimeoutMs ?? 0, ...lease };
@@ -130,7 +130,7 @@ export class Settling {
       },
       // A plain release, used while some node runs a version without failure reasons. The request id belongs to the
       // first command.
-      otherwise: (writer, command, positions) =>
+      fallback: (writer, command, positions) =>
         release(writer, { ...command, requestId: NO_REQUEST_ID }, positions),
     });
   }
@@ -138,7 +138,7 @@ export class Settling {
   /**
    * Releases unprocessed messages without counting the receive. An older leader that did not grant them does count it.
    */
-  giveBack(
+  releaseUnprocessed(
     context: CallContext,
     queue: string,
     entries: readonly { readonly receiptHandle: string }[],
@@ -147,7 +147,7 @@ export class Settling {
       action: "undelivered",
       handles: entries.map((entry) => entry.receiptHandle),
       encode: (writer, command) => encodeUndelivered(writer, command),
-      otherwise: (writer, command) => {
+      fallback: (writer, command) => {
         // The request id belongs to the first command.
         const leases = command.leases.map((lease) => ({ ms: 0, ...lease }));
         encodeRelease(writer, { ...command, requestId: NO_REQUEST_ID, leases });
@@ -175,7 +175,7 @@ export class Settling {
       const settled =
         valid.length === 0
           ? undefined
-          : await this.#tombstoneValidRuns(context, queue, { place: location, good: valid });
+          : await this.#tombstoneValidRuns(context, queue, { location, valid });
       const results: ReceiptResult[] = [];
       let ordinal = 0;
       read.forEach((grantFirst, at) => {
@@ -192,10 +192,7 @@ export class Settling {
   async #tombstoneValidRuns(
     context: CallContext,
     queue: string,
-    {
-      place: location,
-      good: valid,
-    }: { readonly place: QueueLocation; readonly good: readonly LeaseRun[] },
+    { location, valid }: { readonly location: QueueLocation; readonly valid: readonly LeaseRun[] },
   ): Promise<SettledOutcome> {
     const requestId = this.#calls.ids.make(context, "tombstone", queue, (crc) =>
       valid.reduce((content, { parts }) => crc(parts, content), 0),
@@ -210,7 +207,7 @@ export class Settling {
   async #settle(
     context: CallContext,
     queue: string,
-    { action, handles, asked: content = handles, encode, otherwise: fallback }: ReceiptAction,
+    { action, handles, content = handles, encode, fallback }: ReceiptAction,
   ): Promise<readonly ReceiptResult[]> {
     const { receipts } = this.#calls.secret.get();
     return this.#calls.onQueue(context, queue, async (location) => {

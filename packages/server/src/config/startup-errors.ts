@@ -5,15 +5,15 @@ import type { OpenRefusal } from "@kqueuey/storage";
 import type { ServerConfig } from "./spec.ts";
 
 /** Converts the engine's reason for not opening the directory to a CONFIG_INVALID error. */
-export function refusalError(rejection: OpenRefusal, config: ServerConfig): KQueueyError {
+export function startupError(rejection: OpenRefusal, config: ServerConfig): KQueueyError {
   const where = `storage directory ${config.storageDirectory}`;
   switch (rejection.kind) {
     case "other-cluster":
-      return invalid(
+      return configInvalid(
         `${where} belongs to a cluster other than "${config.clusterId}": choose another with --storage-directory, or correct --cluster-id`,
       );
     case "other-node":
-      return invalid(
+      return configInvalid(
         `${where} belongs to node ${rejection.found}, not to node ${rejection.expected}: correct --node-id or --storage-directory`,
       );
     case "other-members": {
@@ -21,18 +21,18 @@ export function refusalError(rejection: OpenRefusal, config: ServerConfig): KQue
       const isKnown = rejection.found.every(({ address }) => address !== "");
       const peers = rejection.found.map(({ id, address }) => `${id}@${address}`).join(",");
       const flag = isKnown ? `--peers ${peers}` : `--peers naming ${namesOf(rejection.found)}`;
-      return invalid(
+      return configInvalid(
         `${where} belongs to a cluster of ${namesOf(rejection.found)}, but the configuration lists ${names}; nothing was changed. Start it with ${flag}, or use an empty directory for a new cluster`,
       );
     }
     case "newer-format":
-      return invalid(`${where}: ${describeNewer(rejection)}`);
+      return configInvalid(`${where}: ${describeNewer(rejection)}`);
     case "damaged-identity":
-      return invalid(
+      return configInvalid(
         `${where} has a corrupt identity file (${rejection.message}): move the directory away; the node then restarts empty and is readmitted`,
       );
     case "disk":
-      return invalid(`${where} cannot be opened: ${rejection.failure.message}`);
+      return configInvalid(`${where} cannot be opened: ${rejection.failure.message}`);
   }
 }
 
@@ -42,6 +42,6 @@ function namesOf(members: readonly { readonly id: number }[]): string {
 }
 
 /** Creates a CONFIG_INVALID error. */
-export function invalid(message: string): KQueueyError {
+export function configInvalid(message: string): KQueueyError {
   return new KQueueyError("CONFIG_INVALID", message);
 }

@@ -24,8 +24,8 @@ export interface CertificateFolderOptions {
   readonly directory: string;
   /** Whether the other side must present a certificate too (mTLS). */
   readonly isMutual: boolean;
-  changed(credentials: Credentials): void;
-  refused(error: Error): void;
+  onChanged(credentials: Credentials): void;
+  onReloadFailed(error: Error): void;
 }
 
 /** Holds the current credentials of one directory. */
@@ -46,18 +46,18 @@ export class CertificateFolder {
   }
 
   /** Reads the directory again and switches to its credentials if they have changed. */
-  look(): void {
+  reload(): void {
     try {
       const now = readCredentials(this.#options);
       this.#lastError = "";
       if (isSame(now, this.#credentials)) return;
       this.#credentials = now;
-      this.#options.changed(now);
+      this.#options.onChanged(now);
     } catch (error) {
       const failure = error instanceof Error ? error : new Error(String(error));
       if (this.#lastError === failure.message) return;
       this.#lastError = failure.message;
-      this.#options.refused(failure);
+      this.#options.onReloadFailed(failure);
     }
   }
 }

@@ -11,11 +11,11 @@ const HOUR_MS = 3_600_000;
 class Machine {
   readonly #times = { monotonicMs: 1_000, wallMs: 1_700_000_000_000, uptimeMs: 500_000 };
   /** Whether the uptime can be read. */
-  isTold = true;
+  hasUptime = true;
   readonly clock = new HostClock({
     monotonicMs: () => this.#times.monotonicMs,
     wallMs: () => this.#times.wallMs,
-    uptimeMs: () => (this.isTold ? Math.floor(this.#times.uptimeMs / 10) * 10 : undefined),
+    uptimeMs: () => (this.hasUptime ? Math.floor(this.#times.uptimeMs / 10) * 10 : undefined),
   });
 
   run(ms: number): void {
@@ -44,8 +44,8 @@ describe("the monotonic clock", () => {
     machine.suspend(2_000);
     machine.run(5);
     expect(machine.clock.monotonicMs() - before).toBeCloseTo(HOUR_MS + 2_110, -2);
-    expect(machine.clock.takeNews()).toEqual({ suspendedMs: HOUR_MS + 2_000, steppedMs: 0 });
-    expect(machine.clock.takeNews()).toEqual({ suspendedMs: 0, steppedMs: 0 });
+    expect(machine.clock.takeAnomalies()).toEqual({ suspendedMs: HOUR_MS + 2_000, steppedMs: 0 });
+    expect(machine.clock.takeAnomalies()).toEqual({ suspendedMs: 0, steppedMs: 0 });
   });
 
   it("a wall-clock step is reported and does not affect the monotonic clock", () => {
@@ -55,7 +55,7 @@ describe("the monotonic clock", () => {
       machine.setWallClock(byMs);
       machine.run(20);
       machine.clock.monotonicMs();
-      expect(machine.clock.takeNews().steppedMs).toBeCloseTo(byMs, -2);
+      expect(machine.clock.takeAnomalies().steppedMs).toBeCloseTo(byMs, -2);
     }
     expect(machine.clock.monotonicMs() - before).toBe(40);
   });
@@ -72,12 +72,12 @@ describe("the monotonic clock", () => {
   it("a suspension is counted once the uptime becomes readable again", () => {
     const machine = new Machine();
     const before = machine.clock.monotonicMs();
-    machine.isTold = false;
+    machine.hasUptime = false;
     machine.run(2_000);
     expect(machine.clock.monotonicMs() - before).toBe(2_000);
     machine.suspend(HOUR_MS);
     machine.clock.monotonicMs();
-    machine.isTold = true;
+    machine.hasUptime = true;
     machine.run(1_000);
     expect(machine.clock.monotonicMs() - before).toBeCloseTo(HOUR_MS + 3_000, -2);
   });
@@ -92,7 +92,7 @@ describe("the monotonic clock", () => {
       expect(now - last).toBe(17);
       last = now;
     }
-    expect(machine.clock.takeNews()).toEqual({ suspendedMs: 0, steppedMs: 0 });
+    expect(machine.clock.takeAnomalies()).toEqual({ suspendedMs: 0, steppedMs: 0 });
   });
 });
 

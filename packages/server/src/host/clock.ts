@@ -22,7 +22,7 @@ export interface ClockSources {
 }
 
 /** The clock anomalies detected since the last query. */
-export interface ClockNews {
+export interface ClockAnomalies {
   /** How long the machine was suspended. */
   readonly suspendedMs: number;
   /** How far the wall clock was stepped. A negative value means backwards. */
@@ -71,7 +71,7 @@ export class HostClock implements Clock {
   }
 
   /** Returns the anomalies since the previous call. */
-  takeNews(): ClockNews {
+  takeAnomalies(): ClockAnomalies {
     const anomalies = {
       suspendedMs: this.#suspendedMs - this.#reportedSuspendedMs,
       steppedMs: this.#steppedMs,

@@ -82,7 +82,7 @@ export class NodeMonitor {
   #checkClock(): void {
     const { conditions, logger } = this.#deps;
     const wallMs = nodeClock.nowMs();
-    const { suspendedMs, steppedMs } = nodeClock.takeNews();
+    const { suspendedMs, steppedMs } = nodeClock.takeAnomalies();
     if (suspendedMs > 0) logger.warn("clock.suspended", { suspendedMs });
     if (steppedMs !== 0) conditions.meet("clock.set", { steppedMs });
     const isWrong = wallMs < WALL_MIN_MS || wallMs > WALL_MAX_MS;

@@ -38,11 +38,11 @@ export class NodeTls {
       const folder = new CertificateFolder({
         directory,
         isMutual,
-        changed: (credentials) => {
+        onChanged: (credentials) => {
           logger.info("certificate.renewed", { directory, endsAt: dateOf(credentials) });
           renewed(credentials);
         },
-        refused: ({ message: why }) => {
+        onReloadFailed: ({ message: why }) => {
           logger.error("certificate.refused", {
             why,
             advice: "the previous certificates remain in use",
@@ -83,7 +83,7 @@ export class NodeTls {
 
   /** Reloads the certificates from disk and updates the expiry condition. */
   reload(): void {
-    for (const folder of this.#folders) folder.look();
+    for (const folder of this.#folders) folder.reload();
     const { expiresAtMs } = this;
     const expiresSoon =
       expiresAtMs !== undefined && expiresAtMs - nodeClock.nowMs() < EXPIRY_WARNING_MS;

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { logIndex, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { Copies, Lent, Wanted } from "../copies.ts";
+import type { RepairPeers, RepairResponse, RepairTarget } from "../copies.ts";
 import type { BodyRef } from "../store-types.ts";
 import { body, Shelf } from "../testing/shelf.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
@@ -15,16 +15,16 @@ const SEQUENCE = 8;
 class Scene {
   readonly shelf = new Shelf(crc32);
   /** Decides which data the peers have. */
-  others: (wanted: Wanted) => boolean = () => false;
+  others: (wanted: RepairTarget) => boolean = () => false;
   /** Whether the peers respond at all. */
-  isReached = true;
+  isReachable = true;
   /** Disk requests on body segments, in order, and the number of their open files. */
   readonly requests: string[] = [];
   open = 0;
   changes = 0;
-  reservesAsked = 0;
+  reserveReleases = 0;
   /** Number of scans of the live bodies. */
-  looks = 0;
+  scans = 0;
   readonly mender: BodyMender;
   readonly #ports: BodyMenderPorts;
 
@@ -32,9 +32,10 @@ class Scene {
     const { shelf } = this;
     const { disk, map, source, group, folder, log: wal, machine } = shelf;
     const shared = shelf.copies((wanted) => this.others(wanted));
-    const copies: Copies = {
+    const copies: RepairPeers = {
       ...shared,
-      ask: (ask, done) => shared.ask(ask, (bytes) => (this.isReached ? done(bytes) : undefined)),
+      fetch: (ask, done) =>
+        shared.fetch(ask, (bytes) => (this.isReachable ? done(bytes) : undefined)),
     };
     this.#ports = {
       ...{ disk, map, source, group, folder, wal, crc32, framing: TOY_FRAMING },
@@ -45,7 +46,7 @@ class Scene {
       // Visits the bodies in reverse and twice, as the contract allows.
       live: () => ({
         visitLiveBodies: (range, visit) => {
-          this.looks += 1;
+          this.scans += 1;
           const refs: BodyRef[] = [];
           machine.visitLiveBodies(range, (entry, offset) => refs.unshift({ entry, offset }));
           for (const { entry, offset } of [...refs, ...refs]) visit(entry, offset);
@@ -59,7 +60,7 @@ class Scene {
       failed: () => undefined,
       reserve: {
         giveUp: (done: (freed: boolean) => void) => {
-          this.reservesAsked += 1;
+          this.reserveReleases += 1;
           done(false);
         },
       },
@@ -74,7 +75,11 @@ class Scene {
   }
 
   /** Creates three entries of three bodies each and corrupts the first body of the middle entry. */
-  static damaged(hasOthers = true): { scene: Scene; refs: readonly BodyRef[]; hurt: BodyRef } {
+  static withCorruptBody(hasOthers = true): {
+    scene: Scene;
+    refs: readonly BodyRef[];
+    hurt: BodyRef;
+  } {
     const scene = new Scene(hasOthers);
     const { shelf } = scene;
     const refs = [0, 1_000, 2_000].map((at) => shelf.add(1, at, [body(at), body(2), body(3)]))[1];
@@ -98,7 +103,7 @@ class Scene {
   /** Returns, for each body, whether it can be served to peers intact. */
   areRight(refs: readonly BodyRef[]): boolean[] {
     return refs.map((ref) => {
-      let lent: Lent;
+      let lent: RepairResponse;
       makeLender(this.#ports)({ kind: "body", ...ref }, (found) => {
         lent = found;
       });
@@ -110,13 +115,13 @@ class Scene {
   }
 
   takeAsked(): string[] {
-    return this.shelf.asked.splice(0).map(({ wanted }) => `${wanted.kind} ${wanted.entry}`);
+    return this.shelf.asked.splice(0).map(({ target }) => `${target.kind} ${target.entry}`);
   }
 }
 
 describe("repair of a corrupt body", () => {
   test("a corrupt body is repaired in place in the WAL when a peer has the whole entry", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     expect(scene.areRight(refs)).toEqual([false, true, true]);
     scene.others = ({ kind }) => kind === "entry";
@@ -125,8 +130,8 @@ describe("repair of a corrupt body", () => {
     expect(shelf.asked).toMatchObject([
       {
         where: "WAL segment 1 at offset 1000",
-        isVital: false,
-        wanted: { kind: "entry", entry: 2 },
+        isRequired: false,
+        target: { kind: "entry", entry: 2 },
       },
     ]);
     expect(scene.areRight(refs)).toEqual([true, true, true]);
@@ -135,7 +140,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("if no peer has the entry, the body is fetched alone and moved with its live neighbours", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     const [, second, third] = refs;
     if (second === undefined || third === undefined) throw new Error("bodies");
@@ -143,7 +148,13 @@ describe("repair of a corrupt body", () => {
     shelf.advance(logIndex(3));
     scene.others = ({ kind }) => kind === "body";
     expect(scene.mend(2)).toBe(1);
-    expect(shelf.asked.map(({ wanted, where, isVital }) => ({ wanted, where, isVital }))).toEqual([
+    expect(
+      shelf.asked.map(({ target, where, isRequired }) => ({
+        wanted: target,
+        where,
+        isVital: isRequired,
+      })),
+    ).toEqual([
       expect.objectContaining({ where: "WAL segment 1 at offset 1000" }),
       { wanted: { kind: "body", ...hurt }, where: "WAL segment 1 at offset 1000", isVital: false },
     ]);
@@ -164,7 +175,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a corrupt body in a body segment is fetched alone, not as part of its entry", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf } = scene;
     shelf.advance(logIndex(3));
     scene.others = ({ kind }) => kind === "body";
@@ -182,7 +193,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired body is held in memory while its entry is still in the log", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { mender, shelf } = scene;
     shelf.advance(logIndex(1));
     scene.others = ({ kind }) => kind === "body";
@@ -200,7 +211,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is written in the background once its entry has left the log", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
     scene.mend(2);
@@ -214,7 +225,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is dropped once compaction has copied it with its entry", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
     scene.mend(2);
@@ -228,7 +239,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a held body is dropped once the whole entry has been repaired in place", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { mender, shelf } = scene;
     scene.others = ({ kind }) => kind === "body";
     scene.mend(2);
@@ -240,13 +251,13 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired body is held in memory while the disk is full", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
     scene.others = ({ kind }) => kind === "body";
     shelf.disk.spaceBytes = 10;
     expect(scene.mend(2)).toBe(1);
-    expect(scene.reservesAsked).toBe(1);
+    expect(scene.reserveReleases).toBe(1);
     expect(mender.kept(hurt)).toEqual(shelf.record(hurt));
     expect([mender.writing, shelf.source.bodyCount]).toEqual([undefined, 0]);
     expect(() => shelf.disk.contents(shelf.source.path(1))).toThrow("no file");
@@ -258,7 +269,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repair that hits a full disk leaves earlier repairs readable", () => {
-    const { scene, refs } = Scene.damaged();
+    const { scene, refs } = Scene.withCorruptBody();
     const { shelf } = scene;
     const [second] = shelf.add(1, 9_000);
     if (second === undefined) throw new Error("a body");
@@ -288,7 +299,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a repaired block and its file name are fsynced before the repair completes", () => {
-    const { scene, refs } = Scene.damaged();
+    const { scene, refs } = Scene.withCorruptBody();
     const { shelf } = scene;
     const more = shelf.add(1, 5_000);
     for (const ref of more) shelf.damage(ref);
@@ -324,7 +335,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a body is repaired even if its entry is moved while the body is being fetched", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { map, disk } = scene.shelf;
     scene.shelf.advance(logIndex(3));
     const from = must(map.locate(hurt.entry), "the entry's location");
@@ -342,7 +353,7 @@ describe("repair of a corrupt body", () => {
   });
 
   test("a body is repaired even if its entry is moved without it while the entry is fetched", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { map, source } = scene.shelf;
     scene.shelf.advance(logIndex(3));
     const from = must(map.locate(hurt.entry), "the entry's location");
@@ -365,12 +376,12 @@ describe("repair of a corrupt body", () => {
     const refs = Array.from({ length: 20 }, (_, at) => shelf.add(1, at * 1_000)).flat();
     for (const ref of refs) shelf.damage(ref);
     scene.mend(...refs.map(({ entry }) => entry));
-    scene.looks = 0;
-    expect([mender.lost(), scene.looks]).toEqual([refs, 1]);
+    scene.scans = 0;
+    expect([mender.lost(), scene.scans]).toEqual([refs, 1]);
   });
 
   test("without peers a corrupt body is lost, but its neighbours stay readable", () => {
-    const { scene, refs, hurt } = Scene.damaged(false);
+    const { scene, refs, hurt } = Scene.withCorruptBody(false);
     scene.shelf.advance(logIndex(3));
     expect(scene.mend(2)).toBe(1);
     expect(scene.mender.lost()).toEqual([hurt]);
@@ -378,21 +389,21 @@ describe("repair of a corrupt body", () => {
   });
 
   test("if an entry cannot be read at all, each of its bodies is fetched separately", () => {
-    const { scene, refs } = Scene.damaged();
+    const { scene, refs } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
     shelf.disk.fault = () => ({ code: "io", message: "cable out" });
     mender.mend(logIndex(2), () => undefined);
     shelf.disk.run();
-    const bodies = shelf.asked.flatMap(({ wanted }) =>
-      wanted.kind === "body" ? [wanted.offset] : [],
+    const bodies = shelf.asked.flatMap(({ target }) =>
+      target.kind === "body" ? [target.offset] : [],
     );
     expect(bodies).toEqual(refs.map(({ offset }) => offset));
     expect(mender.lost()).toEqual(refs);
   });
 
   test("live bodies are moved away from a corrupt dead body, which is not fetched", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf } = scene;
     shelf.kill(hurt);
     shelf.advance(logIndex(2));
@@ -405,7 +416,7 @@ describe("repair of a corrupt body", () => {
 
 describe("lost bodies", () => {
   test("a lost body is retried with exponential backoff, and callers do not wait for it again", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     shelf.advance(logIndex(3));
     mender.tick(0);
@@ -434,7 +445,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body does not prevent the repair of a neighbour that is corrupted later", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     const [, second] = refs;
     if (second === undefined) throw new Error("bodies");
@@ -455,7 +466,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body is recovered when a retry finds its entry on a peer", () => {
-    const { scene, refs } = Scene.damaged();
+    const { scene, refs } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     scene.mend(2);
     scene.others = ({ kind }) => kind === "entry";
@@ -466,7 +477,7 @@ describe("lost bodies", () => {
   });
 
   test("lost bodies are checked for a due retry every 500 ms", () => {
-    const { scene } = Scene.damaged();
+    const { scene } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     mender.tick(100);
     scene.mend(2);
@@ -500,7 +511,7 @@ describe("lost bodies", () => {
   });
 
   test("lost and held records are forgotten when their entry is removed", () => {
-    const { scene, refs, hurt } = Scene.damaged();
+    const { scene, refs, hurt } = Scene.withCorruptBody();
     const { shelf, mender } = scene;
     const other = shelf.add(1, 5_000);
     for (const ref of other) shelf.damage(ref);
@@ -517,7 +528,7 @@ describe("lost bodies", () => {
   });
 
   test("a lost body is no longer listed or retried after it dies", () => {
-    const { scene, hurt } = Scene.damaged();
+    const { scene, hurt } = Scene.withCorruptBody();
     scene.mend(2);
     expect(scene.mender.lost()).toEqual([hurt]);
     scene.shelf.kill(hurt);
@@ -537,7 +548,7 @@ describe("lost bodies", () => {
     scene.mend(...refs.map(({ entry }) => entry));
     expect(mender.lost()).toEqual(refs);
     scene.takeAsked();
-    scene.isReached = false;
+    scene.isReachable = false;
     for (let ms = 5_000; ms < 9_000; ms += 500) {
       mender.tick(ms);
       shelf.disk.run();
@@ -553,7 +564,7 @@ test.each([
   "stop completes pending repairs and ends all fetches and writes when the entry %s",
   (_, base) => {
     for (let steps = 0; steps < 14; steps++) {
-      const { scene, refs } = Scene.damaged();
+      const { scene, refs } = Scene.withCorruptBody();
       const { shelf, mender } = scene;
       for (const ref of refs.slice(1)) shelf.damage(ref);
       shelf.advance(logIndex(base));
@@ -576,14 +587,14 @@ test.each([
 );
 
 test("repair completes without a fetch for an entry that is not on disk yet", () => {
-  const { scene } = Scene.damaged();
+  const { scene } = Scene.withCorruptBody();
   const { map } = scene.shelf;
-  map.place(logIndex(4), { segment: IN_MEMORY, position: 0, length: 9, kind: 0, crc: 0 });
+  map.setLocation(logIndex(4), { segment: IN_MEMORY, position: 0, length: 9, kind: 0, crc: 0 });
   expect([scene.mend(4, 4, 5), scene.takeAsked()]).toEqual([3, []]);
 });
 
 test("an entry counts as partly corrupt only if the corruption is confined to its bodies", () => {
-  const { scene } = Scene.damaged();
+  const { scene } = Scene.withCorruptBody();
   const { shelf, mender } = scene;
   const isPartly = (index: number): boolean | undefined => {
     let answer: boolean | undefined;
@@ -596,6 +607,6 @@ test("an entry counts as partly corrupt only if the corruption is confined to it
   expect([isPartly(2), isPartly(9)]).toEqual([true, false]);
   shelf.disk.contents("wal/1")[1_000] = 3;
   expect(isPartly(2)).toBe(false);
-  shelf.map.place(3, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
+  shelf.map.setLocation(3, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
   expect(isPartly(3)).toBe(false);
 });

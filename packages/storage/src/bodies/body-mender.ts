@@ -281,9 +281,9 @@ export class BodyMender {
     const { segment, position } = from.place;
     const kind = isBodySegment(segment) ? "body segment" : "WAL segment";
     const where = `${kind} ${segmentNumber(segment)} at offset ${position}`;
-    const wanted = { kind: "body", entry: index, offset: from.offset } as const;
-    const isRight = (bytes: Uint8Array): boolean => framing.verify(bytes, crc32);
-    copies.ask({ wanted, where, isVital: false, isRight }, done);
+    const target = { kind: "body", entry: index, offset: from.offset } as const;
+    const isValid = (bytes: Uint8Array): boolean => framing.verify(bytes, crc32);
+    copies.fetch({ target, where, isRequired: false, isValid }, done);
   }
 
   /**

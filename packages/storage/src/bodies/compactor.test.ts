@@ -22,10 +22,10 @@ class Scene {
   readonly kept = new Map<number, Uint8Array>();
   /** The number of the latest body read, and the number up to which reads have completed. */
   lastRead = 0;
-  answered = 0;
+  completedRead = 0;
   /** The bytes of work that the compactor reported, and the number of `pump` calls. */
   spent = 0;
-  turns = 0;
+  steps = 0;
   /** Disk requests, in order, and the number of open files. */
   readonly requests: string[] = [];
   open = 0;
@@ -54,7 +54,7 @@ class Scene {
       },
       leftBytes,
       lastRead: () => this.lastRead,
-      readsPast: (number) => this.answered >= number,
+      readsPast: (number) => this.completedRead >= number,
       nextSequence: () => SEQUENCE,
       failed: (failure) => this.failures.push(failure),
       mender: {
@@ -85,7 +85,7 @@ class Scene {
   run(steps = 1_000): void {
     for (let step = 0; step < steps && this.compactor.running; step++) {
       this.spent += this.compactor.pump();
-      this.turns += 1;
+      this.steps += 1;
       this.shelf.disk.run();
     }
   }
@@ -191,7 +191,7 @@ describe("compaction", () => {
       const refs = filled(scene, count, 50 * KIB);
       const { requests } = scene;
       scene.lastRead = 7;
-      scene.answered = 6;
+      scene.completedRead = 6;
       scene.begin(1);
       scene.run(50);
       expect([scene.compactor.running, scene.compactor.reading]).toEqual([true, 1]);
@@ -203,7 +203,7 @@ describe("compaction", () => {
       expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(new Set([1]));
       // Reads that start later do not delay the move.
       scene.lastRead = 9;
-      scene.answered = 7;
+      scene.completedRead = 7;
       scene.run();
       expect(scene.ended).toEqual([undefined]);
       expect(new Set(refs.map((ref) => scene.segmentOf(ref)))).toEqual(
@@ -306,7 +306,7 @@ describe("compaction", () => {
     }
     scene.compact(1);
     // Ten steps of eight chunks, one step to find that none is left, and one to finish.
-    expect([scene.turns, scene.compactor.writing]).toEqual([12, undefined]);
+    expect([scene.steps, scene.compactor.writing]).toEqual([12, undefined]);
   });
 });
 
@@ -350,7 +350,7 @@ describe("compaction of corrupt entries", () => {
     scene.shelf.damage(hurt);
     scene.onMend = (entry) => {
       const place = scene.shelf.map.locate(entry);
-      if (place !== undefined) scene.shelf.map.place(entry, { ...place, segment: 9 });
+      if (place !== undefined) scene.shelf.map.setLocation(entry, { ...place, segment: 9 });
     };
     scene.compact(1);
     expect([hurt, ...rest].map((ref) => scene.segmentOf(ref))).toEqual([9, bodySegmentRef(1)]);
@@ -368,7 +368,7 @@ describe("compaction of corrupt entries", () => {
     const { scene, refs, hurt } = withCorruptBodies();
     scene.onMend = (entry) => {
       const place = scene.shelf.map.locate(entry);
-      if (place !== undefined) scene.shelf.map.place(entry, { ...place, segment: 9 });
+      if (place !== undefined) scene.shelf.map.setLocation(entry, { ...place, segment: 9 });
     };
     scene.compact(1);
     expect(hurt.map((ref) => scene.segmentOf(ref))).toEqual([9, 9]);

@@ -211,7 +211,7 @@ class ModelRun {
   }
 
   #put(index: number, place: EntryPlace): void {
-    this.map.place(index, place);
+    this.map.setLocation(index, place);
     const row = this.rows.get(index);
     this.rows.set(index, { born: 0, live: 0, ...row, place });
   }

@@ -18,7 +18,7 @@ function checkpoint(map: EntryMap): void {
 describe("EntryMap", () => {
   test("locate finds entries that were added with gaps and out of order", () => {
     const map = new EntryMap(0);
-    for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.place(index, place(index));
+    for (const index of [5, 6, 7, 3000, 9, 1023, 1024]) map.setLocation(index, place(index));
     for (const index of [5, 6, 7, 9, 1023, 1024, 3000]) {
       expect(map.locate(index)).toEqual(place(index));
     }
@@ -33,7 +33,7 @@ describe("EntryMap", () => {
     for (let step = 0; step < 5000; step++) {
       const index = random.between(1, 4000);
       const at = place(random.between(0, 1e9), random.between(1, 9));
-      map.place(index, at);
+      map.setLocation(index, at);
       plain.set(index, at);
     }
     map.truncateFrom(3500);
@@ -46,7 +46,7 @@ describe("EntryMap", () => {
 
   test("an entry stays until a checkpoint that started after its last body died is durable", () => {
     const map = new EntryMap(0);
-    map.place(1, place(10));
+    map.setLocation(1, place(10));
     map.born(1, 2);
     map.advanceLog(1);
     map.died(1, 1);
@@ -67,10 +67,10 @@ describe("EntryMap", () => {
 
   test("the ledger counts a relocated entry only in its current segment", () => {
     const map = new EntryMap(0);
-    map.place(1, place(10, 1));
+    map.setLocation(1, place(10, 1));
     map.born(1, 2);
     map.died(1, 1);
-    map.place(1, place(20, 2));
+    map.setLocation(1, place(20, 2));
     const uses = [1, 2].map((ref) => [map.ledger.bodyEntries(ref), map.ledger.liveBytes(ref)]);
     expect(uses).toEqual([
       [0, 0],
@@ -80,7 +80,7 @@ describe("EntryMap", () => {
 
   test("entries without bodies are removed as soon as they leave the log", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 2000; index++) map.place(index, place(index));
+    for (let index = 1; index <= 2000; index++) map.setLocation(index, place(index));
     map.born(1500, 1);
     map.advanceLog(1999);
     expect(map.entries).toBe(2);
@@ -89,7 +89,7 @@ describe("EntryMap", () => {
   test("an encoded chunk round-trips, omitting gone entries and entries above the index", () => {
     const map = new EntryMap(0);
     for (let index = 1; index <= 600; index++) {
-      map.place(index, place(index, index % 3 === 0 ? 7 : 1));
+      map.setLocation(index, place(index, index % 3 === 0 ? 7 : 1));
       if (index % 2 === 0) map.born(index, index % 5 === 0 ? 2 : 1);
     }
     map.died(10, 2);
@@ -113,7 +113,7 @@ describe("EntryMap", () => {
 
   test("move succeeds only if the entry is still in the segment it was copied from", () => {
     const map = new EntryMap(0);
-    map.place(1, place(10));
+    map.setLocation(1, place(10));
     map.born(1, 4);
     map.died(1, 3);
     map.advanceLog(1);
@@ -125,14 +125,14 @@ describe("EntryMap", () => {
     expect(map.ledger.bodyEntries(1)).toBe(0);
     expect(map.ledger.liveBytes(segment)).toBe(300);
     expect([99, 5_000].map((index) => map.move(index, 1, to))).toEqual([false, false]);
-    map.place(2, place(20));
+    map.setLocation(2, place(20));
     expect(map.move(2, 1, to)).toBe(false);
   });
 
   test("an entry whose last body died uses eight more bytes until the next checkpoint", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
-      map.place(index, place(index));
+      map.setLocation(index, place(index));
       map.born(index, 2);
     }
     const { bytes } = map;
@@ -145,7 +145,7 @@ describe("EntryMap", () => {
 
   test("advanceLog removes entries correctly at a chunk boundary", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 1_030; index++) map.place(index, place(index));
+    for (let index = 1; index <= 1_030; index++) map.setLocation(index, place(index));
     for (const base of [1_022, 1_023, 1_024]) {
       map.advanceLog(base);
       expect([map.entries, map.locate(base)]).toEqual([1_030 - base, undefined]);
@@ -154,7 +154,7 @@ describe("EntryMap", () => {
 
   test("bodyEntries yields only the entries that have bodies, chunk by chunk", () => {
     const map = new EntryMap(0);
-    for (const index of [3000, 1031, 1030, 7]) map.place(index, place(index));
+    for (const index of [3000, 1031, 1030, 7]) map.setLocation(index, place(index));
     for (const index of [7, 1031, 3000]) map.born(index, 2);
     map.died(3000, 1);
     const found = map.chunkNumbers().map((number) => [...map.bodyEntries(number)]);
@@ -171,7 +171,7 @@ describe("EntryMap", () => {
   test("bodyEntries yields no duplicates after an entry is removed", () => {
     const map = new EntryMap(0);
     for (const index of [1, 2, 3]) {
-      map.place(index, place(index));
+      map.setLocation(index, place(index));
       map.born(index, 1);
     }
     map.advanceLog(3);
@@ -182,7 +182,7 @@ describe("EntryMap", () => {
 
   test("truncateFrom removes whole chunks above the index", () => {
     const map = new EntryMap(0);
-    for (let index = 1; index <= 3_000; index++) map.place(index, place(index));
+    for (let index = 1; index <= 3_000; index++) map.setLocation(index, place(index));
     map.truncateFrom(1_020);
     expect([map.entries, map.locate(1_019), map.locate(1_024)]).toEqual([
       1_019,
@@ -193,7 +193,7 @@ describe("EntryMap", () => {
 
   test("a dense entry map uses under 24 bytes per entry", () => {
     const map = new EntryMap(0);
-    for (let index = 1024; index < 1024 * 21; index++) map.place(index, place(index));
+    for (let index = 1024; index < 1024 * 21; index++) map.setLocation(index, place(index));
     expect(map.bytes / map.entries).toBeLessThan(24);
     expect(map.bytes / map.entries).toBeGreaterThanOrEqual(23);
   });
@@ -204,7 +204,7 @@ describe("EntryMap after a restart", () => {
   function restarted(): EntryMap {
     const before = new EntryMap(0);
     for (const index of [1, 2]) {
-      before.place(index, place(index));
+      before.setLocation(index, place(index));
       before.born(index, 1);
     }
     const map = new EntryMap(0);
@@ -225,7 +225,7 @@ describe("EntryMap after a restart", () => {
   test("the end of a restore does not kill live entries or entries that will be replayed", () => {
     const map = restarted();
     for (const index of [1, 2]) map.addLive(index, 1);
-    map.place(3, place(3));
+    map.setLocation(3, place(3));
     map.buryUnreported();
     map.born(3, 1);
     checkpoint(map);
@@ -248,7 +248,7 @@ describe("dirty chunks of the entry map", () => {
   function filled(): EntryMap {
     const map = new EntryMap(0);
     for (const index of [1, 2, 1_500]) {
-      map.place(index, place(index));
+      map.setLocation(index, place(index));
       map.born(index, 1);
     }
     map.takeDirty();

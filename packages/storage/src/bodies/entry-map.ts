@@ -77,7 +77,7 @@ export class EntryMap {
   }
 
   /** Sets the location of a log entry, adding the entry if it is new. */
-  place(index: number, setLocation: EntryPlace): void {
+  setLocation(index: number, setLocation: EntryPlace): void {
     const chunk = this.#chunkFor(index);
     const before = chunk.count;
     const bytesBefore = chunk.bytes;

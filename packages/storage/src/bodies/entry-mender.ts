@@ -3,7 +3,7 @@
  * length and checksum are known, so only the original data can be accepted and written.
  */
 import type { LogIndex } from "@kqueuey/base";
-import type { Copies } from "../copies.ts";
+import type { RepairPeers } from "../copies.ts";
 import { entryKindOf } from "../wal/placements.ts";
 import type { SegmentId, Wal } from "../wal/types.ts";
 import type { EntryPlace } from "./entry-map.ts";
@@ -15,7 +15,7 @@ import { IN_MEMORY, isBodySegment, segmentNumber } from "./segment-ledger.ts";
 export interface EntryMenderPorts extends LenderPorts {
   readonly wal: Pick<Wal, "mend">;
   /** Undefined if there are no peers to repair from. */
-  readonly copies: Copies | undefined;
+  readonly copies: RepairPeers | undefined;
 }
 
 /** Repairs whole entries in the WAL. */
@@ -55,7 +55,7 @@ export class EntryMender {
     wanted: { readonly index: LogIndex; readonly place: EntryPlace; readonly isVital: boolean },
     done: (data: Uint8Array | undefined) => void,
   ): void {
-    const { index, place, isVital } = wanted;
+    const { index, place, isVital: isRequired } = wanted;
     const { copies, crc32, wal } = this.#ports;
     const { length, crc, position } = place;
     if (copies === undefined) {
@@ -64,14 +64,14 @@ export class EntryMender {
     }
     const segment = segmentNumber(place.segment) as SegmentId;
     const where = `WAL segment ${segment} at offset ${position}`;
-    const isRight = (data: Uint8Array): boolean => data.length === length && crc32(data) === crc;
+    const isValid = (data: Uint8Array): boolean => data.length === length && crc32(data) === crc;
     const entry = { kind: "entry", entry: index, length, crc } as const;
-    copies.ask({ wanted: entry, where, isVital, isRight }, (data) => {
+    copies.fetch({ target: entry, where, isRequired, isValid }, (data) => {
       const now = this.#ports.map.locate(index);
       const isThere = now?.segment === place.segment && now.position === position;
       if (data === undefined || !isThere) done(data);
       // The result is ignored: a failed write fails the WAL, which reports the error itself.
-      else wal.mend({ segment, position }, data, () => done(data));
+      else wal.repair({ segment, position }, data, () => done(data));
     });
   }
 }

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { logIndex, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { Lent, Wanted } from "../copies.ts";
+import type { RepairResponse, RepairTarget } from "../copies.ts";
 import type { BodyRef } from "../store-types.ts";
 import { body, Shelf } from "../testing/shelf.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
@@ -24,14 +24,17 @@ function setUp() {
   cache.push({ index: logIndex(4), term: term(1), kind: "commands", data });
   const { map, source } = shelf;
   const ports = { map, source, cache, framing: TOY_FRAMING, crc32, covered: () => COVERED };
-  const serve = (wanted: Wanted): Lent => {
-    const answers: Lent[] = [];
+  const serve = (wanted: RepairTarget): RepairResponse => {
+    const answers: RepairResponse[] = [];
     makeLender(ports)(wanted, (lent) => answers.push(lent));
     shelf.disk.run();
     expect(answers.length).toBe(1);
     return answers[0];
   };
-  const entry = (index: number, changes: { length?: number; crc?: number } = {}): Lent => {
+  const entry = (
+    index: number,
+    changes: { length?: number; crc?: number } = {},
+  ): RepairResponse => {
     const bytes = shelf.data.get(index) ?? new Uint8Array();
     const { length } = bytes;
     const exact = { kind: "entry", entry: logIndex(index), length, crc: crc32(bytes) } as const;
@@ -42,7 +45,7 @@ function setUp() {
     if (ref === undefined) throw new Error("a body");
     return ref;
   };
-  const serveBody = (index: number, at: number): Lent =>
+  const serveBody = (index: number, at: number): RepairResponse =>
     serve({ kind: "body", ...bodyAt(index, at) });
   return { shelf, ports, lend: serve, entry, bodyAt, lendBody: serveBody };
 }
@@ -72,7 +75,7 @@ describe("serving an entry to a peer", () => {
     const place = shelf.map.locate(3);
     if (place === undefined) throw new Error("expected a location");
     for (const segment of [0, bodySegmentRef(1)]) {
-      shelf.map.place(3, { ...place, segment });
+      shelf.map.setLocation(3, { ...place, segment });
       expect(entry(3)).toBeUndefined();
     }
   });
@@ -95,13 +98,13 @@ describe("serving a body to a peer", () => {
     const { shelf, lend: serve, lendBody: serveBody, bodyAt } = setUp();
     const place = shelf.map.locate(3);
     if (place === undefined) throw new Error("expected a location");
-    shelf.map.place(3, { ...place, segment: 0 });
+    shelf.map.setLocation(3, { ...place, segment: 0 });
     expect(serveBody(3, 0)).toBeUndefined();
     shelf.disk.fault = () => ({ code: "io", message: "cable out" });
     expect(serveBody(1, 0)).toBeUndefined();
     shelf.disk.fault = undefined;
     // Entry 5 is in the log but not applied, so it could still be overwritten.
-    shelf.map.place(5, place);
+    shelf.map.setLocation(5, place);
     const { offset } = bodyAt(3, 0);
     const unknown = [5, 6, 5_000].map((index) =>
       serve({ kind: "body", entry: logIndex(index), offset }),
@@ -128,7 +131,7 @@ describe("EntryRepairer.salvage", () => {
     shelf.disk.run();
     expect(answers.length).toBe(1);
     const isRight = answers[0] !== undefined && crc32(answers[0]) === shelf.map.locate(index)?.crc;
-    const asked = shelf.asked.map(({ isVital }) => (isVital ? "required" : "optional"));
+    const asked = shelf.asked.map(({ isRequired }) => (isRequired ? "required" : "optional"));
     const isMended = shelf.areRight([bodyAt(index, 0)])[0];
     return { isThere: answers[0] !== undefined, isRight, asked, isMended };
   }
@@ -198,7 +201,7 @@ describe("EntryRepairer.salvage without peers", () => {
     (change: Partial<EntryPlace>) =>
     ({ map }: Shelf): void => {
       const place = map.locate(3);
-      if (place !== undefined) map.place(3, { ...place, ...change });
+      if (place !== undefined) map.setLocation(3, { ...place, ...change });
     };
 
   test("without peers, only a commands entry in the WAL is returned with its corrupt bodies", () => {
@@ -218,7 +221,7 @@ test("a repair request rejects data with the wrong checksum or length", () => {
   shelf.disk.run();
   const data = shelf.data.get(3) ?? new Uint8Array();
   const [ask] = shelf.asked;
-  expect([data, data.slice().fill(7), data.slice(1)].map((each) => ask?.isRight(each))).toEqual([
+  expect([data, data.slice().fill(7), data.slice(1)].map((each) => ask?.isValid(each))).toEqual([
     true,
     false,
     false,
@@ -234,9 +237,9 @@ test("an entry that moved during the fetch is not written to its old location", 
   const before = shelf.disk.contents("wal/1").slice();
   for (const moved of [{ segment: 2 }, { position: 5_000 }]) {
     const answers: (Uint8Array | undefined)[] = [];
-    shelf.map.place(3, place);
+    shelf.map.setLocation(3, place);
     mender.fetch({ index: logIndex(3), place, isVital: false }, (data) => answers.push(data));
-    shelf.map.place(3, { ...place, ...moved });
+    shelf.map.setLocation(3, { ...place, ...moved });
     shelf.disk.run();
     expect(answers).toEqual([shelf.data.get(3)]);
   }

@@ -1,5 +1,10 @@
 /** Serves the repair requests of peers from the entry cache or from disk. It returns only verified data. */
-import type { Lender, Lent, WantedBody, WantedEntry } from "../copies.ts";
+import type {
+  BodyRepairTarget,
+  EntryRepairTarget,
+  RepairResponse,
+  RepairSource,
+} from "../copies.ts";
 import type { EntryCache } from "./entry-cache.ts";
 import type { EntryMap, EntryPlace } from "./entry-map.ts";
 import type { ProofPorts } from "./proof.ts";
@@ -18,10 +23,10 @@ export interface LenderPorts extends ProofPorts {
   covered(): number;
 }
 
-type Done = (lent: Lent) => void;
+type Done = (lent: RepairResponse) => void;
 
 /** Creates the function that serves repair requests from the local data. */
-export function makeLender(ports: LenderPorts): Lender {
+export function makeLender(ports: LenderPorts): RepairSource {
   return (wanted, done) => {
     if (wanted.kind === "entry") serveEntry(ports, wanted, done);
     else serveBody(ports, wanted, done);
@@ -39,7 +44,7 @@ export function readPlace(
   );
 }
 
-function serveEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
+function serveEntry(ports: LenderPorts, wanted: EntryRepairTarget, done: Done): void {
   const { entry, length, crc } = wanted;
   const cached = ports.cache?.get(entry)?.data;
   if (cached !== undefined) {
@@ -59,7 +64,7 @@ function serveEntry(ports: LenderPorts, wanted: WantedEntry, done: Done): void {
   });
 }
 
-function serveBody(ports: LenderPorts, wanted: WantedBody, done: Done): void {
+function serveBody(ports: LenderPorts, wanted: BodyRepairTarget, done: Done): void {
   const { entry, offset } = wanted;
   const place = ports.map.locate(entry);
   // Only applied entries are identical on every replica.

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { Copies, Lender, Lent, Wanted } from "../copies.ts";
+import type { RepairPeers, RepairResponse, RepairSource, RepairTarget } from "../copies.ts";
 import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../group-ports.ts";
 import type { StoreResult } from "../store-types.ts";
 import { body, Shelf } from "../testing/shelf.ts";
@@ -18,11 +18,11 @@ const STATE_INDEX = logIndex(3);
 class Scene {
   readonly shelf = new Shelf(crc32);
   /** Decides which data the peers have. */
-  others: (wanted: Wanted) => boolean = () => false;
+  others: (wanted: RepairTarget) => boolean = () => false;
   hasOthers = true;
-  lender: Lender | undefined;
+  lender: RepairSource | undefined;
   /** Number of repairs that started concurrently. */
-  atOnce = 0;
+  concurrency = 0;
 
   constructor() {
     for (let at = 0; at < 6; at++) this.shelf.add(1, at * 1_000, [body(at), body(at + 1)]);
@@ -47,20 +47,20 @@ class Scene {
     };
     const found = { map, source, log, stateIndex: STATE_INDEX, base: logIndex(base) };
     mendLog(this.#ports(), found, (result) => answers.push(result));
-    this.atOnce = this.shelf.disk.pending;
+    this.concurrency = this.shelf.disk.pending;
     this.shelf.disk.run();
     return answers;
   }
 
   asked(): number[] {
-    return this.shelf.asked.map(({ wanted }) => wanted.entry);
+    return this.shelf.asked.map(({ target }) => target.entry);
   }
 
   #ports(): GroupPorts {
     const { disk, group, log } = this.shelf;
-    const copies: Copies = {
+    const copies: RepairPeers = {
       ...this.shelf.copies((wanted) => this.others(wanted)),
-      lendFrom: (lender) => {
+      serveFrom: (lender) => {
         this.lender = lender;
       },
     };
@@ -81,9 +81,9 @@ function unused(): never {
 }
 
 const UNUSED: Wal = {
-  ...{ append: unused, tick: unused, read: unused, mend: unused, pin: unused, unpin: unused },
+  ...{ append: unused, tick: unused, read: unused, repair: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
-  ...{ compacted: unused, roomBytes: unused, stats: unused, close: unused, isFull: false },
+  ...{ compacted: unused, headroomBytes: unused, stats: unused, close: unused, isFull: false },
 };
 
 describe("repairLog", () => {
@@ -105,7 +105,7 @@ describe("repairLog", () => {
     const all = Array.from({ length: 20 }, (_, at) => at + 1);
     scene.others = () => true;
     expect(scene.harm(...all).mend(all)).toEqual([{ ok: true, value: 0 }]);
-    expect([scene.atOnce, scene.asked()]).toEqual([8, all]);
+    expect([scene.concurrency, scene.asked()]).toEqual([8, all]);
   });
 
   test("the log starts after the last unrepairable entry that the checkpoint covers", () => {
@@ -125,7 +125,7 @@ describe("repairLog", () => {
     const { map } = scene.shelf;
     const place = map.locate(4);
     if (place === undefined) throw new Error("expected a location");
-    map.place(4, { ...place, segment: bodySegmentRef(1) });
+    map.setLocation(4, { ...place, segment: bodySegmentRef(1) });
     expect(scene.mend([1, 2, 4, 99], 2)).toEqual([{ ok: true, value: 2 }]);
     expect(scene.asked()).toEqual([]);
     scene.mend([1, 2, 4, 99], 1);
@@ -156,7 +156,7 @@ describe("repairLog", () => {
       const data = scene.shelf.data.get(index) ?? new Uint8Array();
       const { length } = data;
       const wanted = { kind: "entry", entry: logIndex(index), length, crc: crc32(data) } as const;
-      const answers: Lent[] = [];
+      const answers: RepairResponse[] = [];
       scene.lender?.(wanted, (answer) => answers.push(answer));
       scene.shelf.disk.run();
       return answers;

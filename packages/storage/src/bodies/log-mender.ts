@@ -38,9 +38,9 @@ export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<
   const { map, source, log, stateIndex } = found;
   const { framing, crc32, wal, copies } = ports;
   const sourceDeps = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
-  copies?.lendFrom(makeLender(sourceDeps));
+  copies?.serveFrom(makeLender(sourceDeps));
   const mender = new EntryMender({ ...sourceDeps, wal, copies });
-  const wanted = log.lacking.filter((index) => {
+  const wanted = log.corruptEntries.filter((index) => {
     const place = map.locate(index);
     return index > found.base && place !== undefined && !isBodySegment(place.segment);
   });

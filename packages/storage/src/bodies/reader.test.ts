@@ -42,14 +42,14 @@ class Scene {
   });
 
   /** Starts a read and returns the array that will receive its results. */
-  ask(refs: readonly BodyRef[]): StoreResult<readonly Uint8Array[]>[] {
+  startRead(refs: readonly BodyRef[]): StoreResult<readonly Uint8Array[]>[] {
     const answers: StoreResult<readonly Uint8Array[]>[] = [];
     this.reader.read(refs, (answer) => answers.push(answer));
     return answers;
   }
 
   read(refs: readonly BodyRef[]): readonly Uint8Array[] {
-    const answers = this.ask(refs);
+    const answers = this.startRead(refs);
     this.shelf.disk.run();
     const [answer] = answers;
     if (answers.length !== 1 || answer?.ok !== true) throw new Error(JSON.stringify(answers));
@@ -74,7 +74,7 @@ class Scene {
   }
 
   /** Adds `count` contiguous entries with one body each, starting at `position` in the segment. */
-  row(segment: number, count: number, bytes: number, position = 0): BodyRef[] {
+  addContiguous(segment: number, count: number, bytes: number, position = 0): BodyRef[] {
     let at = position;
     return Array.from({ length: count }, () => {
       const refs = this.shelf.add(segment, at, [body(this.shelf.last, bytes)]);
@@ -113,8 +113,8 @@ describe("reading bodies from disk", () => {
     const near = scene.shelf.add(1, 0);
     const next = scene.shelf.add(1, bytes + 16 * KIB);
     const apart = scene.shelf.add(1, 2 * bytes + 32 * KIB + 1);
-    const whole = scene.row(2, 2, 128 * KIB - 12);
-    const long = scene.row(3, 2, 128 * KIB - 11);
+    const whole = scene.addContiguous(2, 2, 128 * KIB - 12);
+    const long = scene.addContiguous(3, 2, 128 * KIB - 11);
     scene.expectRead([...near, ...next, ...apart, ...whole, ...long]);
     expect(scene.shelf.reads.map(({ length }) => length)).toEqual([
       2 * bytes + 16 * KIB,
@@ -127,7 +127,7 @@ describe("reading bodies from disk", () => {
 
   test("reads are limited in size, and an oversized entry is read alone and once", () => {
     const scene = new Scene();
-    const refs = [...scene.row(1, 7, 100 * KIB), ...scene.row(2, 3, 300 * KIB)];
+    const refs = [...scene.addContiguous(1, 7, 100 * KIB), ...scene.addContiguous(2, 3, 300 * KIB)];
     refs.push(...scene.shelf.add(3, 0, [body(1, 200 * KIB), body(2, 100 * KIB)]));
     scene.expectRead(refs);
     expect(scene.shelf.reads.map(({ segment }) => segment)).toEqual([1, 1, 1, 1, 2, 2, 2, 3]);
@@ -140,7 +140,7 @@ describe("reading bodies from disk", () => {
     const refs = Array.from({ length: 20 }, (_, at) =>
       scene.shelf.add(1, at * 1_500 * KIB, [body(at, 1_200 * KIB)]),
     ).flat();
-    const answers = scene.ask(refs);
+    const answers = scene.startRead(refs);
     expect(scene.shelf.disk.pending).toBe(8);
     scene.shelf.disk.run();
     expect(answers).toMatchObject([{ ok: true }]);
@@ -151,11 +151,11 @@ describe("reading bodies from disk", () => {
 
   test("read-ahead applies only to sequential reads and stays within the segment", () => {
     const scene = new Scene();
-    const refs = scene.row(1, 40, 2 * KIB);
+    const refs = scene.addContiguous(1, 40, 2 * KIB);
     // Read-ahead skips an index that is not in the map.
     scene.shelf.last += 1;
-    const behind = scene.row(1, 20, 2 * KIB, 41 * (2 * KIB + 12));
-    const next = scene.row(2, 20, 2 * KIB);
+    const behind = scene.addContiguous(1, 20, 2 * KIB, 41 * (2 * KIB + 12));
+    const next = scene.addContiguous(2, 20, 2 * KIB);
     for (const ref of [...refs, ...behind]) scene.expectRead([ref]);
     const end = 61 * (2 * KIB + 12);
     expect(scene.takeReads()).toEqual([`1: 0-${2 * KIB + 12}`, `1: ${2 * KIB + 12}-${end}`]);
@@ -166,14 +166,14 @@ describe("reading bodies from disk", () => {
   test("read-ahead covers at most 256 KiB", () => {
     const scene = new Scene();
     const around = 4 + TOY_FRAMING.prefixBytes;
-    for (const ref of scene.row(1, 250, 4 * KIB - around)) scene.expectRead([ref]);
+    for (const ref of scene.addContiguous(1, 250, 4 * KIB - around)) scene.expectRead([ref]);
     const lengths = scene.shelf.reads.map(({ length }) => length / KIB);
     expect(lengths).toEqual([4, 256, 256, 256, 228]);
   });
 
   test("read-ahead covers at most 256 entries", () => {
     const scene = new Scene();
-    for (const ref of scene.row(1, 300, 10)) scene.expectRead([ref]);
+    for (const ref of scene.addContiguous(1, 300, 10)) scene.expectRead([ref]);
     expect(scene.shelf.reads.map(({ length }) => length / 22)).toEqual([1, 256, 43]);
   });
 
@@ -181,7 +181,7 @@ describe("reading bodies from disk", () => {
     const scene = new Scene();
     const refs = [0, 1, 2].flatMap((at) => scene.shelf.add(1, at * 100_000));
     scene.shelf.disk.fault = () => ({ code: "io", message: "cable out" });
-    const answers = scene.ask(refs);
+    const answers = scene.startRead(refs);
     scene.shelf.disk.run();
     expect(answers).toEqual([{ ok: false, failure: { code: "io", message: "cable out" } }]);
     expect(scene.reader.isPast(scene.reader.lastNumber)).toBe(true);
@@ -194,9 +194,9 @@ describe("reading bodies from disk", () => {
     const [first = [], second = []] = [scene.shelf.add(1, 0), scene.shelf.add(2, 0)];
     const { reader } = scene;
     const before = reader.lastNumber;
-    scene.ask(first);
+    scene.startRead(first);
     const between = reader.lastNumber;
-    scene.ask(second);
+    scene.startRead(second);
     expect([before, between, reader.lastNumber].map((at) => reader.isPast(at))).toEqual([
       true,
       false,
@@ -217,7 +217,7 @@ describe("reading cached bodies", () => {
       const entry = { index: logIndex(index), term: term(3 + index), kind: "commands" as const };
       scene.cache.push({ ...entry, data: data.slice() });
     }
-    expect(scene.ask(refs)).toMatchObject([{ ok: true }]);
+    expect(scene.startRead(refs)).toMatchObject([{ ok: true }]);
     expect(scene.takeReads()).toEqual([]);
     // An entry from another leader may arrive with bodies that were corrupt on that node's disk.
     scene.cache.ownTerm = OWN;
@@ -266,7 +266,7 @@ describe("reading corrupt bodies", () => {
     const scene = new Scene();
     const [ref] = scene.shelf.add(1, 0);
     if (ref === undefined) throw new Error("a body");
-    scene.shelf.map.place(1, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
+    scene.shelf.map.setLocation(1, { segment: 0, position: 0, length: 9, kind: 1, crc: 0 });
     expect(scene.read([ref, { entry: logIndex(99), offset: 4 }])).toEqual([LOST_BODY, LOST_BODY]);
     expect(scene.mended).toEqual([1, 99]);
   });
@@ -277,8 +277,8 @@ describe("reading corrupt bodies", () => {
     if (ref === undefined) throw new Error("a body");
     scene.shelf.source.addBodySegment(7, 1_000);
     const place = { segment: bodySegmentRef(7), position: 16, length: 200, kind: 0, crc: 1 };
-    scene.shelf.map.place(1, place);
-    const answers = scene.ask([ref]);
+    scene.shelf.map.setLocation(1, place);
+    const answers = scene.startRead([ref]);
     scene.shelf.disk.run();
     expect(answers).toMatchObject([{ ok: false, failure: { code: "damaged" } }]);
   });

@@ -19,7 +19,7 @@ class Scene {
   readonly requests: string[] = [];
   /** The current and the peak number of open files. */
   open = 0;
-  openMost = 0;
+  openPeak = 0;
 
   constructor(segments = 0) {
     for (let number = 1; number <= segments; number++) this.write(number);
@@ -27,7 +27,7 @@ class Scene {
       this.requests.push(`${request} ${path}`);
       if (request === "open") this.open += 1;
       if (request === "close") this.open -= 1;
-      this.openMost = Math.max(this.openMost, this.open);
+      this.openPeak = Math.max(this.openPeak, this.open);
       return undefined;
     };
   }
@@ -47,7 +47,7 @@ class Scene {
     this.source.addBodySegment(number, bytes.length);
   }
 
-  ask(number: number, range: Partial<SegmentBytes> = {}): StoreResult<Uint8Array>[] {
+  startRead(number: number, range: Partial<SegmentBytes> = {}): StoreResult<Uint8Array>[] {
     const answers: StoreResult<Uint8Array>[] = [];
     const where = { segment: bodySegmentRef(number), position: FILE_HEADER_BYTES, length: 10 };
     this.source.read({ ...where, ...range }, (answer) => answers.push(answer));
@@ -55,7 +55,7 @@ class Scene {
   }
 
   read(number: number, range: Partial<SegmentBytes> = {}): StoreResult<Uint8Array> | undefined {
-    const answers = this.ask(number, range);
+    const answers = this.startRead(number, range);
     this.shelf.disk.run();
     expect(answers.length).toBe(1);
     return answers[0];
@@ -122,7 +122,7 @@ describe("body segments", () => {
 
   test("a body segment is opened once, and only the 16 most recently used stay open", () => {
     const scene = new Scene(40);
-    const answers = Array.from({ length: 3 }, () => scene.ask(1));
+    const answers = Array.from({ length: 3 }, () => scene.startRead(1));
     scene.shelf.disk.run();
     expect(answers).toMatchObject([[{ ok: true }], [{ ok: true }], [{ ok: true }]]);
     expect(scene.requests.filter((request) => request.startsWith("open"))).toHaveLength(1);
@@ -131,7 +131,7 @@ describe("body segments", () => {
       expect(scene.read(1)).toMatchObject({ ok: true });
     }
     expect(scene.requests.filter((request) => request.startsWith("open"))).toHaveLength(40);
-    expect(scene.openMost).toBe(16);
+    expect(scene.openPeak).toBe(16);
     scene.source.close();
     scene.shelf.disk.run();
     expect(scene.open).toBe(0);
@@ -148,7 +148,7 @@ describe("body segments", () => {
   test("close waits for reads in flight before it closes their files", () => {
     const scene = new Scene(20);
     scene.read(1);
-    const answers = Array.from({ length: 20 }, (_, at) => scene.ask(at + 1));
+    const answers = Array.from({ length: 20 }, (_, at) => scene.startRead(at + 1));
     const { pending } = scene.shelf.disk;
     scene.source.close();
     expect(scene.shelf.disk.pending).toBe(pending);
@@ -162,7 +162,7 @@ describe("body segments", () => {
     scene.shelf.add(1, 0);
     const inLog = must(scene.shelf.map.locate(scene.shelf.last), "a location in the WAL");
     scene.source.close();
-    const answers = scene.ask(1);
+    const answers = scene.startRead(1);
     scene.source.read(inLog, (answer) => answers.push(answer));
     scene.shelf.disk.run();
     const closed = { ok: false, failure: { code: "closed" } };
@@ -179,7 +179,7 @@ describe("body segments", () => {
     scene.source.unpin(ref);
     expect(scene.source.removeBodySegment(ref)).toBe(false);
     scene.source.unpin(ref);
-    const answers = scene.ask(1);
+    const answers = scene.startRead(1);
     expect(scene.source.removeBodySegment(ref)).toBe(false);
     scene.shelf.disk.run();
     expect(answers).toMatchObject([{ ok: true }]);

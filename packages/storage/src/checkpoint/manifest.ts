@@ -17,7 +17,7 @@ import {
 } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
 import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
-import type { CheckpointMeta, Wrong } from "../store-types.ts";
+import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
 import { type UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
 
 const UNIT_BYTES = 24;
@@ -157,7 +157,7 @@ export function decodeManifest(
   bytes: Uint8Array,
   group: GroupId,
   crc32: Crc32,
-): Manifest | { readonly wrong: Wrong } {
+): Manifest | { readonly wrong: DecodeProblem } {
   const wrongHeader = checkFileHeader(bytes, { kind: "manifest", group, number: 0 }, crc32);
   if (wrongHeader !== undefined) return { wrong: wrongHeader };
   const end = bytes.length - 4;

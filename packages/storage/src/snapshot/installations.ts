@@ -245,7 +245,7 @@ export class Installations {
     return {
       meta: incoming.root.meta,
       id: incoming.id,
-      pieceCount: incoming.pieces.count,
+      chunkCount: incoming.pieces.count,
       get missingCount(): number {
         return incoming.missing;
       },

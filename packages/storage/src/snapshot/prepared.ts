@@ -20,7 +20,7 @@ import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "
 import { BodyPlan, type DamagedEntries, plannedFile } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";
 import { DIGEST_BYTES, encodeRoot, PieceList, piecesOf, type SnapshotFile } from "./root.ts";
-import { PIECE_BYTES_MAX } from "./types.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Chunks of the entry map planned in one turn. */
 const CHUNKS_A_TURN = 16;
@@ -195,7 +195,7 @@ export class PreparedSnapshot {
 
   #verifyUnits(): void {
     this.#busy = true;
-    this.#units.next(PIECE_BYTES_MAX, (read) => {
+    this.#units.next(SNAPSHOT_CHUNK_BYTES_MAX, (read) => {
       this.#busy = false;
       if (this.#phase === "over") return;
       if (!read.ok) {
@@ -258,7 +258,7 @@ export class PreparedSnapshot {
       return;
     }
     const { file, digests, position } = reading;
-    const upTo = Math.min(file.length, position + PIECE_BYTES_MAX);
+    const upTo = Math.min(file.length, position + SNAPSHOT_CHUNK_BYTES_MAX);
     this.#busy = true;
     this.#read(file, { from: position, upTo }, (read) => {
       this.#busy = false;
@@ -273,7 +273,7 @@ export class PreparedSnapshot {
         const range = { file: planned, from: position, piece: read.value };
         this.#bodies.check(this.#ports.crc32, range, this.#crcs);
       }
-      digests.set(this.#digest(read.value), (position / PIECE_BYTES_MAX) * DIGEST_BYTES);
+      digests.set(this.#digest(read.value), (position / SNAPSHOT_CHUNK_BYTES_MAX) * DIGEST_BYTES);
       reading.position = upTo;
       this.pump();
     });

@@ -11,8 +11,8 @@ import {
   FILE_HEADER_BYTES,
   numberedName,
 } from "../file-header.ts";
-import type { CheckpointMeta, Wrong } from "../store-types.ts";
-import { PIECE_BYTES_MAX } from "./types.ts";
+import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
+import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 
 /** Bytes of a digest that count. */
 export const DIGEST_BYTES = 16;
@@ -42,7 +42,7 @@ export interface PiecePlace {
 }
 
 export function piecesOf(length: number): number {
-  return Math.ceil(length / PIECE_BYTES_MAX);
+  return Math.ceil(length / SNAPSHOT_CHUNK_BYTES_MAX);
 }
 
 export function snapshotFileName(file: SnapshotFile): string {
@@ -82,8 +82,8 @@ export class PieceList {
     let at = 0;
     while (must(this.#firsts[at + 1], "the end of the pieces") <= number) at += 1;
     const file = must(this.#root.files[at], "a file of the snapshot");
-    const position = (number - must(this.#firsts[at], "a first piece")) * PIECE_BYTES_MAX;
-    return { file, position, length: Math.min(PIECE_BYTES_MAX, file.length - position) };
+    const position = (number - must(this.#firsts[at], "a first piece")) * SNAPSHOT_CHUNK_BYTES_MAX;
+    return { file, position, length: Math.min(SNAPSHOT_CHUNK_BYTES_MAX, file.length - position) };
   }
 
   /** Numbers of the file's pieces: the first, and one past the last. */
@@ -120,7 +120,7 @@ export function decodeRoot(
   bytes: Uint8Array,
   group: GroupId,
   crc32: Crc32,
-): SnapshotRoot | { readonly wrong: Wrong } {
+): SnapshotRoot | { readonly wrong: DecodeProblem } {
   const wrong = checkFileHeader(bytes, { kind: "snapshot", group, number: 0 }, crc32);
   if (wrong !== undefined) return { wrong };
   const end = bytes.length - 4;

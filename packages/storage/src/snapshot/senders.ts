@@ -218,9 +218,9 @@ export class SnapshotSenders {
       meta: prepared.meta,
       id,
       manifest: bytes,
-      pieceCount: list.count,
+      chunkCount: list.count,
       bytes: list.bytes,
-      readPiece: (number, done) => {
+      readChunk: (number, done) => {
         if (released || this.#prepared !== prepared) {
           done({ ok: false, failure: LET_GO });
           return;

@@ -2,7 +2,7 @@
 import type { CheckpointMeta, StoreDone } from "../store-types.ts";
 
 /** Maximum size of a snapshot chunk, in bytes. */
-export const PIECE_BYTES_MAX: number = 1024 * 1024;
+export const SNAPSHOT_CHUNK_BYTES_MAX: number = 1024 * 1024;
 
 /**
  * A group's state at one log index, as a list of immutable chunks. The underlying files stay on disk until `release` is
@@ -14,14 +14,14 @@ export interface SnapshotSender {
   readonly id: Uint8Array;
   /** Describes the chunks, at about 16 bytes each. It is sent before the first chunk. */
   readonly manifest: Uint8Array;
-  readonly pieceCount: number;
+  readonly chunkCount: number;
   /** Total size of all chunks. */
   readonly bytes: number;
   /**
    * Reads chunk `number` (0 … chunkCount - 1) and verifies its digest. A chunk has 1 … SNAPSHOT_CHUNK_BYTES_MAX bytes.
    * May complete synchronously. Fails with `closed` if the snapshot was released; the caller then creates a new one.
    */
-  readPiece(number: number, done: StoreDone<Uint8Array>): void;
+  readChunk(number: number, done: StoreDone<Uint8Array>): void;
   release(): void;
 }
 
@@ -29,7 +29,7 @@ export interface SnapshotSender {
 export interface SnapshotInstaller {
   readonly meta: CheckpointMeta;
   readonly id: Uint8Array;
-  readonly pieceCount: number;
+  readonly chunkCount: number;
   /** Number of chunks that have not been received yet. */
   readonly missingCount: number;
   /** Returns the first missing chunk at or after `from`, or undefined if there is none. */

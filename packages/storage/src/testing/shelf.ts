@@ -15,7 +15,7 @@ import { EntryMap } from "../bodies/entry-map.ts";
 import { findRecord } from "../bodies/record-finder.ts";
 import { checkPlace } from "../bodies/run-cache.ts";
 import { SegmentSource } from "../bodies/segment-source.ts";
-import type { Ask, Copies, Wanted } from "../copies.ts";
+import type { RepairPeers, RepairRequest, RepairTarget } from "../copies.ts";
 import type { DiskError, FileHandle } from "../disk.ts";
 import type { BodyRef } from "../store-types.ts";
 import type { SegmentPlace, SegmentRange, Wal, WalResult } from "../wal/types.ts";
@@ -39,7 +39,7 @@ export class Shelf {
   /** What was read of the log. */
   readonly reads: SegmentRange[] = [];
   /** What other replicas were asked for. */
-  readonly asked: Ask[] = [];
+  readonly asked: RepairRequest[] = [];
   /** Every entry's data as it was put here. */
   readonly data: Map<number, Uint8Array> = new Map();
   readonly crc32: Crc32;
@@ -59,7 +59,7 @@ export class Shelf {
         const { position, length } = range;
         this.disk.read(this.#file(range), position, length, (read) => done(answer(read)));
       },
-      mend: (place, bytes, done) =>
+      repair: (place, bytes, done) =>
         this.disk.write(this.#file(place), place.position, [bytes], (written) =>
           done(answer(written)),
         ),
@@ -80,7 +80,13 @@ export class Shelf {
     this.data.set(index, data);
     this.write(segment, position, data);
     const { length } = data;
-    this.map.place(index, { segment, position, length, kind: COMMANDS, crc: this.crc32(data) });
+    this.map.setLocation(index, {
+      segment,
+      position,
+      length,
+      kind: COMMANDS,
+      crc: this.crc32(data),
+    });
     this.machine.apply(index, data, {
       bodiesBorn: (entry, count) => this.map.born(entry, count),
       bodiesDied: () => undefined,
@@ -132,15 +138,15 @@ export class Shelf {
   }
 
   /** Other replicas, with those of the wanted things that `has` accepts. They answer later. */
-  copies(has: (wanted: Wanted) => boolean): Copies {
+  copies(has: (wanted: RepairTarget) => boolean): RepairPeers {
     return {
-      lendFrom: () => undefined,
-      ask: (ask, done) => {
+      serveFrom: () => undefined,
+      fetch: (ask, done) => {
         this.asked.push(ask);
-        const { wanted } = ask;
-        const data = must(this.data.get(wanted.entry), "an entry that was put here");
-        const bytes = wanted.kind === "entry" ? data : this.record(wanted);
-        this.disk.freeBytes(() => done(has(wanted) && ask.isRight(bytes) ? bytes : undefined));
+        const { target } = ask;
+        const data = must(this.data.get(target.entry), "an entry that was put here");
+        const bytes = target.kind === "entry" ? data : this.record(target);
+        this.disk.freeBytes(() => done(has(target) && ask.isValid(bytes) ? bytes : undefined));
       },
     };
   }

@@ -67,7 +67,7 @@ export class ToyNode {
         groups: [group],
         framing: TOY_FRAMING,
         wal: { segmentBytes: SEGMENT_BYTES, aheadSegments: 1, groupBytesMax: 16 * 1024 },
-        limits: { reserveBytes: 0, sparseLastsMs: 0, ...limits },
+        limits: { reserveBytes: 0, sparseObservationMs: 0, ...limits },
         onFailure: (failure) => this.failures.push(failure),
         ...config,
       },

@@ -10,7 +10,7 @@ import { type LogEnd, type RecoveryResult, recoverLog } from "./recovery.ts";
 import { type Segment, segmentPath } from "./segments.ts";
 import type { ActiveSegment } from "./start.ts";
 import { DRAFT_NAME, type ReadySegment } from "./supply.ts";
-import type { OpenWalResult, QuarantineWal, WalConfig, WalFailure, WalPorts } from "./types.ts";
+import type { OpenWalResult, QuarantineWal, WalConfig, WalDeps, WalFailure } from "./types.ts";
 import { WalWriter } from "./wal.ts";
 
 type Whole = Extract<RecoveryResult, { kind: "whole" }>;
@@ -22,7 +22,7 @@ const COPY_BYTES = 1024 * 1024;
 const ZERO_BLOCK = new Uint8Array(BLOCK_BYTES);
 
 /** Opens the log in its folder, or makes it. */
-export function openWal(ports: WalPorts, config: Partial<WalConfig>, done: OpenDone): void {
+export function openWal(ports: WalDeps, config: Partial<WalConfig>, done: OpenDone): void {
   const full = walConfig(config);
   const { disk } = ports;
   const { directory } = full;
@@ -73,7 +73,7 @@ export const quarantineWal: QuarantineWal = (ports, config, done) => {
 };
 
 function finishOpening(
-  ports: WalPorts,
+  ports: WalDeps,
   input: { readonly config: WalConfig; readonly result: RecoveryResult },
   done: OpenDone,
 ): void {
@@ -88,7 +88,7 @@ function finishOpening(
     case "damaged": {
       const groups = result.state.recovered();
       const recovered = { groups, fresh: false, tornTail: false };
-      done({ kind: "damaged", damage: result.damage, recovered });
+      done({ kind: "damaged", corruption: result.damage, recovered });
       return;
     }
     case "whole":
@@ -99,7 +99,7 @@ function finishOpening(
 
 /** Rewrites the tail, cuts what is behind it, clears the folder, then starts the writer. */
 function makeDurable(
-  ports: WalPorts,
+  ports: WalDeps,
   input: { readonly config: WalConfig; readonly whole: Whole },
   done: OpenDone,
 ): void {
@@ -136,7 +136,7 @@ function makeDurable(
 }
 
 function startWriter(
-  ports: WalPorts,
+  ports: WalDeps,
   input: {
     readonly config: WalConfig;
     readonly whole: Whole;

@@ -121,7 +121,7 @@ export class RecoveredState {
         last: log.last,
         termRuns: [...log.termRuns],
         placements: places.runs(),
-        lacking: places.lacking(),
+        corruptEntries: places.lacking(),
       });
     }
     return groups;

@@ -29,7 +29,7 @@ import {
   scanSegment,
 } from "./scan.ts";
 import { type Segment, segmentOfName, segmentPath } from "./segments.ts";
-import type { SegmentId, WalConfig, WalDamage, WalPorts } from "./types.ts";
+import type { SegmentId, WalConfig, WalCorruption, WalDeps } from "./types.ts";
 
 /** A segment file by its name and length. */
 export interface ListedSegment {
@@ -60,13 +60,13 @@ export type RecoveryResult =
       /** Segments that are not needed any more. */
       readonly leftOver: readonly ListedSegment[];
     }
-  | { readonly kind: "damaged"; readonly damage: WalDamage; readonly state: RecoveredState }
+  | { readonly kind: "damaged"; readonly damage: WalCorruption; readonly state: RecoveredState }
   | { readonly kind: "newer"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly error: DiskError; readonly what: string };
 
 /** Reads and checks everything in the log's folder, given its listing. */
 export function recoverLog(
-  ports: WalPorts,
+  ports: WalDeps,
   input: { readonly config: WalConfig; readonly listing: readonly DirectoryEntry[] },
   done: (result: RecoveryResult) => void,
 ): void {
@@ -83,7 +83,7 @@ interface LastSegment {
 }
 
 class Recovery {
-  readonly #ports: WalPorts;
+  readonly #ports: WalDeps;
   readonly #config: WalConfig;
   readonly #done: (result: RecoveryResult) => void;
   /** Ascending by id. */
@@ -97,7 +97,7 @@ class Recovery {
   #appliedGroup = 0;
 
   constructor(
-    ports: WalPorts,
+    ports: WalDeps,
     input: { readonly config: WalConfig; readonly listing: readonly DirectoryEntry[] },
     done: (result: RecoveryResult) => void,
   ) {

@@ -15,7 +15,7 @@
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskError, DiskResult, FileHandle } from "../disk.ts";
 import { nextSegment, segmentPath } from "./segments.ts";
-import type { SegmentId, WalConfig, WalPorts } from "./types.ts";
+import type { SegmentId, WalConfig, WalDeps } from "./types.ts";
 
 /** While there is time, so much is filled for each byte written: all of it when the active one is two thirds full. */
 const FILL_PER_WRITTEN = 1.5;
@@ -69,13 +69,13 @@ export class SegmentSupply {
 
   /** `ready` ascends to `lastId`, the highest id that any file has (0: none). */
   constructor(
-    ports: Pick<WalPorts, "disk" | "owedBytes"> & { readonly events: SupplyEvents },
+    ports: Pick<WalDeps, "disk" | "owedBytes"> & { readonly events: SupplyEvents },
     config: WalConfig,
     found: { readonly ready: readonly ReadySegment[]; readonly lastId: number },
   ) {
     this.#disk = ports.disk;
     this.#events = ports.events;
-    this.#owedBytes = ports.owedBytes;
+    this.#owedBytes = ports.reserveDeficitBytes;
     this.#config = config;
     this.#ready = [...found.ready];
     this.#lastId = found.lastId;

@@ -23,9 +23,9 @@ import type { Placements, SegmentId } from "./placements.ts";
 export type { SegmentId } from "./placements.ts";
 
 /** Dependencies of the WAL. */
-export interface WalPorts {
+export interface WalDeps {
   /** Free bytes that new segments must leave, because the reserve file is missing and will need them. */
-  readonly owedBytes?: (() => number) | undefined;
+  readonly reserveDeficitBytes?: (() => number) | undefined;
   readonly disk: Disk;
   readonly crc32: Crc32;
   /** Salts segments, so that a message body cannot be mistaken for a write group. */
@@ -193,7 +193,7 @@ export interface Wal {
    * Overwrites corrupt bytes in place. `bytes` must be exactly what was originally written there. Does nothing if the
    * segment has been reclaimed or the WAL is closed.
    */
-  mend(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void;
+  repair(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void;
   /** Keeps a segment's file until `unpin`. The segment must not have been reclaimed. */
   pin(segment: SegmentId): void;
   unpin(segment: SegmentId): void;
@@ -220,7 +220,7 @@ export interface Wal {
    * Bytes of entries that are guaranteed to fit, after the queued appends, without allocating a segment. A few blocks
    * are set aside for votes and a snapshot marker; the result is negative once those are in use.
    */
-  roomBytes(): number;
+  headroomBytes(): number;
   stats(): WalStats;
   /** Finishes the accepted appends, then closes every file. Later appends fail. */
   close(done: WalDone<undefined>): void;
@@ -252,7 +252,7 @@ export interface RecoveredGroup {
    */
   readonly placements: readonly PlacementRun[];
   /** The entries in `placements` whose data is corrupt, ascending. Their location, length and checksum are intact. */
-  readonly lacking: readonly LogIndex[];
+  readonly corruptEntries: readonly LogIndex[];
 }
 
 /** The result of WAL recovery. */
@@ -265,7 +265,7 @@ export interface WalRecovered {
 }
 
 /** The location of corruption in the WAL. */
-export interface WalDamage {
+export interface WalCorruption {
   readonly segment: SegmentId;
   readonly position: number;
   /** What was expected and what was found, for the log output. */
@@ -282,13 +282,17 @@ export interface WalDamage {
  */
 export type OpenWalResult =
   | { readonly kind: "open"; readonly wal: Wal; readonly recovered: WalRecovered }
-  | { readonly kind: "damaged"; readonly damage: WalDamage; readonly recovered: WalRecovered }
+  | {
+      readonly kind: "damaged";
+      readonly corruption: WalCorruption;
+      readonly recovered: WalRecovered;
+    }
   | { readonly kind: "newer-format"; readonly newer: NewerFormat }
   | { readonly kind: "failed"; readonly failure: WalFailure };
 
 /** Renames a corrupt WAL's directory to `<directory>.damaged-N`, so that a new WAL can be created. */
 export type QuarantineWal = (
-  ports: WalPorts,
+  ports: WalDeps,
   config: Partial<WalConfig>,
   done: WalDone<undefined>,
 ) => void;

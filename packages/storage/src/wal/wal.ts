@@ -49,9 +49,9 @@ import type {
   WalAppend,
   WalAppended,
   WalConfig,
+  WalDeps,
   WalDone,
   WalFailure,
-  WalPorts,
   WalResult,
   WalStats,
 } from "./types.ts";
@@ -73,11 +73,11 @@ interface InFlight {
 
 /** Appends that may wait, however small they are. */
 const QUEUE_MAX = 65_536;
-/** What `roomBytes` leaves out: enough for some dozens of elections and starts, and a quarter of a segment at most. */
+/** What `headroomBytes` leaves out: enough for some dozens of elections and starts, and a quarter of a segment at most. */
 const KEPT_BYTES = 256 * BLOCK_BYTES;
 
 export class WalWriter implements Wal {
-  readonly #ports: WalPorts;
+  readonly #ports: WalDeps;
   readonly #config: WalConfig;
   readonly #logs: Map<GroupId, GroupLog>;
   readonly #segments: SegmentTable;
@@ -111,7 +111,7 @@ export class WalWriter implements Wal {
   #bytesWritten = 0;
   #syncs = 0;
 
-  constructor(ports: WalPorts, config: WalConfig, start: WalStart) {
+  constructor(ports: WalDeps, config: WalConfig, start: WalStart) {
     this.#ports = ports;
     this.#config = config;
     this.#logs = start.logs;
@@ -179,7 +179,7 @@ export class WalWriter implements Wal {
     });
   }
 
-  mend(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void {
+  repair(place: SegmentPlace, bytes: Uint8Array, done: WalDone<undefined>): void {
     // Whoever asked for the bytes may have waited for long.
     if (this.#state.kind === "closed" || !this.has(place.segment)) {
       done({ ok: true, value: undefined });
@@ -250,7 +250,7 @@ export class WalWriter implements Wal {
     return this.#supply.full;
   }
 
-  roomBytes(): number {
+  headroomBytes(): number {
     const { segmentBytes } = this.#config;
     const active = this.#active;
     const left = active === undefined ? 0 : active.segment.bytes - active.position;

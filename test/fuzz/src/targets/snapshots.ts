@@ -45,8 +45,8 @@ function send(): Sent {
   const made = sender.call<SnapshotSender>((done) => sender.store.createSnapshot(done));
   assert(made.ok, "a snapshot is made");
   const snapshot = made.value;
-  const pieces = Array.from({ length: snapshot.pieceCount }, (_, number) => {
-    const read = sender.call<Uint8Array>((done) => snapshot.readPiece(number, done));
+  const pieces = Array.from({ length: snapshot.chunkCount }, (_, number) => {
+    const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
     assert(read.ok, "a piece is read");
     return read.value.slice();
   });

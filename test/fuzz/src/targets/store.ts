@@ -94,7 +94,7 @@ function runDamaged(story: Story, decisions: Decisions): void {
     promise(count > 0, `an unhurt store is refused: ${JSON.stringify(opened.refusal)}`);
     return;
   }
-  if (harness.store.recovered.damage !== undefined) {
+  if (harness.store.recovered.corruption !== undefined) {
     promise(count > 0, "an unhurt store is called damaged");
     promise(harness.store.recovered.last.index === 0, "a damaged store shows its log");
     return;

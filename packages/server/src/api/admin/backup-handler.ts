@@ -120,17 +120,17 @@ async function writeBackup(
   });
   const keys = withKeys ? keysKnownAt(replica.machine.finishedRequests(), snapshotTime) : undefined;
   const read = (number: number): Promise<Uint8Array> =>
-    inTurn<Uint8Array>(engine, (done) => snapshot.readPiece(number, done));
+    inTurn<Uint8Array>(engine, (done) => snapshot.readChunk(number, done));
   const keepAlive = setInterval(() => void read(0).catch(() => undefined), KEEP_ALIVE_INTERVAL_MS);
   try {
     const head = encodeBackupHead(snapshot.manifest, createdAtMs);
     const length =
-      head.length + snapshot.bytes + 4 * snapshot.pieceCount + (keys ? bytesOfKeys(keys) : 0);
+      head.length + snapshot.bytes + 4 * snapshot.chunkCount + (keys ? bytesOfKeys(keys) : 0);
     const type = "application/octet-stream";
     response.writeHead(200, { "content-type": type, "content-length": length });
     await write(response, head);
     const limiter = new RateLimiter();
-    for (let number = 0; number < snapshot.pieceCount; number++) {
+    for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await read(number);
       await write(response, encodePieceLength(chunk.length));
       await write(response, chunk);

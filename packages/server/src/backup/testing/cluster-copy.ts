@@ -16,8 +16,8 @@ export async function* copyOf(
   const replica = must(cluster.node.engine.replica(CATALOGUE), "the node runs");
   const snapshot = taken<SnapshotSender>(cluster, (done) => replica.snapshot(done));
   yield encodeBackupHead(snapshot.manifest, wallTime(madeAtMs));
-  for (let number = 0; number < snapshot.pieceCount; number++) {
-    const piece = taken<Uint8Array>(cluster, (done) => snapshot.readPiece(number, done));
+  for (let number = 0; number < snapshot.chunkCount; number++) {
+    const piece = taken<Uint8Array>(cluster, (done) => snapshot.readChunk(number, done));
     yield encodePieceLength(piece.length);
     yield piece;
   }
