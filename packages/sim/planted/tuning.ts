@@ -2,8 +2,8 @@
  * Changes of a seed's plan that make a planted bug matter soon: a small plain load on a quiet cluster, and one
  * kind of strike at a steady pace. Options of the plan alone; the code without the bug runs the same plans.
  */
-import { TRUE_CLOCK } from "../src/clocks.ts";
-import type { Strike } from "../src/nemesis/strike.ts";
+import { TRUE_CLOCK } from "../src/cluster/clocks.ts";
+import type { Strike } from "../src/nemesis/fault.ts";
 import type { Plan } from "../src/plan.ts";
 import {
   type FairPlan,

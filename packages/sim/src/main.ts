@@ -10,8 +10,8 @@ import { Campaign, type CampaignResult, type Trial, trialsOfSeeds } from "./camp
 import { type CampaignOptions, HELP, parseOptions, UsageError } from "./campaign/options.ts";
 import { planOfCode } from "./campaign/plan-code.ts";
 import { PlanError, readPlan } from "./campaign/plan-file.ts";
+import { Screen } from "./campaign/progress-printer.ts";
 import { readRegressions } from "./campaign/regressions.ts";
-import { Screen } from "./campaign/screen.ts";
 import { describeTally } from "./report/progress.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));

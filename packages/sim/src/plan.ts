@@ -3,13 +3,13 @@
  * schedule. It is generated from a seed alone, and a saved plan reproduces the same run.
  */
 import type { Prng } from "@kqueuey/base";
-import type { ClockPlan } from "./clocks.ts";
-import type { LatencyMs } from "./disk-faults.ts";
+import type { ClockPlan } from "./cluster/clocks.ts";
+import type { NetworkFaults } from "./cluster/network.ts";
+import type { LatencyMs } from "./disk/disk-faults.ts";
 import { drawStrikes } from "./nemesis/draw.ts";
-import { drawMore } from "./nemesis/draw-more.ts";
-import type { Strike } from "./nemesis/strike.ts";
-import type { NetworkFaults } from "./network.ts";
-import { stream } from "./streams.ts";
+import { drawMore } from "./nemesis/draw-compound.ts";
+import type { Strike } from "./nemesis/fault.ts";
+import { stream } from "./random-streams.ts";
 import { drawFairQueues } from "./workload/fair-plan.ts";
 import { drawFifoQueues } from "./workload/fifo-plan.ts";
 import { drawWorkload, type WorkloadPlan } from "./workload/plan.ts";

@@ -1,8 +1,8 @@
 /** Runs a few fixed seeds and all recorded regressions through the full simulator. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Outcome } from "./campaign/job.ts";
 import { Pool } from "./campaign/pool.ts";
 import { readRegressions } from "./campaign/regressions.ts";
-import type { Outcome } from "./campaign/trial.ts";
 import { makeWorkerFile, type WorkerFile } from "./campaign/worker-file.ts";
 import { type Plan, planOf } from "./plan.ts";
 

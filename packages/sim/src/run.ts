@@ -5,12 +5,12 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, Violation } from "./checkers/checker.ts";
 import { allCheckers } from "./checkers/index.ts";
-import { SimCluster } from "./cluster.ts";
-import { Nemesis } from "./nemesis/apply.ts";
-import type { Strike } from "./nemesis/strike.ts";
+import { SimCluster } from "./cluster/cluster.ts";
+import type { Strike } from "./nemesis/fault.ts";
+import { Nemesis } from "./nemesis/nemesis.ts";
 import type { Plan } from "./plan.ts";
-import { Watch } from "./report/watch.ts";
-import { stream } from "./streams.ts";
+import { stream } from "./random-streams.ts";
+import { Watch } from "./report/violation-tracer.ts";
 import { Workload } from "./workload/workload.ts";
 
 /** The violations, statistics and trace of a run. */

@@ -17,7 +17,7 @@ import {
   withContent,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
-import { type ClusterOptions, GROUP, SimCluster } from "../src/cluster.ts";
+import { type ClusterOptions, GROUP, SimCluster } from "../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../src/digests.ts";
 
 const QUEUE = queueId(5);

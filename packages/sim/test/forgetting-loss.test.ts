@@ -4,7 +4,7 @@
  */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { Stored } from "./stored.ts";
 
 interface Stage {

@@ -1,8 +1,8 @@
 /** That a node forgot is on its disk before anything is cut away, so the power may go at any point of its start. */
 import { assert, must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
-import type { DiskImage, SimulatedDisk } from "../src/disk.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
+import type { DiskImage, SimulatedDisk } from "../src/disk/disk.ts";
 import { Stored } from "./stored.ts";
 
 /** More effects than the start of a damaged node has. */

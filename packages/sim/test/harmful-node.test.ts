@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { ByteWriter, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";
 

@@ -14,7 +14,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest, Granted } from "@kqueuey/replica";
-import { type ClusterOptions, GROUP, SimCluster } from "../src/cluster.ts";
+import { type ClusterOptions, GROUP, SimCluster } from "../src/cluster/cluster.ts";
 import { crc32 } from "../src/digests.ts";
 
 const QUEUE = queueId(5);

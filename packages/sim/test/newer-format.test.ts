@@ -2,7 +2,7 @@
 import { must, type NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";
 

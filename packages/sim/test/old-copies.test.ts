@@ -1,7 +1,7 @@
 /** Directories of an hour ago are put back on one node after the other, the next once the last one is ready. */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { Stored } from "./stored.ts";
 
 function isReady(cluster: SimCluster, id: NodeId): boolean {

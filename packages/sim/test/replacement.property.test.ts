@@ -4,7 +4,7 @@
  */
 import { type NodeId, Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import type { SimCluster } from "../src/cluster.ts";
+import type { SimCluster } from "../src/cluster/cluster.ts";
 import { planOf } from "../src/plan.ts";
 import { type Direction, execute } from "../src/run.ts";
 

@@ -1,7 +1,7 @@
 /** Every disk takes most of a second for a write: the cluster goes on at that pace. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";
 

@@ -35,7 +35,7 @@ import {
 } from "@kqueuey/storage";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine, toyBody } from "@kqueuey/storage/testing";
 import { digest16 } from "../src/digests.ts";
-import { type CrashKind, SimulatedDisk } from "../src/disk.ts";
+import { type CrashKind, SimulatedDisk } from "../src/disk/disk.ts";
 import { World } from "../src/world.ts";
 
 export const GROUP: GroupId = groupId(0);

@@ -1,7 +1,7 @@
 /** What a test wants stored, one message at a time, and how much of what was acknowledged is still there. */
 import { ByteWriter, type NodeId, wallTime } from "@kqueuey/base";
 import { encodeSend, type QueueId } from "@kqueuey/queue";
-import { GROUP, type SimCluster } from "../src/cluster.ts";
+import { GROUP, type SimCluster } from "../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../src/digests.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";

@@ -14,7 +14,7 @@ import {
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import type { Checker } from "../src/checkers/checker.ts";
-import { GROUP, SimCluster } from "../src/cluster.ts";
+import { GROUP, SimCluster } from "../src/cluster/cluster.ts";
 import { crc32 } from "../src/digests.ts";
 
 /** What is applied in a step, and the last entry of it, which began below that. */

@@ -1,6 +1,6 @@
 /** Three nodes with a backlog, of which some have little room left. */
 import { must, type NodeId } from "@kqueuey/base";
-import type { ClusterOptions } from "../src/cluster.ts";
+import type { ClusterOptions } from "../src/cluster/cluster.ts";
 import { HurtCluster } from "./hurt-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;

@@ -1,7 +1,7 @@
 /** Checkpoints that are whole, and that the program can't read: it ends, and the one that can finds everything. */
 import { QueueMachine } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
-import { SimCluster } from "../src/cluster.ts";
+import { SimCluster } from "../src/cluster/cluster.ts";
 import { Stored } from "./stored.ts";
 
 test("a program that can't read a whole checkpoint leaves it as it is", () => {

@@ -28,8 +28,8 @@ import {
   type WalAppend,
   type WalConfig,
 } from "@kqueuey/storage";
-import { type CrashKind, SimulatedDisk } from "../src/disk.ts";
-import type { DiskFaults } from "../src/disk-faults.ts";
+import { type CrashKind, SimulatedDisk } from "../src/disk/disk.ts";
+import type { DiskFaults } from "../src/disk/disk-faults.ts";
 import { World } from "../src/world.ts";
 
 /** What a group's log is, as far as the model knows. */

@@ -2,7 +2,6 @@
 import { crc32 } from "node:zlib";
 import { groupId } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { assertDiskPath } from "./disk.ts";
 import {
   checkFileHeader,
   encodeFileHeader,
@@ -12,6 +11,7 @@ import {
   STORE_FORMAT,
 } from "./file-header.ts";
 import { FileAppender, folderOf, readFileRange, readWholeFile, writeWholeFile } from "./files.ts";
+import { assertDiskPath } from "./io/disk.ts";
 import type { StoreFailure, StoreResult } from "./store-types.ts";
 import { type DiskRequest, MemoryDisk } from "./testing/memory-disk.ts";
 

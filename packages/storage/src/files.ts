@@ -1,6 +1,6 @@
 /** File operations built on the `Disk` port: atomic whole-file writes, append-only files and exact-length reads. */
 import { assert, must } from "@kqueuey/base";
-import type { Disk, DiskDone, DiskResult, FileHandle } from "./disk.ts";
+import type { Disk, DiskDone, DiskResult, FileHandle } from "./io/disk.ts";
 import { damage, diskFailure, type StoreDone, type StoreFailure } from "./store-types.ts";
 
 /** Completion callback that receives the failure, or undefined on success. */

@@ -10,7 +10,7 @@ import {
   sparse,
   started,
 } from "../test/store-fixture.ts";
-import type { RepairPeers } from "./copies.ts";
+import type { RepairPeers } from "./repair/repair-peers.ts";
 import type { BodyRef, StoreResult } from "./store-types.ts";
 import { body } from "./testing/shelf.ts";
 import { ToyNode } from "./testing/toy-node.ts";

@@ -12,22 +12,22 @@ import {
   type Term,
 } from "@kqueuey/base";
 import type { Entry } from "@kqueuey/raft";
-import { BodyMender } from "./bodies/body-mender.ts";
+import { BodyReader } from "./bodies/body-reader.ts";
 import { Compactor } from "./bodies/compactor.ts";
 import { EntryCache } from "./bodies/entry-cache.ts";
 import type { EntryMap } from "./bodies/entry-map.ts";
-import { makeLender } from "./bodies/lender.ts";
-import { BodyReader } from "./bodies/reader.ts";
 import { bodySegmentRef, type SegmentRef } from "./bodies/segment-ledger.ts";
 import type { SegmentSource } from "./bodies/segment-source.ts";
 import { Checkpointer, type CheckpointHost } from "./checkpoint/checkpointer.ts";
 import type { Generation } from "./checkpoint/generation.ts";
 import { type LoadedGeneration, loadUnits } from "./checkpoint/load.ts";
 import { UnusedLog } from "./checkpoint/unused-log.ts";
+import type { GroupPorts } from "./group/group-deps.ts";
+import type { GroupStore, GroupStoreStats } from "./group/group-store.ts";
 import { markDamaged, type OpenedGroup } from "./group-open.ts";
-import type { GroupPorts } from "./group-ports.ts";
-import type { GroupStore, GroupStoreStats } from "./group-store.ts";
 import { LogTail } from "./log-tail.ts";
+import { BodyMender } from "./repair/body-repair.ts";
+import { makeLender } from "./repair/repair-source.ts";
 import { Installations } from "./snapshot/installations.ts";
 import { SnapshotSenders } from "./snapshot/senders.ts";
 import type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";

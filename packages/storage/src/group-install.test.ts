@@ -2,8 +2,8 @@
 import { crc32 } from "node:zlib";
 import { assert, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { RepairPeers } from "./copies.ts";
-import type { GroupStoreLimits } from "./group-ports.ts";
+import type { GroupStoreLimits } from "./group/group-deps.ts";
+import type { RepairPeers } from "./repair/repair-peers.ts";
 import type { SnapshotInstaller, SnapshotSender } from "./snapshot/types.ts";
 import type { BodyRef, CheckpointMeta, StoreResult } from "./store-types.ts";
 import { openFilesOf } from "./testing/open-files.ts";

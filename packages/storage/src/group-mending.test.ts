@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { RepairPeers } from "./copies.ts";
+import type { RepairPeers } from "./repair/repair-peers.ts";
 import type { SnapshotSender } from "./snapshot/types.ts";
 import type { BodyRef, StoreResult } from "./store-types.ts";
 import { body } from "./testing/shelf.ts";

@@ -3,7 +3,7 @@ import { crc32 } from "node:zlib";
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
-import type { RepairPeers, RepairRequest } from "./copies.ts";
+import type { RepairPeers, RepairRequest } from "./repair/repair-peers.ts";
 import { type BodyRef, LOST_BODY } from "./store-types.ts";
 import type { FaultPlan } from "./testing/memory-disk.ts";
 import { body } from "./testing/shelf.ts";

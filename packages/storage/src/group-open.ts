@@ -17,12 +17,10 @@ import {
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
 import type { EntryMap } from "./bodies/entry-map.ts";
-import { mendLog } from "./bodies/log-mender.ts";
 import { isBodySegment } from "./bodies/segment-ledger.ts";
 import type { SegmentSource } from "./bodies/segment-source.ts";
 import { Generation, generationFolder, groupFolder } from "./checkpoint/generation.ts";
 import { type LoadedGeneration, loadGeneration } from "./checkpoint/load.ts";
-import type { DirectoryEntry, Disk } from "./disk.ts";
 import { checkFileHeader, encodeFileHeader, numberInName } from "./file-header.ts";
 import {
   failureOf,
@@ -32,8 +30,10 @@ import {
   type SpaceReserve,
   writeWholeFile,
 } from "./files.ts";
-import type { GroupPorts } from "./group-ports.ts";
+import type { GroupPorts } from "./group/group-deps.ts";
+import type { DirectoryEntry, Disk } from "./io/disk.ts";
 import { type LogStart, placeFrom } from "./log-tail.ts";
+import { mendLog } from "./repair/log-repair.ts";
 import {
   damage,
   diskFailure,

@@ -3,15 +3,17 @@
  * the message bodies, checkpoints and snapshots. All I/O goes through the `Disk` port and completes by callback; the
  * package uses no promises.
  */
-export type {
-  BodyRepairTarget,
-  EntryRepairTarget,
-  RepairPeers,
-  RepairRequest,
-  RepairResponse,
-  RepairSource,
-  RepairTarget,
-} from "./copies.ts";
+
+export {
+  FileAppender,
+  type Outcome,
+  readWholeFile,
+  renameDurably,
+  runSteps,
+  writeWholeFile,
+} from "./files.ts";
+export type { GroupStoreLimits } from "./group/group-deps.ts";
+export type { GroupStore, GroupStoreStats } from "./group/group-store.ts";
 export type {
   ByteRange,
   DirectoryEntry,
@@ -21,22 +23,21 @@ export type {
   DiskResult,
   FileHandle,
   OpenOptions,
-} from "./disk.ts";
-export { assertDiskPath } from "./disk.ts";
-export {
-  FileAppender,
-  type Outcome,
-  readWholeFile,
-  renameDurably,
-  runSteps,
-  writeWholeFile,
-} from "./files.ts";
-export type { GroupStoreLimits } from "./group-ports.ts";
-export type { GroupStore, GroupStoreStats } from "./group-store.ts";
+} from "./io/disk.ts";
+export { assertDiskPath } from "./io/disk.ts";
 export type { KnownMembers, MemberAddress } from "./node-members.ts";
 export { decodeNodeMeta, type NodeMeta, type OpenRefusal } from "./node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node-storage.ts";
 export { openNodeStorage } from "./node-storage.ts";
+export type {
+  BodyRepairTarget,
+  EntryRepairTarget,
+  RepairPeers,
+  RepairRequest,
+  RepairResponse,
+  RepairSource,
+  RepairTarget,
+} from "./repair/repair-peers.ts";
 export { PassingUnits } from "./snapshot/passing-units.ts";
 export {
   DIGEST_BYTES,

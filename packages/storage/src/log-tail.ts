@@ -14,9 +14,9 @@ import {
 import type { Entry, HardState } from "@kqueuey/raft";
 import type { EntryCache } from "./bodies/entry-cache.ts";
 import type { EntryMap, EntryPlace } from "./bodies/entry-map.ts";
-import type { EntryMender } from "./bodies/entry-mender.ts";
 import { IN_MEMORY, isBodySegment } from "./bodies/segment-ledger.ts";
 import type { SegmentSource } from "./bodies/segment-source.ts";
+import type { EntryMender } from "./repair/entry-repair.ts";
 import {
   type Appended,
   type AppendRequest,

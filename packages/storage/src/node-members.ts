@@ -16,8 +16,8 @@
  */
 import type { Crc32, NewerFormat, NodeId, Random, ByteWriter as Writer } from "@kqueuey/base";
 import { ByteReader, ByteWriter, equalBytes, nodeId } from "@kqueuey/base";
-import type { Disk } from "./disk.ts";
 import { type Outcome, readWholeFile, writeWholeFile } from "./files.ts";
+import type { Disk } from "./io/disk.ts";
 import type { StoreDone } from "./store-types.ts";
 
 const PATH = "members";

@@ -16,8 +16,8 @@ import {
   nodeId,
   type Random,
 } from "@kqueuey/base";
-import type { Disk } from "./disk.ts";
 import { readWholeFile, type SpaceReserve, writeWholeFile } from "./files.ts";
+import type { Disk } from "./io/disk.ts";
 import {
   type KnownMembers,
   type MemberAddress,

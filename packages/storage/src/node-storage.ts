@@ -3,12 +3,16 @@
  * validates that this node may use the data directory, and runs recovery.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import type { RepairPeers } from "./copies.ts";
 import { type Outcome, runSteps } from "./files.ts";
+import {
+  DEFAULT_LIMITS,
+  type GroupPorts,
+  type GroupStoreLimits,
+  Pacer,
+} from "./group/group-deps.ts";
+import type { GroupStore } from "./group/group-store.ts";
 import { GroupEngine } from "./group-engine.ts";
 import { markDamaged, openGroup } from "./group-open.ts";
-import { DEFAULT_LIMITS, type GroupPorts, type GroupStoreLimits, Pacer } from "./group-ports.ts";
-import type { GroupStore } from "./group-store.ts";
 import { MembersKeeper } from "./members-keeper.ts";
 import type { KnownMembers, MemberAddress } from "./node-members.ts";
 import {
@@ -19,6 +23,7 @@ import {
   writeIdentity,
 } from "./node-meta.ts";
 import { Reclaimer } from "./reclaimer.ts";
+import type { RepairPeers } from "./repair/repair-peers.ts";
 import { ReserveFile } from "./reserve.ts";
 import { SettlingDisk } from "./settling-disk.ts";
 import {

@@ -1,6 +1,6 @@
 /** Tests creation, release and recreation of the reserve file. */
 import { expect, test } from "vitest";
-import { DEFAULT_LIMITS, Pacer } from "./group-ports.ts";
+import { DEFAULT_LIMITS, Pacer } from "./group/group-deps.ts";
 import { ReserveFile } from "./reserve.ts";
 import { MemoryDisk } from "./testing/memory-disk.ts";
 

@@ -2,8 +2,9 @@
  * The reserve file: preallocated space that is deleted when the disk is full, so that the checkpoint and compaction
  * that free space can still be written. It is recreated once there is enough free space.
  */
-import type { Disk } from "./disk.ts";
+
 import { failureOf, runSteps, type SpaceReserve } from "./files.ts";
+import type { Disk } from "./io/disk.ts";
 
 const PATH = "reserve";
 /** Delay before the file is recreated after it was released or could not be created. */

@@ -1,7 +1,7 @@
 /** Tests which requests `DrainingDisk` waits for. */
 import { must } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
-import type { Disk, DiskDone, FileHandle } from "./disk.ts";
+import type { Disk, DiskDone, FileHandle } from "./io/disk.ts";
 import { SettlingDisk } from "./settling-disk.ts";
 import { MemoryDisk } from "./testing/memory-disk.ts";
 

@@ -2,7 +2,14 @@
  * A `Disk` wrapper that tracks modifying requests in flight, so that shutdown can wait for them. The next process to
  * open the directory must not see files that are still being created or removed.
  */
-import type { ByteRange, DirectoryEntry, Disk, DiskDone, FileHandle, OpenOptions } from "./disk.ts";
+import type {
+  ByteRange,
+  DirectoryEntry,
+  Disk,
+  DiskDone,
+  FileHandle,
+  OpenOptions,
+} from "./io/disk.ts";
 
 /** Forwards every request to another disk and reports when all modifications have drained. */
 export class SettlingDisk implements Disk {

@@ -12,7 +12,7 @@ import {
   type Term,
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
-import type { Disk, DiskError } from "./disk.ts";
+import type { Disk, DiskError } from "./io/disk.ts";
 import type { LogPoint, TermRun } from "./wal/types.ts";
 
 /** A collision-resistant hash function that returns at least 16 bytes. Only the first 16 are used. */

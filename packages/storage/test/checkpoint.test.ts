@@ -3,7 +3,7 @@ import { assert, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
 import { UnitTable } from "../src/checkpoint/unit-table.ts";
-import type { DiskError } from "../src/disk.ts";
+import type { DiskError } from "../src/io/disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { CheckpointFixture, FOLDER } from "./checkpoint-fixture.ts";
 

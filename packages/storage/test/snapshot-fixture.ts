@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
 import type { LoadedGeneration } from "../src/checkpoint/load.ts";
-import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../src/group-ports.ts";
+import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../src/group/group-deps.ts";
 import { Installations } from "../src/snapshot/installations.ts";
 import { SnapshotSenders } from "../src/snapshot/senders.ts";
 import type { SnapshotInstaller, SnapshotSender } from "../src/snapshot/types.ts";

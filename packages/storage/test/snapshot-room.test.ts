@@ -1,7 +1,7 @@
 /** Who takes a snapshot on a disk without room, and what it leaves alone when two things come at once. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
-import type { DiskError } from "../src/disk.ts";
+import type { DiskError } from "../src/io/disk.ts";
 import type { SnapshotInstaller } from "../src/snapshot/types.ts";
 import type { DiskRequest } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";

@@ -1,7 +1,7 @@
 /** A group's store in the states that its tests begin with. */
 import { crc32 } from "node:zlib";
 import { logIndex } from "@kqueuey/base";
-import type { GroupStoreLimits } from "../src/group-ports.ts";
+import type { GroupStoreLimits } from "../src/group/group-deps.ts";
 import type { BodyRef } from "../src/store-types.ts";
 import { body } from "../src/testing/shelf.ts";
 import { ToyNode } from "../src/testing/toy-node.ts";

@@ -1,7 +1,7 @@
 /** Segments before they are needed: how fast they are made, and what a full or a sick disk comes to. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import type { DiskError } from "../src/disk.ts";
+import type { DiskError } from "../src/io/disk.ts";
 import { type DiskRequest, MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
 import { walConfig } from "../src/wal/config.ts";

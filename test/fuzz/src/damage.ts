@@ -1,5 +1,5 @@
 /** Damage to files as decisions: what bad sectors, cut files and lost names do, and what a forger would. */
-import type { SimulatedDisk } from "../../../packages/sim/src/disk.ts";
+import type { SimulatedDisk } from "../../../packages/sim/src/disk/disk.ts";
 import type { Decisions } from "./decisions.ts";
 
 /** One thing done to one file. */

@@ -31,9 +31,9 @@ import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { QueuePauses } from "./queue-pauses.ts";
+import { ReceiptActions } from "./receipt-actions.ts";
 import { Receiver, type ReceiverPorts } from "./receiver.ts";
 import { Sender, type SenderPorts } from "./sender.ts";
-import { ReceiptActions } from "./settling.ts";
 
 /** Dependencies of `EngineBroker`. */
 export interface EngineBrokerDeps extends SenderPorts, ReceiverPorts {

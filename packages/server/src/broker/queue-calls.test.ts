@@ -13,8 +13,8 @@ import { QueueAdmin } from "./queue-admin.ts";
 import { QueueCalls } from "./queue-calls.ts";
 import { CATALOGUE } from "./queue-directory.ts";
 import { QueuePauses } from "./queue-pauses.ts";
+import { ReceiptActions } from "./receipt-actions.ts";
 import { Sender } from "./sender.ts";
-import { ReceiptActions } from "./settling.ts";
 
 const call: CallContext = { principal: "tester", signal: new CallAborter() };
 const PLAIN = { attributes: {}, extra: {}, tags: {} };

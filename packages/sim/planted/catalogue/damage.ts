@@ -8,7 +8,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     promise: "nothing is delivered that nobody sent",
     patches: [
       {
-        file: "storage/src/bodies/reader.ts",
+        file: "storage/src/bodies/body-reader.ts",
         find: "return term === cache.ownTerm || framing.verify(record, crc32) ? record : undefined;",
         replace: "return record;",
       },

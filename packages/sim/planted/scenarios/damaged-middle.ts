@@ -1,7 +1,7 @@
 /** While a follower is down, a bit in the middle of its log turns over: it must say so when it starts. */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import type { SimCluster } from "../../src/cluster.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, NOTHING_SEEN, statusOf } from "./stage.ts";
 

@@ -1,8 +1,8 @@
 /** A follower's checkpoint decays while it is down, and the power goes once more while it starts. */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import type { SimCluster } from "../../src/cluster.ts";
-import type { DiskImage } from "../../src/disk.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
+import type { DiskImage } from "../../src/disk/disk.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, NOTHING_SEEN, statusOf } from "./stage.ts";
 

@@ -1,6 +1,6 @@
 /** Corners of membership change. */
 import type { NodeId } from "@kqueuey/base";
-import type { SimCluster } from "../../src/cluster.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./stage.ts";
 

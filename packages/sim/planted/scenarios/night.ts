@@ -1,7 +1,7 @@
 /** All nodes are off for a while, and one of their clocks is set wrong meanwhile. How much time has passed after it? */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { GROUP, type SimCluster } from "../../src/cluster.ts";
+import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
 import { followersOf, NOTHING_SEEN } from "./stage.ts";
 
 const OFF_MS = 30_000;

@@ -1,7 +1,7 @@
 /** The leader's memory lies: its state is not that of the others any more. It must notice, and stop. */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { SimCluster } from "../../src/cluster.ts";
+import { SimCluster } from "../../src/cluster/cluster.ts";
 import { plainWorkload } from "../../src/workload/plan.ts";
 import { Workload } from "../../src/workload/workload.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";

@@ -1,6 +1,6 @@
 /** Directories of a while ago are put back on one follower after the other, the next once the last one is ready. */
 import type { Violation } from "../../src/checkers/checker.ts";
-import { SimCluster } from "../../src/cluster.ts";
+import { SimCluster } from "../../src/cluster/cluster.ts";
 import { Stored } from "../../test/stored.ts";
 import { broken, followersOf, NOTHING_SEEN } from "./stage.ts";
 

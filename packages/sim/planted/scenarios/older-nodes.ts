@@ -2,7 +2,7 @@
 import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { GROUP, SimCluster } from "../../src/cluster.ts";
+import { GROUP, SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { broken } from "./stage.ts";
 

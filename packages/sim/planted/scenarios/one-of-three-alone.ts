@@ -1,7 +1,7 @@
 /** One of three nodes is started as if it were the only one: it must not begin a cluster of its own with their data. */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { SimCluster } from "../../src/cluster.ts";
+import { SimCluster } from "../../src/cluster/cluster.ts";
 import { HurtCluster } from "../../test/hurt-cluster.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 

@@ -1,7 +1,7 @@
 /** Nothing ever damages a disk here, so nobody may find damage on one, however a node ends. */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
-import type { SimCluster } from "../../src/cluster.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, NOTHING_SEEN, statusOf } from "./stage.ts";
 

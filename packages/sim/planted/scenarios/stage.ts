@@ -3,7 +3,7 @@ import { ByteWriter, type NodeId, wallTime } from "@kqueuey/base";
 import { encodeSend, type QueueId } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { Violation } from "../../src/checkers/checker.ts";
-import { GROUP, type SimCluster } from "../../src/cluster.ts";
+import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
 import { crc32, digest16 } from "../../src/digests.ts";
 
 export const NOTHING_SEEN: readonly never[] = [];

@@ -3,7 +3,7 @@
  * disk took its time with its own vote.
  */
 import type { NodeId } from "@kqueuey/base";
-import type { SimCluster } from "../../src/cluster.ts";
+import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./stage.ts";
 

@@ -5,8 +5,7 @@
  */
 import type { Entry } from "@kqueuey/raft";
 import type { FairnessCounts } from "../history/event.ts";
-import { labelOf } from "../workload/stage.ts";
-import { Fifo, Queue } from "./account.ts";
+import { labelOf } from "../workload/context.ts";
 import { AuditedCatalogue } from "./catalogue.ts";
 import {
   type AttributeChanges,
@@ -17,9 +16,10 @@ import {
 } from "./entry-reader.ts";
 import { FairRules, fairnessOf } from "./fair-rules.ts";
 import { FifoRules } from "./fifo-rules.ts";
-import { Ledger } from "./ledger.ts";
-import { Moves, type Task } from "./moves.ts";
+import { Fifo, Queue } from "./model.ts";
+import { Moves, type Task } from "./move-tasks.ts";
 import { type AuditedOutcome, done, refused } from "./outcome.ts";
+import { Ledger } from "./request-table.ts";
 import { type Moment, Rules } from "./rules.ts";
 
 /** The effect of one log entry according to the model. */

@@ -3,7 +3,7 @@
  * noisy groups and the delivery order from all messages of the queue.
  */
 import type { FairnessCounts } from "../history/event.ts";
-import { type Grant, isRedelivered, type Message, type Queue, setPlace } from "./account.ts";
+import { type Grant, isRedelivered, type Message, type Queue, setPlace } from "./model.ts";
 import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
 
 /** The default fairness settings. */

@@ -3,7 +3,8 @@
  * result of a retried receive attempt.
  */
 import type { MessageId } from "../history/event.ts";
-import { messageIdOf } from "../workload/answer.ts";
+import { messageIdOf } from "../workload/response.ts";
+import type { AuditedFifoSend } from "./entry-reader.ts";
 import {
   type Fifo,
   type Grant,
@@ -11,8 +12,7 @@ import {
   type Message,
   type Queue,
   setPlace,
-} from "./account.ts";
-import type { AuditedFifoSend } from "./entry-reader.ts";
+} from "./model.ts";
 import { type Asked, type Moment, type Rules, roundedBytes } from "./rules.ts";
 
 /** How long deduplication ids and receive attempts are remembered. */

@@ -1,6 +1,6 @@
 /** The outcome of a command according to the auditor. */
 import type { MessageId, Settled } from "../history/event.ts";
-import type { Grant } from "./account.ts";
+import type { Grant } from "./model.ts";
 
 /** What a command returned in the reference model. */
 export type AuditedOutcome =

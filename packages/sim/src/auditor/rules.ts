@@ -4,7 +4,8 @@
  */
 import { assert, Heap } from "@kqueuey/base";
 import type { MessageId, Settled } from "../history/event.ts";
-import { messageIdOf } from "../workload/answer.ts";
+import { messageIdOf } from "../workload/response.ts";
+import type { AuditedLease, AuditedSend, DeadLetterPolicy, SettleKind } from "./entry-reader.ts";
 import {
   endLease,
   type Grant,
@@ -14,8 +15,7 @@ import {
   type Queue,
   reviveLease,
   setPlace,
-} from "./account.ts";
-import type { AuditedLease, AuditedSend, DeadLetterPolicy, SettleKind } from "./entry-reader.ts";
+} from "./model.ts";
 
 /** Longest time from a grant to the end of its lease. */
 const LEASE_TOTAL_MS_MAX = 43_200_000;

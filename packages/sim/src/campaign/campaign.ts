@@ -6,11 +6,11 @@ import type { Plan } from "../plan.ts";
 import { planOf } from "../plan.ts";
 import { describeFailure, type Failure } from "../report/failure.ts";
 import { describeProgress, NO_TALLY, type Tally } from "../report/progress.ts";
+import type { Outcome } from "./job.ts";
 import type { CampaignOptions } from "./options.ts";
 import { Pool } from "./pool.ts";
-import { type Shrunk, shrinkFailure } from "./shrinking.ts";
+import { type Shrunk, shrinkFailure } from "./shrink-failure.ts";
 import { sizedPlanOf } from "./sizes.ts";
-import type { Outcome } from "./trial.ts";
 import { makeWorkerFile } from "./worker-file.ts";
 
 /** A plan to run, with its display name and its replay command. */

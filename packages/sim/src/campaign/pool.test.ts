@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { planOf } from "../plan.ts";
+import { lostOutcome } from "./job.ts";
 import { Pool } from "./pool.ts";
-import { lostOutcome } from "./trial.ts";
 
 /** Creates a pool whose worker runs `script` for each job. */
 function poolOf(script: string): Pool {

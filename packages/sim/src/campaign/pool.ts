@@ -6,7 +6,7 @@ import process from "node:process";
 import { setFlagsFromString } from "node:v8";
 import { Worker } from "node:worker_threads";
 import type { FirstFailing } from "../shrink/ddmin.ts";
-import { type Job, lostOutcome, type Outcome } from "./trial.ts";
+import { type Job, lostOutcome, type Outcome } from "./job.ts";
 
 /** The settings of a worker pool. */
 export interface PoolOptions {

@@ -1,7 +1,7 @@
 /** Executes one job of a campaign, including the optional determinism check. */
 import type { Violation } from "../checkers/checker.ts";
 import { execute, type RunResult } from "../run.ts";
-import { type Job, lostOutcome, type Outcome } from "./trial.ts";
+import { type Job, lostOutcome, type Outcome } from "./job.ts";
 
 export function runJob(job: Job): Outcome {
   const began = performance.now();

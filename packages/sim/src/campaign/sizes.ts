@@ -4,7 +4,7 @@
  * need time or volume.
  */
 import { type Plan, planOf } from "../plan.ts";
-import { stream } from "../streams.ts";
+import { stream } from "../random-streams.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 
 const FAULTY_MS = [2_000, 4_000, 4_000, 4_000, 4_000, 8_000];

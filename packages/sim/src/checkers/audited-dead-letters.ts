@@ -2,12 +2,13 @@
  * Checks dead-lettering against the model: a message is dead-lettered once, leaves one queue and enters the other in
  * the same entry, and is delivered from the dead-letter queue only after that entry.
  */
-import type { Message } from "../auditor/account.ts";
+
 import type { Auditor } from "../auditor/auditor.ts";
+import type { Message } from "../auditor/model.ts";
 import type { MessageId } from "../history/event.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Compares deliveries with the log index at which each message was dead-lettered. */
 export class AuditedDeadLetters implements Checker {

@@ -2,7 +2,7 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Reports a message that is granted before its delay expires, or that stays delayed afterwards. */
 export class AuditedDelays implements Checker {

@@ -6,10 +6,10 @@ import { type NodeId, toHex } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor, TaskAfter } from "../auditor/auditor.ts";
-import { LATE_MS, nextStepOf, type Task } from "../auditor/moves.ts";
+import { LATE_MS, nextStepOf, type Task } from "../auditor/move-tasks.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Compares each replica's move tasks with the model and checks their pace. */
 export class AuditedMoves implements Checker {

@@ -7,7 +7,7 @@ import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** The maximum difference between the clock rates of two machines. */
 const DRIFT = 0.001;

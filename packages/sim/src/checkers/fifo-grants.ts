@@ -1,6 +1,7 @@
 /** Joins the responses of FIFO receives with the model's record of each message, for the FIFO checkers. */
-import type { Grant, Message } from "../auditor/account.ts";
+
 import type { Auditor } from "../auditor/auditor.ts";
+import type { Grant, Message } from "../auditor/model.ts";
 import type { GrantedMessage } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 

@@ -2,11 +2,12 @@
  * Checks FIFO order: a message is delivered only when every earlier message of its group is gone (tombstoned, expired,
  * purged, dead-lettered or moved) or precedes it in the same response.
  */
-import type { Message } from "../auditor/account.ts";
+
 import type { Auditor } from "../auditor/auditor.ts";
+import type { Message } from "../auditor/model.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { type FifoAnswer, fifoAnswersOf, groupNameOf, type ToldGrant } from "./fifo-grants.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** All messages that a group has ever had, in order. */
 interface GroupHistory {

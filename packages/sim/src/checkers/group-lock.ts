@@ -6,7 +6,7 @@
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { fifoAnswersOf, groupNameOf, type ToldGrant } from "./fifo-grants.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 interface Lease {
   readonly body: string;

@@ -2,7 +2,7 @@
 import type { History } from "../history/history.ts";
 import { type MessageHistory, messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Checks one property of a complete history. */
 export interface HistoryJudge {

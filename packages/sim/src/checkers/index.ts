@@ -1,30 +1,30 @@
 /** The list of all checkers of a simulated run. */
 import { Auditor } from "../auditor/auditor.ts";
-import { Answers } from "./answers.ts";
-import { Attempts } from "./attempts.ts";
 import { AuditedDeadLetters } from "./audited-dead-letters.ts";
 import { AuditedDelays } from "./audited-delays.ts";
 import { AuditedMoves } from "./audited-moves.ts";
+import { HISTORY_JUDGES } from "./check-history.ts";
 import type { Checker } from "./checker.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { Counters } from "./counters.ts";
-import { CurrentReads } from "./current-reads.ts";
-import { Fate } from "./fate.ts";
 import { FifoOrder } from "./fifo-order.ts";
 import { GroupLock } from "./group-lock.ts";
 import { HistoryChecker } from "./history-checker.ts";
-import { HISTORY_JUDGES } from "./judge-history.ts";
-import { LeaseEnds } from "./lease-ends.ts";
+import { LeaseEnds } from "./lease-expiry.ts";
+import { CurrentReads } from "./linearizable-reads.ts";
 import { liveLease } from "./live-lease.ts";
 import { LogMatching } from "./log-matching.ts";
 import { Membership } from "./membership.ts";
+import { Fate } from "./message-fate.ts";
+import { Undisturbed } from "./no-disruption.ts";
 import { OneLeaderPerTerm } from "./one-leader-per-term.ts";
 import { OneLeaseAtATime } from "./one-lease-at-a-time.ts";
 import { Probation } from "./probation.ts";
 import { QuietFirst } from "./quiet-first.ts";
+import { Attempts } from "./receive-attempts.ts";
+import { Answers } from "./responses.ts";
 import { StateEquality } from "./state-equality.ts";
-import { StatusWatch } from "./status-watch.ts";
-import { Undisturbed } from "./undisturbed.ts";
+import { StatusWatch } from "./status-sampler.ts";
 
 /** What the checkers need to know about the run in advance. */
 export interface CheckerOptions {

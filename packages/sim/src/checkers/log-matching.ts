@@ -10,7 +10,7 @@ import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength, bodyRecordsOf } from "@kque
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Checker, NodeView, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Compares every applied entry with the first one applied at its index. */
 export class LogMatching implements Checker {

@@ -7,8 +7,8 @@ import type { NodeId } from "@kqueuey/base";
 import type { Entry, Membership as Group, Member, RaftStatus } from "@kqueuey/raft";
 import { decodeMembership } from "@kqueuey/raft";
 import type { Violation } from "./checker.ts";
-import type { Sight, StatusJudge } from "./status-watch.ts";
-import { Verdicts } from "./verdicts.ts";
+import type { Sight, StatusJudge } from "./status-sampler.ts";
+import { Verdicts } from "./violation-list.ts";
 
 interface LeaderState {
   readonly term: number;

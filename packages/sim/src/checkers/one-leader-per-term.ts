@@ -1,7 +1,7 @@
 /** Checks Election Safety (Raft paper, figure 3): each term has at most one leader. */
 import type { NodeId } from "@kqueuey/base";
 import type { Checker, NodeView, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Records the leader of each term. */
 export class OneLeaderPerTerm implements Checker {

@@ -2,11 +2,12 @@
  * Checks that a message has at most one active lease, in cluster time. A lease lasts from its grant to its deadline,
  * including extensions, or to the entry that ended it in the model. The leases that clients observed must not overlap.
  */
-import type { Grant } from "../auditor/account.ts";
+
 import type { Auditor } from "../auditor/auditor.ts";
+import type { Grant } from "../auditor/model.ts";
 import { messagesOf } from "../history/messages.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 interface Lease {
   readonly token: number;

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "./checker.ts";
-import type { Sight, StatusJudge } from "./status-watch.ts";
-import { Verdicts } from "./verdicts.ts";
+import type { Sight, StatusJudge } from "./status-sampler.ts";
+import { Verdicts } from "./violation-list.ts";
 
 interface NodeRecord {
   process: number;

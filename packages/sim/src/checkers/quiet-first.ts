@@ -6,12 +6,12 @@
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
-import type { Grant } from "../auditor/account.ts";
 import type { Auditor } from "../auditor/auditor.ts";
 import { type Choice, fairnessOf } from "../auditor/fair-rules.ts";
+import type { Grant } from "../auditor/model.ts";
 import type { FairnessCounts, GrantedMessage } from "../history/event.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** Checks the delivery order and counters of queues with message groups. */
 export class QuietFirst implements Checker {

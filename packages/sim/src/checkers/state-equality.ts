@@ -7,7 +7,7 @@ import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
-import { Verdicts } from "./verdicts.ts";
+import { Verdicts } from "./violation-list.ts";
 
 /** The interval, in entries, between full-state comparisons. They are expensive because they encode the whole state. */
 const WHOLE_EVERY = 128;

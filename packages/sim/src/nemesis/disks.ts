@@ -4,10 +4,9 @@
  */
 import { ByteReader, ByteWriter, type NodeId } from "@kqueuey/base";
 import { crc32 } from "../digests.ts";
-import type { Chance } from "../disk-faults.ts";
-import { damageDisk } from "./damage.ts";
-import type { Ground } from "./ground.ts";
-import type { Patients } from "./patients.ts";
+import type { Chance } from "../disk/disk-faults.ts";
+import type { Ground } from "./context.ts";
+import { damageDisk } from "./corruption.ts";
 import type {
   Damage,
   DiskErrors,
@@ -17,7 +16,8 @@ import type {
   SlowReads,
   StrayWrite,
   Wipe,
-} from "./strike.ts";
+} from "./fault.ts";
+import type { Patients } from "./recovery-tracker.ts";
 
 const NEVER: Chance = { of: 0, outOf: 1 };
 const UNLIMITED = Number.MAX_SAFE_INTEGER;

@@ -3,7 +3,7 @@
  * so that every mix occurs, including single classes. Whether a fault is allowed is decided at injection time.
  */
 import type { Prng } from "@kqueuey/base";
-import type { DamageKind, FileKind, MembershipStep, Strike, Victim } from "./strike.ts";
+import type { DamageKind, FileKind, MembershipStep, Strike, Victim } from "./fault.ts";
 
 /** The size of the run for which faults are generated. */
 export interface Arena {

@@ -3,7 +3,7 @@
  * whereas a broken connection notifies both ends. Each injector returns false if the fault was skipped.
  */
 import { type NodeId, Prng } from "@kqueuey/base";
-import type { Ground } from "./ground.ts";
+import type { Ground } from "./context.ts";
 import type {
   BreakConnections,
   Bridge,
@@ -13,7 +13,7 @@ import type {
   SlowLink,
   Split,
   Weather,
-} from "./strike.ts";
+} from "./fault.ts";
 
 /** Cuts a node's incoming links, outgoing links or both. */
 export function isolate(ground: Ground, strike: Isolate): boolean {

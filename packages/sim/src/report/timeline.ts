@@ -2,7 +2,7 @@
  * Formats a trace for reading, with the virtual time in seconds, the node and the event. Faults and violations are
  * marked in the margin.
  */
-import type { Strike } from "../nemesis/strike.ts";
+import type { Strike } from "../nemesis/fault.ts";
 
 /** The prefix of a violation in a trace. */
 export const BROKEN: string = "violated: ";

@@ -5,7 +5,7 @@
 import type { Violation } from "../checkers/checker.ts";
 import type { Plan } from "../plan.ts";
 import { type FirstFailing, minimise } from "./ddmin.ts";
-import { SIMPLIFICATIONS, type Simplification } from "./simpler.ts";
+import { SIMPLIFICATIONS, type Simplification } from "./simplifications.ts";
 
 /** Whether `violations` includes one of the same checker and property as `failure`. */
 export function failsLike(failure: Violation, violations: readonly Violation[]): boolean {

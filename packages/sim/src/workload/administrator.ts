@@ -1,7 +1,7 @@
 /** A simulated client that changes attributes, purges queues, and creates and deletes temporary queues. */
 import type { QueueAttributeChanges, QueueId } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import { GROUP } from "../cluster.ts";
+import { GROUP } from "../cluster/cluster.ts";
 import type { CataloguedName, KnownQueue } from "./commands.ts";
 import {
   deleteSteps,
@@ -10,10 +10,10 @@ import {
   replaceTextRequest,
   setRequest,
 } from "./commands.ts";
-import { createQueue, kindOf } from "./creation.ts";
+import { type Client, labelOf, type Stage } from "./context.ts";
+import { createQueue, kindOf } from "./create-queue.ts";
 import { drawFair, drawFairness } from "./fair-plan.ts";
 import { drawFifo } from "./fifo-plan.ts";
-import { type Client, labelOf, type Stage } from "./stage.ts";
 
 const PASSING_QUEUES_MAX = 3;
 /** Marker values for an attribute that has no effect here. Each is written once, so a read identifies its write. */

@@ -27,13 +27,13 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import type { EngineRequest } from "@kqueuey/replica";
-import { GROUP } from "../cluster.ts";
+import { GROUP } from "../cluster/cluster.ts";
 import { crc32, digest16 } from "../digests.ts";
 import type { NewMessage, Operation, SettleAction } from "../history/event.ts";
-import { attributeValues, PADDING } from "./answer.ts";
-import type { Ask } from "./edge.ts";
+import type { Ask } from "./client-driver.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
 import type { NamedRequestId } from "./request-ids.ts";
+import { attributeValues, PADDING } from "./response.ts";
 
 /** The byte limit of a receive, which is larger than any batch. */
 const RECEIVE_BYTES_MAX = 4_000_000;

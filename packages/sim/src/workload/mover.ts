@@ -5,7 +5,7 @@
 import { TASK_ID_BYTES } from "@kqueuey/queue";
 import type { KnownQueue } from "./commands.ts";
 import { cancelMoveRequest, startMoveRequest } from "./commands.ts";
-import type { Client, Stage } from "./stage.ts";
+import type { Client, Stage } from "./context.ts";
 
 /** Rates in messages per second. 0 means that no rate is specified. */
 const RATES = [0, 2, 20, 200, 500];

@@ -1,6 +1,6 @@
 /** A simulated client that reads queue counters, attributes and names. */
 import { describeRequest, findRequest, listRequest } from "./commands.ts";
-import type { Client, Stage } from "./stage.ts";
+import type { Client, Stage } from "./context.ts";
 
 /** Performs random reads until the workload stops sending. */
 export class Reader {

@@ -7,8 +7,8 @@ import {
   sendFifoRequest,
   sendRequest,
 } from "./commands.ts";
+import type { Client, Stage } from "./context.ts";
 import type { FairPlan, FifoPlan } from "./plan.ts";
-import type { Client, Stage } from "./stage.ts";
 
 const SMALLEST_BODY_BYTES = 16;
 /** The number of deduplication ids per queue that are kept for reuse. */

@@ -4,10 +4,10 @@
  */
 import { must } from "@kqueuey/base";
 import type { Answer, SettleAction } from "../history/event.ts";
+import type { Told } from "./client-driver.ts";
 import type { HeldReceipt, KnownQueue, ReceiveOptions, ShownLease } from "./commands.ts";
 import { receiveRequest, settleRequest } from "./commands.ts";
-import type { Told } from "./edge.ts";
-import type { Client, Stage } from "./stage.ts";
+import type { Client, Stage } from "./context.ts";
 
 const DRAIN_LIMIT = 100;
 const DRAIN_WAIT_MS = 500;

@@ -2,18 +2,18 @@
 import { assert, must, type Prng } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
-import { GROUP, type SimCluster } from "../cluster.ts";
+import { GROUP, type SimCluster } from "../cluster/cluster.ts";
 import { History } from "../history/history.ts";
 import { Administrator } from "./administrator.ts";
+import { Edge } from "./client-driver.ts";
 import { sessionRequest } from "./commands.ts";
-import { createQueue, kindOf } from "./creation.ts";
-import { Edge } from "./edge.ts";
+import { type Client, Stage } from "./context.ts";
+import { createQueue, kindOf } from "./create-queue.ts";
 import { Mover } from "./mover.ts";
 import type { QueuePlan, WorkloadPlan } from "./plan.ts";
 import { Reader } from "./reader.ts";
 import { RequestIds } from "./request-ids.ts";
 import { Sender } from "./sender.ts";
-import { type Client, Stage } from "./stage.ts";
 import { Worker } from "./worker.ts";
 
 const DRAINERS_PER_QUEUE = 3;

@@ -7,10 +7,10 @@ import { Auditor } from "../../src/auditor/auditor.ts";
 import { ClusterTime } from "../../src/checkers/cluster-time.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { Membership } from "../../src/checkers/membership.ts";
+import { Undisturbed } from "../../src/checkers/no-disruption.ts";
 import { OneLeaderPerTerm } from "../../src/checkers/one-leader-per-term.ts";
 import { Probation } from "../../src/checkers/probation.ts";
-import { StatusWatch } from "../../src/checkers/status-watch.ts";
-import { Undisturbed } from "../../src/checkers/undisturbed.ts";
+import { StatusWatch } from "../../src/checkers/status-sampler.ts";
 import { History } from "../../src/history/history.ts";
 import { creation, entryAt, LogBook, send, statusOf } from "./log-book.ts";
 

@@ -1,7 +1,6 @@
 /** The checkers of FIFO queues: each lets a true run pass and finds a lie. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
-import { Attempts } from "../../src/checkers/attempts.ts";
 import type { Checker } from "../../src/checkers/checker.ts";
 import { Counters } from "../../src/checkers/counters.ts";
 import { deduplication } from "../../src/checkers/deduplication.ts";
@@ -9,8 +8,9 @@ import { FifoOrder } from "../../src/checkers/fifo-order.ts";
 import { GroupLock } from "../../src/checkers/group-lock.ts";
 import { HistoryChecker } from "../../src/checkers/history-checker.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
+import { Attempts } from "../../src/checkers/receive-attempts.ts";
 import type { GrantedMessage, Operation } from "../../src/history/event.ts";
-import { messageIdOf } from "../../src/workload/answer.ts";
+import { messageIdOf } from "../../src/workload/response.ts";
 import { HistoryBook } from "./history-book.ts";
 import { creation, LogBook, receive, requestId, sendFifo, tombstone } from "./log-book.ts";
 

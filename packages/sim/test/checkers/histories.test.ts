@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { attributeLinearizability } from "../../src/checkers/attribute-linearizability.ts";
+import { judgeHistory } from "../../src/checkers/check-history.ts";
 import { deadLetterOnce } from "../../src/checkers/dead-letter-once.ts";
 import { delays } from "../../src/checkers/delays.ts";
 import type { HistoryJudge } from "../../src/checkers/history-checker.ts";
-import { judgeHistory } from "../../src/checkers/judge-history.ts";
 import { liveLease } from "../../src/checkers/live-lease.ts";
 import { noAcknowledgedSendLost } from "../../src/checkers/no-acknowledged-send-lost.ts";
 import { noEarlyRedelivery } from "../../src/checkers/no-early-redelivery.ts";
-import { nothingInvented } from "../../src/checkers/nothing-invented.ts";
+import { nothingInvented } from "../../src/checkers/no-phantom-messages.ts";
 import { receiveCount } from "../../src/checkers/receive-count.ts";
 import { sentAtMostOnce } from "../../src/checkers/sent-at-most-once.ts";
 import { staleReceipt } from "../../src/checkers/stale-receipt.ts";

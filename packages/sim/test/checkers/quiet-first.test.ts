@@ -4,7 +4,7 @@ import { Auditor } from "../../src/auditor/auditor.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
 import { QuietFirst } from "../../src/checkers/quiet-first.ts";
 import type { GrantedMessage } from "../../src/history/event.ts";
-import { messageIdOf } from "../../src/workload/answer.ts";
+import { messageIdOf } from "../../src/workload/response.ts";
 import { HistoryBook } from "./history-book.ts";
 import { creation, entryAt, LogBook, receive, sendGrouped } from "./log-book.ts";
 

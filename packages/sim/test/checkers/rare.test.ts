@@ -1,9 +1,9 @@
 /** What few clients ask for: the account follows the machine, and lies about it are found. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
-import { Answers } from "../../src/checkers/answers.ts";
 import { Counters } from "../../src/checkers/counters.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
+import { Answers } from "../../src/checkers/responses.ts";
 import { HistoryBook } from "./history-book.ts";
 import { creation, entryAt, extend, LogBook, receive, requestId, send } from "./log-book.ts";
 

@@ -10,12 +10,12 @@
  * The store performs the last two steps. It is notified of every move and keeps the source until the next manifest.
  */
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
-import type { Disk } from "../disk.ts";
 import { encodeFileHeader } from "../file-header.ts";
 import { FileAppender, failureOf, type Outcome, runSteps, type SpaceReserve } from "../files.ts";
+import type { Disk } from "../io/disk.ts";
+import type { BodyMender } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { blockTableBytes, type DataRange, encodeBlockTable } from "./body-block.ts";
-import type { BodyMender } from "./body-mender.ts";
 import type { BodyEntry, EntryMap, EntryPlace } from "./entry-map.ts";
 import type { PlaceRead } from "./record-finder.ts";
 import { checkPlace } from "./run-cache.ts";

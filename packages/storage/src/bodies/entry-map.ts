@@ -11,8 +11,8 @@
  * that a durable checkpoint references therefore exists.
  */
 import { assert, must } from "@kqueuey/base";
-import { FormerPlaces } from "./former-places.ts";
 import { CHUNK_ENTRIES, type ChunkPlace, MapChunk } from "./map-chunk.ts";
+import { FormerPlaces } from "./previous-locations.ts";
 import {
   bodySegmentRef,
   isBodySegment,

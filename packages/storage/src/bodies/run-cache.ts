@@ -4,8 +4,8 @@
  * numbers are never reused, so nothing else can make a run stale.
  */
 import { BlockTable, decodeBlockTable } from "./body-block.ts";
+import { damagedRecords, type ProofPorts } from "./corruption-locator.ts";
 import type { EntryPlace } from "./entry-map.ts";
-import { damagedRecords, type ProofPorts } from "./proof.ts";
 import type { PlaceRead } from "./record-finder.ts";
 import { isBodySegment, type SegmentRef } from "./segment-ledger.ts";
 

@@ -3,9 +3,9 @@
  * pinned while it is being read or a snapshot needs it.
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
-import type { Disk, FileHandle } from "../disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../file-header.ts";
 import { GIVEN_UP, readExactly } from "../files.ts";
+import type { Disk, FileHandle } from "../io/disk.ts";
 import {
   damage,
   diskFailure,

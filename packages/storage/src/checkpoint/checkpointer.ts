@@ -14,7 +14,6 @@
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";
-import type { Disk } from "../disk.ts";
 import { FILE_HEADER_BYTES } from "../file-header.ts";
 import {
   FileAppender,
@@ -24,6 +23,7 @@ import {
   runSteps,
   type SpaceReserve,
 } from "../files.ts";
+import type { Disk } from "../io/disk.ts";
 import type { CheckpointMeta, CheckpointSource, StoreDone, StoreFailure } from "../store-types.ts";
 import type { Generation } from "./generation.ts";
 import { encodeManifest, type ManifestFile } from "./manifest.ts";

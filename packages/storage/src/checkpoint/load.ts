@@ -6,9 +6,9 @@ import type { Crc32, GroupId } from "@kqueuey/base";
 import { EntryMap } from "../bodies/entry-map.ts";
 import { isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
 import { SegmentSource } from "../bodies/segment-source.ts";
-import type { DirectoryEntry, Disk } from "../disk.ts";
 import { numberedName, numberInName } from "../file-header.ts";
 import { readWholeFile } from "../files.ts";
+import type { DirectoryEntry, Disk } from "../io/disk.ts";
 import {
   type CheckpointUnit,
   damage,

@@ -3,9 +3,9 @@
  * so that no single fsync takes long.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import type { Disk } from "../disk.ts";
 import { encodeFileHeader, numberedName } from "../file-header.ts";
 import { FileAppender, failureOf, type Outcome, runSteps, type SpaceReserve } from "../files.ts";
+import type { Disk } from "../io/disk.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { ManifestFile } from "./manifest.ts";
 import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./pages.ts";

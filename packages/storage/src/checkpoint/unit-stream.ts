@@ -1,8 +1,8 @@
 /** Streams units from page files. Each file is read sequentially in bounded batches, and every unit is verified. */
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
-import type { Disk, FileHandle } from "../disk.ts";
 import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../file-header.ts";
 import { GIVEN_UP, readExactly } from "../files.ts";
+import type { Disk, FileHandle } from "../io/disk.ts";
 import { damage, diskFailure, type StoreDone, type StoreResult } from "../store-types.ts";
 import { checkUnitRecord, type UnitKind } from "./pages.ts";
 import type { UnitPlace, UnitRows } from "./unit-table.ts";

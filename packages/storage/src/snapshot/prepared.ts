@@ -15,7 +15,7 @@ import { UnitStream } from "../checkpoint/unit-stream.ts";
 import { UnitDelta, type UnitRows } from "../checkpoint/unit-table.ts";
 import { encodeFileHeader } from "../file-header.ts";
 import { readFileRange } from "../files.ts";
-import type { GroupPorts } from "../group-ports.ts";
+import type { GroupPorts } from "../group/group-deps.ts";
 import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
 import { BodyPlan, type DamagedEntries, plannedFile } from "./body-plan.ts";
 import { MapPlan } from "./map-plan.ts";

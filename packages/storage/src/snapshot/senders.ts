@@ -4,8 +4,8 @@
  * are found damaged are mended, and the snapshot is prepared again.
  */
 import { type LogIndex, logIndex, must } from "@kqueuey/base";
-import type { BodyMender } from "../bodies/body-mender.ts";
-import type { GroupPorts } from "../group-ports.ts";
+import type { GroupPorts } from "../group/group-deps.ts";
+import type { BodyMender } from "../repair/body-repair.ts";
 import type { StoreDone, StoreFailure } from "../store-types.ts";
 import { LET_GO, PreparedSnapshot, type SnapshotState } from "./prepared.ts";
 import type { SnapshotSender } from "./types.ts";

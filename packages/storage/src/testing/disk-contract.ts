@@ -10,7 +10,7 @@ import type {
   DiskResult,
   FileHandle,
   OpenOptions,
-} from "../disk.ts";
+} from "../io/disk.ts";
 
 /** A disk with an empty data directory, and a way to let its requests be carried out. */
 export interface DiskFixture {

@@ -13,7 +13,7 @@ import {
   type DiskResult,
   type FileHandle,
   type OpenOptions,
-} from "../disk.ts";
+} from "../io/disk.ts";
 
 interface MemoryFile {
   length: number;

@@ -1,4 +1,4 @@
-import type { FileHandle } from "../disk.ts";
+import type { FileHandle } from "../io/disk.ts";
 import type { MemoryDisk } from "./memory-disk.ts";
 
 /** Paths of the files that are opened from now on and not closed yet, in the order in which that was asked for. */

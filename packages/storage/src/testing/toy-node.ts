@@ -16,7 +16,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { Entry, EntryKind } from "@kqueuey/raft";
-import type { GroupStore } from "../group-store.ts";
+import type { GroupStore } from "../group/group-store.ts";
 import {
   type NodeStorage,
   type NodeStorageConfig,

@@ -1,6 +1,6 @@
 /** Segment files opened for reading: a bounded number, the least recently used closed first. */
 import { assert, must } from "@kqueuey/base";
-import type { Disk, DiskDone, DiskError, DiskResult, FileHandle } from "../disk.ts";
+import type { Disk, DiskDone, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
 import { segmentPath } from "./segments.ts";
 import type { SegmentId, WalConfig } from "./types.ts";
 

@@ -3,7 +3,7 @@
  * it to its users. What a killed process wrote may be in the host's cache alone, so the last group is
  * written again; what stands behind it is cut; names are synced. A damaged log is left as it is.
  */
-import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../disk.ts";
+import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../io/disk.ts";
 import { walConfig } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type LogEnd, type RecoveryResult, recoverLog } from "./recovery.ts";

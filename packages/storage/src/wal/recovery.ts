@@ -11,7 +11,7 @@
  * Nothing is written here.
  */
 import { assert, must, type NewerFormat } from "@kqueuey/base";
-import type { DirectoryEntry, DiskError, FileHandle } from "../disk.ts";
+import type { DirectoryEntry, DiskError, FileHandle } from "../io/disk.ts";
 import {
   BLOCK_BYTES,
   decodeHeader,

@@ -3,7 +3,7 @@
  * however large a group is.
  */
 import { assert, type Crc32, must, type NewerFormat } from "@kqueuey/base";
-import type { Disk, DiskError, FileHandle } from "../disk.ts";
+import type { Disk, DiskError, FileHandle } from "../io/disk.ts";
 import {
   BLOCK_BYTES,
   decodeHeader,

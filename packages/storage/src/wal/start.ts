@@ -1,6 +1,6 @@
 /** What whoever opens the log hands to its writer. */
 import type { GroupId } from "@kqueuey/base";
-import type { FileHandle } from "../disk.ts";
+import type { FileHandle } from "../io/disk.ts";
 import type { SegmentSalt } from "./format.ts";
 import type { GroupLog } from "./group-log.ts";
 import type { Segment, SegmentTable } from "./segments.ts";

@@ -13,7 +13,7 @@
  * segment that is written, it would cost the disk a quarter of what the log does.
  */
 import { assert } from "@kqueuey/base";
-import type { Disk, DiskError, DiskResult, FileHandle } from "../disk.ts";
+import type { Disk, DiskError, DiskResult, FileHandle } from "../io/disk.ts";
 import { nextSegment, segmentPath } from "./segments.ts";
 import type { SegmentId, WalConfig, WalDeps } from "./types.ts";
 

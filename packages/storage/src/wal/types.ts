@@ -17,7 +17,7 @@ import type {
   Term,
 } from "@kqueuey/base";
 import type { Entry, HardState } from "@kqueuey/raft";
-import type { Disk, DiskError } from "../disk.ts";
+import type { Disk, DiskError } from "../io/disk.ts";
 import type { Placements, SegmentId } from "./placements.ts";
 
 export type { SegmentId } from "./placements.ts";

@@ -19,7 +19,7 @@ import {
   must,
   Ring,
 } from "@kqueuey/base";
-import type { DiskError, DiskResult } from "../disk.ts";
+import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
 import { rewrite, SegmentFiles } from "./files.ts";
 import { BLOCK_BYTES } from "./format.ts";

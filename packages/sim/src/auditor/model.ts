@@ -1,0 +1,219 @@
+/**
+ * The auditor's model of queues, messages and grants. Records are kept for the whole run, even after a message is gone.
+ */
+import { Heap } from "@kqueuey/base";
+import type { FairnessCounts, MessageId } from "../history/event.ts";
+import type { DeadLetterPolicy, DeduplicationScope, FairnessSettings } from "./entry-reader.ts";
+import { Groups } from "./message-groups.ts";
+
+/** The state of a message in its queue. "gone" is final. */
+export type Place = "ready" | "delayed" | "leased" | "gone";
+
+/** The reason why a message left its queue. */
+export type Fate = "tombstoned" | "expired" | "purged" | "deleted" | "dead-lettered" | "moved";
+
+/** The reason why a lease ended. */
+export type LeaseEnd = "deadline" | "released" | "undelivered" | Fate;
+
+/** One grant of one message. */
+export interface Grant {
+  readonly message: Message;
+  readonly token: number;
+  /** Index of the log entry that made the grant. */
+  readonly index: number;
+  readonly receiveCount: number;
+  /** The last processing error reported for the message, or "" if there was none. */
+  readonly failure: string;
+  /** Cluster time. */
+  readonly grantedAt: number;
+  /** Cluster time before which the message was not allowed to be granted, as of this grant. */
+  readonly notBefore: number;
+  /** The original deadline, followed by the deadline of each extension. */
+  readonly deadlines: number[];
+  /** Cluster time at which the lease ended; undefined while it is active. */
+  endedAt: number | undefined;
+  end: LeaseEnd | undefined;
+}
+
+/** One stay of a message in one queue. A message that moves gets a new record with the same id. */
+export interface Message {
+  readonly id: MessageId;
+  readonly body: string;
+  readonly queue: Queue;
+  readonly sequence: number;
+  /** Log position of the body: the entry index, followed by the offset in that entry and the length. */
+  readonly entry: number;
+  readonly offset: number;
+  readonly bytes: number;
+  /** The message group, or "" if it has none. */
+  readonly group: string;
+  /** Cluster times at which the message entered and left this queue. */
+  readonly cameAtMs: number;
+  leftAtMs: number;
+  /** The second of cluster time from which retention is counted. */
+  readonly enqueuedSecond: number;
+  /** The source queue of a dead letter. 0 if the message is not a dead letter or a move task brought it here. */
+  readonly source: number;
+  /** The receive count that the message had accumulated in earlier queues. */
+  readonly countOnArrival: number;
+  /** The last processing error reported for the message, or "" if there was none. */
+  failure: string;
+  /** Cluster time before which it must not be granted for the first time. */
+  delayedUntil: number;
+  place: Place;
+  /** Cluster time at which the current delay or lease expires. */
+  visibleAt: number;
+  /** Fencing token of the latest grant, or 0 if no grant is valid. */
+  token: number;
+  count: number;
+  grant: Grant | undefined;
+  /** A retried FIFO receive attempt was given this lease again, so it can no longer be undone as undelivered. */
+  isShownAgain: boolean;
+  fate: Fate | undefined;
+  /** Index of the log entry that removed the message from the queue. */
+  leftAt: number;
+}
+
+/** The number of messages of a queue in each state. */
+export interface QueueCounters {
+  available: number;
+  inFlight: number;
+  delayed: number;
+}
+
+/** The queue attributes that the model tracks. */
+export interface Attributes {
+  readonly numbers: ReadonlyMap<string, number>;
+  readonly deadLetter: DeadLetterPolicy | undefined;
+  /** Set only on a standard queue with explicit fairness settings. */
+  readonly fairness: FairnessSettings | undefined;
+}
+
+/** What a read of the queue would have returned after the entry at `index`. */
+export interface ReadableState {
+  readonly index: number;
+  readonly counters: QueueCounters & FairnessCounts;
+  readonly attributes: Attributes;
+}
+
+const bySequence = (a: Message, b: Message): boolean => a.sequence < b.sequence;
+
+/** A FIFO receive that carried an attempt id, and the grants that it was given. */
+export interface Attempt {
+  readonly atMs: number;
+  /** The deadline of its leases. */
+  readonly deadline: number;
+  readonly leaseMs: number;
+  readonly grants: readonly Grant[];
+}
+
+/** The additional state of a FIFO queue: message groups, deduplication ids and receive attempts. */
+export class Fifo {
+  readonly scope: DeduplicationScope;
+  readonly groups: Groups<Message> = new Groups();
+  /** The message most recently stored under each deduplication id, keyed within the id's scope. */
+  readonly sends: Map<string, { readonly id: MessageId; readonly atMs: number }> = new Map();
+  readonly attempts: Map<string, Attempt> = new Map();
+
+  constructor(scope: DeduplicationScope) {
+    this.scope = scope;
+  }
+
+  clear(): void {
+    this.groups.clear();
+    this.sends.clear();
+    this.attempts.clear();
+  }
+}
+
+/** The model of one queue. */
+export class Queue {
+  readonly id: number;
+  readonly name: string;
+  attributes: Attributes;
+  isDeleted = false;
+  nextSequence = 1;
+  /** Cluster time of the last purge that specified a minimum interval. */
+  purgedAt: number = Number.NEGATIVE_INFINITY;
+  readonly texts: Map<string, string | undefined> = new Map();
+  readonly counters: QueueCounters = { available: 0, inFlight: 0, delayed: 0 };
+  /** Messages still in the queue, keyed by sequence number, which is also the insertion order. */
+  readonly live: Map<number, Message> = new Map();
+  /** The grant with fencing token n is at position n - 1, because tokens have no gaps. */
+  readonly grants: Grant[] = [];
+  /**
+   * Ready messages that were never received. Both heaps may hold stale items, which are dropped when they reach the
+   * top.
+   */
+  readonly fresh: Heap<Message> = new Heap(bySequence);
+  readonly redelivered: Heap<Message> = new Heap(bySequence);
+  /** The readable state after each entry that changed the queue, in ascending index order. */
+  readonly states: ReadableState[] = [];
+  /** True for a standard queue that has ever held a message with a group. */
+  hasGroups = false;
+  /** Undefined for a standard queue. */
+  readonly fifo: Fifo | undefined;
+
+  constructor(id: number, name: string, attributes: Attributes, fifo?: Fifo) {
+    this.id = id;
+    this.name = name;
+    this.attributes = attributes;
+    this.fifo = fifo;
+  }
+
+  number(attribute: string): number {
+    return this.attributes.numbers.get(attribute) ?? 0;
+  }
+
+  get nextToken(): number {
+    return this.grants.length + 1;
+  }
+}
+
+/** Whether the message has already been received from its current queue. */
+export function isRedelivered(message: Message): boolean {
+  return message.count > message.countOnArrival;
+}
+
+/** Changes the state of a message and updates the queue's counters. */
+export function setPlace(message: Message, place: Place): void {
+  const { counters } = message.queue;
+  count(counters, message.place, -1);
+  count(counters, place, 1);
+  message.place = place;
+  const { fifo, fresh, redelivered } = message.queue;
+  if (fifo !== undefined) fifo.groups.follow(message.group);
+  else if (place === "ready") (isRedelivered(message) ? redelivered : fresh).push(message);
+}
+
+function count(counters: QueueCounters, place: Place, by: number): void {
+  if (place === "ready") counters.available += by;
+  else if (place === "leased") counters.inFlight += by;
+  else if (place === "delayed") counters.delayed += by;
+}
+
+/** Ends the message's current lease, if it has an active one. */
+export function endLease(message: Message, end: LeaseEnd, now: number): void {
+  const { grant } = message;
+  if (grant === undefined || grant.end !== undefined) return;
+  grant.end = end;
+  grant.endedAt = now;
+}
+
+/** Reactivates the message's most recent lease. */
+export function reviveLease({ grant }: Message): void {
+  if (grant === undefined) return;
+  grant.end = undefined;
+  grant.endedAt = undefined;
+}
+
+/** Removes the message from its queue permanently. */
+export function leave(message: Message, fate: Fate, at: { index: number; now: number }): void {
+  if (message.place === "leased") endLease(message, fate, at.now);
+  setPlace(message, "gone");
+  message.fate = fate;
+  message.leftAt = at.index;
+  message.leftAtMs = at.now;
+  message.queue.live.delete(message.sequence);
+  message.queue.fifo?.groups.leave(message);
+}

@@ -1,0 +1,72 @@
+/** Shrinks a failing plan within a time limit, saves it for replay and prints a report. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import type { Plan } from "../plan.ts";
+import { describeShrunk, type Failure } from "../report/failure.ts";
+import { tellStory } from "../report/summary.ts";
+import { renderTimeline } from "../report/timeline.ts";
+import { failsLike, shrink } from "../shrink/shrink.ts";
+import type { Job } from "./job.ts";
+import { codeOfPlan } from "./plan-code.ts";
+import { writePlan } from "./plan-file.ts";
+import type { Pool } from "./pool.ts";
+
+/** A shrunk failure. */
+export interface Shrunk {
+  readonly name: string;
+  readonly plan: Plan;
+  /** The path of the saved plan file. */
+  readonly path: string;
+  readonly replay: string;
+}
+
+/** The time limit and output settings for shrinking. */
+export interface ShrinkOptions {
+  readonly shrinkMs: number;
+  readonly twice: boolean;
+  readonly folder: string;
+  say(line: string): void;
+}
+
+/** The number of summary lines to print. The full trace is written to a file. */
+const LINES_SHOWN = 40;
+
+/** Shrinks the failure's plan, writes the plan and its trace to `folder`, and prints a summary. */
+export async function shrinkFailure(
+  failure: Failure,
+  pool: Pool,
+  { shrinkMs, twice, folder, say }: ShrinkOptions,
+): Promise<Shrunk> {
+  const [first] = failure.violations;
+  const untilMs = performance.now() + shrinkMs;
+  const firstFailing = (plans: readonly Plan[]): Promise<number | undefined> =>
+    pool.firstFailing(
+      plans.map((plan): Job => ({ plan, twice, trace: false })),
+      ({ violations }) => first !== undefined && failsLike(first, violations),
+      untilMs,
+    );
+  const failsAgain = (await firstFailing([failure.plan])) !== undefined;
+  const plan = failsAgain ? await shrink(failure.plan, firstFailing) : failure.plan;
+  const last = await pool.run({ plan, twice, trace: true });
+  const base = join(folder, failure.name.replaceAll(/[^a-z0-9-]+/gi, "-").replace(/^seed-/, ""));
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(`${base}.json`, writePlan(plan));
+  writeFileSync(`${base}.trace.txt`, `${renderTimeline(last.trace).join("\n")}\n`);
+  const path = relative(process.cwd(), `${base}.json`);
+  const replay = `npm run sim -- --plan ${codeOfPlan(plan)}${twice ? " --twice" : ""}`;
+  say(`${failure.name}, shrunk:`);
+  for (const line of describeShrunk(failure.plan, plan)) say(line);
+  for (const { checker, promise, what } of last.violations.slice(0, 3)) {
+    say(`  violated: ${promise}`);
+    say(`    found by ${checker}: ${what.slice(0, 600)}`);
+  }
+  if (!failsAgain)
+    say(
+      "  the failure did not reproduce: a thread kept state from an earlier run, or was too slow",
+    );
+  say("  summary:");
+  for (const line of tellStory(last.trace, LINES_SHOWN)) say(`  ${line}`);
+  say(`  replay: ${replay}`);
+  say(`  plan: ${path}, full trace: ${relative(process.cwd(), `${base}.trace.txt`)}`);
+  return { name: failure.name, plan, path, replay };
+}

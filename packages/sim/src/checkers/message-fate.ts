@@ -1,0 +1,96 @@
+/**
+ * Checks that every acknowledged message ends in exactly one state: available, delayed, in flight, tombstoned, expired,
+ * purged (or deleted with its queue) or dead-lettered. The live bodies on each replica must also be exactly those of
+ * the model's live messages.
+ */
+
+import type { Auditor } from "../auditor/auditor.ts";
+import type { Message } from "../auditor/model.ts";
+import type { MessageId } from "../history/event.ts";
+import { messagesOf, repeats, type Sending } from "../history/messages.ts";
+import type { Checker, NodeView, RunEnd, Violation } from "./checker.ts";
+import { Verdicts } from "./violation-list.ts";
+
+/** Accounts for every acknowledged message at the end of a run. */
+export class Fate implements Checker {
+  readonly name = "fate";
+  readonly promise = "an acknowledged message ends in exactly one state";
+  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #auditor: Auditor;
+
+  constructor(auditor: Auditor) {
+    this.#auditor = auditor;
+  }
+
+  get violations(): readonly Violation[] {
+    return this.#verdicts.list;
+  }
+
+  ended(end: RunEnd): void {
+    const records = this.#recordsById();
+    const messages = messagesOf(end.history);
+    for (const message of messages.values()) {
+      for (const sending of message.sendings) {
+        const { outcome, messageId, answeredAt } = sending;
+        if (outcome !== "acknowledged" || messageId === undefined) continue;
+        const stored = records.get(messageId) ?? [];
+        if (stored.length === 0) {
+          this.#verdicts.broken(
+            `${message.body}: acknowledged at ${answeredAt}, but not in the log`,
+          );
+          continue;
+        }
+        const isOther = ({ body }: Message): boolean =>
+          body !== message.body && !isDuplicate(sending, messages.get(body)?.sendings ?? []);
+        if (stored.some(isOther)) {
+          this.#verdicts.broken(`${message.body}: acknowledged with the id of ${stored[0]?.body}`);
+        }
+      }
+    }
+    this.#checkRecords(records);
+    for (const node of end.nodes) this.#judgeBodies(node);
+  }
+
+  /** Maps each message id to its record in every queue that has held it. */
+  #recordsById(): Map<MessageId, Message[]> {
+    const records = new Map<MessageId, Message[]>();
+    for (const message of this.#auditor.rules.messages) {
+      const stored = records.get(message.id);
+      if (stored === undefined) records.set(message.id, [message]);
+      else stored.push(message);
+    }
+    return records;
+  }
+
+  #checkRecords(records: ReadonlyMap<MessageId, readonly Message[]>): void {
+    for (const stored of records.values()) {
+      const here = stored.filter((each) => each.fate !== "dead-lettered" && each.fate !== "moved");
+      if (here.length === 1) continue;
+      const where = stored.map((each) => `${each.queue.name}: ${each.fate ?? each.place}`);
+      this.#verdicts.broken(`${stored[0]?.body}: ${where.join(", ")}`);
+    }
+  }
+
+  #judgeBodies({ id, replica }: NodeView): void {
+    const { machine } = replica;
+    if (machine.appliedIndex !== this.#auditor.index) return;
+    const live = new Map<number, number>();
+    for (const queue of this.#auditor.rules.queues.values()) {
+      for (const { entry } of queue.live.values()) live.set(entry, (live.get(entry) ?? 0) + 1);
+    }
+    machine.forEachLiveBody((entry, count) => {
+      live.set(entry, (live.get(entry) ?? 0) - count);
+    });
+    for (const [entry, missing] of live) {
+      if (missing === 0) continue;
+      this.#verdicts.broken(
+        `node ${id} has ${-missing} more live bodies in entry ${entry} than the model`,
+      );
+    }
+  }
+}
+
+/** Whether the send is a duplicate of one of the others. */
+function isDuplicate(sending: Sending, others: readonly Sending[]): boolean {
+  return others.some((other) => repeats(sending, other));
+}

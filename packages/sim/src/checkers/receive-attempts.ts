@@ -1,0 +1,113 @@
+/**
+ * Checks FIFO receive attempts: a receive that is retried with the same attempt id returns the same messages and
+ * receipts, provided that all its leases are still active and none was extended.
+ */
+
+import type { Auditor, Execution } from "../auditor/auditor.ts";
+import type { Grant } from "../auditor/model.ts";
+import type { GrantedMessage } from "../history/event.ts";
+import type { Call, History } from "../history/history.ts";
+import { messagesOf } from "../history/messages.ts";
+import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { Verdicts } from "./violation-list.ts";
+
+/** One call of an attempt, as recorded in the log and as seen by its client. */
+interface AttemptCall {
+  readonly call: number;
+  readonly index: number;
+  readonly grants: readonly Grant[];
+  /** Empty if the client received no response. */
+  readonly told: readonly GrantedMessage[];
+}
+
+/** Compares consecutive calls that share an attempt id. */
+export class Attempts implements Checker {
+  readonly name = "attempts";
+  readonly promise = "a retried receive attempt returns the same messages and receipts";
+  readonly #verdicts = new Verdicts(this.name, this.promise);
+  readonly #auditor: Auditor;
+
+  constructor(auditor: Auditor) {
+    this.#auditor = auditor;
+  }
+
+  get violations(): readonly Violation[] {
+    return this.#verdicts.list;
+  }
+
+  ended(end: RunEnd): void {
+    const attempts = this.#callsOf(end.history);
+    if (attempts.size === 0) return;
+    const extended = extendedTokens(end.history);
+    for (const [name, calls] of attempts) {
+      const ordered = [...calls].sort((a, b) => a.index - b.index);
+      for (let i = 1; i < ordered.length; i++) {
+        const [before, after] = [ordered[i - 1], ordered[i]];
+        if (before === undefined || after === undefined) continue;
+        if (!this.#isUntouched(before, after, extended)) continue;
+        this.#compare(name, before, after);
+      }
+    }
+  }
+
+  /** Groups the calls by queue and attempt id. */
+  #callsOf(history: History): Map<string, AttemptCall[]> {
+    const attempts = new Map<string, AttemptCall[]>();
+    for (const call of history.calls()) {
+      const { operation } = call.invoked;
+      if (operation.kind !== "receive" || operation.attempt === undefined) continue;
+      const made = this.#attemptCallOf(call);
+      if (made === undefined) continue;
+      const name = `${operation.queue} ${operation.attempt}`;
+      const known = attempts.get(name);
+      if (known === undefined) attempts.set(name, [made]);
+      else known.push(made);
+    }
+    return attempts;
+  }
+
+  #attemptCallOf({ invoked, answered }: Call): AttemptCall | undefined {
+    const executions = this.#auditor.executions.get(invoked.requestKey ?? "") ?? [];
+    const execution = executions.find(isGrant);
+    if (execution?.outcome.kind !== "granted") return undefined;
+    const told = answered?.answer.kind === "granted" ? answered.answer.messages : [];
+    const { grants } = execution.outcome;
+    return { call: invoked.call, index: execution.index, grants, told };
+  }
+
+  /** Whether every lease of `before` was still active and unchanged when `after` was executed. */
+  #isUntouched(before: AttemptCall, after: AttemptCall, extended: ReadonlySet<string>): boolean {
+    const now = this.#auditor.at(after.index)?.now ?? 0;
+    return before.grants.every(
+      ({ message, token, endedAt }) =>
+        (endedAt ?? Number.POSITIVE_INFINITY) > now &&
+        !extended.has(`${message.queue.name} ${token}`),
+    );
+  }
+
+  #compare(name: string, before: AttemptCall, after: AttemptCall): void {
+    const tokens = new Set(before.grants.map(({ token }) => token));
+    const other = after.told.find(({ token }) => !tokens.has(token));
+    if (other === undefined) return;
+    const first = before.grants.map(({ message, token }) => `${message.body} with token ${token}`);
+    this.#verdicts.broken(
+      `${name}: call ${before.call} was granted ${first.join(", ")}, but call ${after.call} ` +
+        `returned ${other.body} with token ${other.token}`,
+    );
+  }
+}
+
+function isGrant({ outcome }: Execution): boolean {
+  return outcome.kind === "granted" && outcome.grants.length > 0;
+}
+
+/** Returns the leases that any client extended or tried to extend. */
+function extendedTokens(history: History): Set<string> {
+  const tokens = new Set<string>();
+  for (const { showings } of messagesOf(history).values()) {
+    for (const { action, queue, token } of showings) {
+      if (action === "extend") tokens.add(`${queue} ${token}`);
+    }
+  }
+  return tokens;
+}

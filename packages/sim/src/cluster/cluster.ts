@@ -1,0 +1,377 @@
+/**
+ * A simulated cluster: the real engine of every node, running in one process under virtual time on simulated disks and
+ * a simulated network. Nodes can crash, lose power, restart, pause and lose their disks.
+ */
+import type { GroupId, MonotonicMs, NodeId } from "@kqueuey/base";
+import { assert, groupId, must, nodeId, Prng } from "@kqueuey/base";
+import type { Membership } from "@kqueuey/raft";
+import type { NodeConfig, NodeEvents, Replica } from "@kqueuey/replica";
+import { FEATURES, LEVEL_2 } from "@kqueuey/replica";
+import type { Checker, NodeView } from "../checkers/checker.ts";
+import { type CrashKind, type DiskImage, SimulatedDisk } from "../disk/disk.ts";
+import type { DiskFaults } from "../disk/disk-faults.ts";
+import { World } from "../world.ts";
+import { type ClockPlan, NodeClocks, TRUE_CLOCK } from "./clocks.ts";
+import { type NetworkFaults, SimNetwork } from "./network.ts";
+import { type EngineDoor, NodeProcess } from "./node-process.ts";
+
+/** The configuration of a simulated cluster. */
+export interface ClusterOptions {
+  readonly seed: number;
+  readonly nodes: number;
+  readonly diskFaults?: Partial<DiskFaults>;
+  /** The behaviour of the network when no fault is active. */
+  readonly network?: NetworkFaults;
+  /** Small sizes make checkpoints, compaction and snapshots happen in short runs. */
+  readonly checkpointEveryBytes?: number;
+  readonly walSegmentBytes?: number;
+  readonly retainedBytesMax?: number;
+  readonly cacheBytesMax?: number;
+  readonly reserveBytes?: number;
+  readonly requestTimeoutMs?: number;
+  /** Whether every node starts with the flag that allows it to bootstrap a cluster. */
+  readonly bootstrap?: boolean;
+  /** Whether data directories record the cluster's members, as they do when nodes have addresses. */
+  readonly namesMembers?: boolean;
+  /** One per node. The default is `TRUE_CLOCK`. */
+  readonly clocks?: readonly ClockPlan[];
+  /** The checkers that are notified of events. */
+  readonly observers?: readonly Checker[];
+}
+
+/** Raft group 0, currently the only group. */
+export const GROUP: GroupId = groupId(0);
+
+interface SimNode {
+  readonly id: NodeId;
+  readonly disk: SimulatedDisk;
+  readonly clocks: NodeClocks;
+  process: NodeProcess | undefined;
+  /** The number of processes started on the node so far. */
+  processes: number;
+  view: NodeView | undefined;
+  /** The membership that the node used when its last process ended. */
+  lastMembership: Membership | undefined;
+  /** The disk's count of injected errors when the current process started. */
+  injectedBefore: number;
+}
+
+/** A node process that stopped by itself with a fatal error. */
+export interface Death {
+  readonly node: NodeId;
+  readonly reason: string;
+  readonly atMs: number;
+  /** The number of disk errors injected since the process started. */
+  readonly injected: number;
+}
+
+/** Owns the nodes, disks and network of a simulation and exposes the operations that faults use. */
+export class SimCluster {
+  readonly world: World = new World();
+  readonly network: SimNetwork;
+  readonly random: Prng;
+  /** Fatal errors that no injected fault explains. */
+  readonly deaths: Death[] = [];
+  /** Called when a node stops by itself. Returns true if an injected fault explains it. */
+  onDeath: ((death: Death) => boolean) | undefined;
+  /** One line per event, for reading and for comparing runs. */
+  readonly trace: string[] = [];
+  readonly #options: ClusterOptions;
+  readonly #observers: readonly Checker[];
+  /** The observers that implement `stepped` and `applied`, respectively. Most implement neither. */
+  readonly #steppers: readonly Checker[];
+  readonly #appliers: readonly Checker[];
+  readonly #nodes = new Map<NodeId, SimNode>();
+  readonly #founders: readonly NodeId[];
+  readonly #retired = new Set<NodeId>();
+  /** Nodes that pose as an older version by advertising only feature level 1, although their code supports more. */
+  readonly older: Set<NodeId> = new Set();
+
+  constructor(options: ClusterOptions) {
+    this.#options = options;
+    this.#observers = options.observers ?? [];
+    this.#steppers = this.#observers.filter((each) => each.stepped !== undefined);
+    this.#appliers = this.#observers.filter((each) => each.applied !== undefined);
+    this.random = new Prng(options.seed);
+    this.network = new SimNetwork(this.world, this.random.fork().nextU32());
+    if (options.network !== undefined) this.network.faults = options.network;
+    for (let i = 1; i <= options.nodes; i++) this.#addNode(nodeId(i));
+    this.#founders = this.ids;
+  }
+
+  #addNode(id: NodeId): void {
+    const random = this.random.fork();
+    const schedule = (delayMs: number, task: () => void): void =>
+      this.world.schedule(delayMs, task);
+    const disk = new SimulatedDisk({ schedule, random }, this.#options.diskFaults);
+    const clocks = new NodeClocks(this.#options.clocks?.[id - 1] ?? TRUE_CLOCK);
+    this.#nodes.set(id, {
+      id,
+      disk,
+      clocks,
+      process: undefined,
+      processes: 0,
+      view: undefined,
+      lastMembership: undefined,
+      injectedBefore: 0,
+    });
+  }
+
+  /** The current and joining members of the cluster. */
+  get ids(): NodeId[] {
+    return [...this.#nodes.keys()].filter((id) => !this.#retired.has(id));
+  }
+
+  /** Adds a machine with an empty disk and no process, which will join the existing cluster. */
+  enlist(): NodeId {
+    const id = nodeId(Math.max(...this.#nodes.keys()) + 1);
+    this.#addNode(id);
+    return id;
+  }
+
+  /** Marks the node as removed from the cluster. It can still be started, as an operator might do by mistake. */
+  retire(id: NodeId): void {
+    this.#retired.add(id);
+  }
+
+  isUp(id: NodeId): boolean {
+    return this.#node(id).process !== undefined;
+  }
+
+  isPaused(id: NodeId): boolean {
+    return this.#node(id).process?.isPaused === true;
+  }
+
+  startAll(): void {
+    for (const id of this.ids) if (!this.isUp(id)) this.start(id);
+  }
+
+  /** Starts the node's process on the current contents of its disk. */
+  start(id: NodeId): void {
+    const node = this.#node(id);
+    assert(node.process === undefined, "the node is already running");
+    this.log(id, "start");
+    const { disk, clocks } = node;
+    const process: NodeProcess = new NodeProcess({
+      world: this.world,
+      network: this.network,
+      disk,
+      clocks,
+      random: this.random.fork(),
+      config: this.#configOf(id),
+      events: this.#eventsOf(node),
+      stepped: () => this.#notifyStepped(node),
+      cameToItsEnd: (kind) => {
+        if (node.process === process) this.crash(id, kind);
+      },
+    });
+    node.process = process;
+    node.processes += 1;
+    node.view = undefined;
+    node.injectedBefore = disk.injected;
+    for (const observer of this.#observers) observer.started?.(id);
+    this.network.attach(id, process.receiver);
+    process.open();
+  }
+
+  /** Kills the node's process. A `power` crash may also lose unsynced data. */
+  crash(id: NodeId, kind: CrashKind): void {
+    const node = this.#node(id);
+    if (node.process === undefined) return;
+    this.log(id, `crash (${kind})`);
+    this.#end(node, kind);
+  }
+
+  /** Schedules a crash just before the process's `effect`th disk or network request from now. */
+  crashAtEffect(id: NodeId, effect: number, kind: CrashKind): void {
+    this.#node(id).process?.arm(effect, kind);
+  }
+
+  /** Suspends the process. When it resumes, it is unaware of the pause. */
+  pause(id: NodeId): void {
+    const { process } = this.#node(id);
+    if (process === undefined) return;
+    this.log(id, "pause");
+    process.pause();
+  }
+
+  resume(id: NodeId): void {
+    const { process } = this.#node(id);
+    if (process === undefined || !process.isPaused) return;
+    this.log(id, "resume");
+    process.resume();
+  }
+
+  /** Returns the node's current process, for example to stall it or to cancel a scheduled crash. */
+  process(id: NodeId): NodeProcess | undefined {
+    return this.#node(id).process;
+  }
+
+  /** Erases the disk of a stopped node, or one directory on it. */
+  wipe(id: NodeId, folder = ""): void {
+    this.log(id, `wipe ${folder}`);
+    const node = this.#node(id);
+    node.disk.wipe(folder);
+    if (folder === "") node.lastMembership = undefined;
+  }
+
+  /**
+   * Returns the membership that the node uses or will use after a restart; undefined if it has none or is in probation.
+   */
+  membershipOf(id: NodeId): Membership | undefined {
+    const status = this.replica(id)?.raft.status();
+    if (status === undefined) return this.#node(id).lastMembership;
+    return status.probation ? undefined : status.membership;
+  }
+
+  disk(id: NodeId): SimulatedDisk {
+    return this.#node(id).disk;
+  }
+
+  image(id: NodeId): DiskImage {
+    return this.#node(id).disk.image();
+  }
+
+  /** Returns the client endpoint of the node's engine, or undefined while the node is down. */
+  engine(id: NodeId): EngineDoor | undefined {
+    return this.#node(id).process?.door;
+  }
+
+  replica(id: NodeId): Replica | undefined {
+    return this.#node(id).process?.engine.replica(GROUP);
+  }
+
+  /** Returns the running nodes as observers see them. */
+  views(): NodeView[] {
+    const views: NodeView[] = [];
+    for (const node of this.#nodes.values()) {
+      const view = viewOf(node);
+      if (view !== undefined) views.push(view);
+    }
+    return views;
+  }
+
+  /** Returns the reading of the node's monotonic clock. */
+  monotonicMs(id: NodeId): MonotonicMs {
+    return this.#node(id).clocks.monotonic(this.world.nowMs);
+  }
+
+  /** Steps a node's wall clock forwards or backwards. */
+  jumpClock(id: NodeId, byMs: number): void {
+    this.log(id, `wall clock jumps by ${byMs} ms`);
+    this.#node(id).clocks.jump(byMs);
+  }
+
+  /** Returns the leader with the highest term, if there is one. */
+  leader(): NodeId | undefined {
+    let best: { readonly id: NodeId; readonly term: number } | undefined;
+    for (const [id, node] of this.#nodes) {
+      const role = node.process?.engine.replica(GROUP)?.role;
+      if (role?.role !== "leader" || (best !== undefined && best.term > role.term)) continue;
+      best = { id, term: role.term };
+    }
+    return best?.id;
+  }
+
+  /** Runs until a node is leader and has applied the cluster's secret. */
+  awaitLeader(limitMs: number): NodeId {
+    const ready = (): boolean => {
+      const id = this.leader();
+      return id !== undefined && this.replica(id)?.machine.secret !== undefined;
+    };
+    assert(this.world.runUntil(ready, limitMs), "no leader was elected within the time limit");
+    return must(this.leader(), "a leader");
+  }
+
+  log(id: NodeId | undefined, what: string): void {
+    this.trace.push(`${this.world.nowMs} ${id ?? "-"} ${what}`);
+  }
+
+  #node(id: NodeId): SimNode {
+    return must(this.#nodes.get(id), "a node of the cluster");
+  }
+
+  #configOf(id: NodeId): NodeConfig {
+    const options = this.#options;
+    return {
+      id,
+      clusterId: new Uint8Array(16).fill(7),
+      founders: this.#founders,
+      joins: !this.#founders.includes(id),
+      ...(this.older.has(id) && { features: FEATURES.filter((name) => name !== LEVEL_2) }),
+      ...(options.namesMembers === true && {
+        addresses: this.#founders.map((each) => ({ id: each, address: `sim://${each}` })),
+      }),
+      groups: [GROUP],
+      bootstrap: options.bootstrap ?? false,
+      raft: {},
+      limits: {
+        waitingPollsMax: 10_000,
+        proposedBytesMax: 16 * 1024 * 1024,
+        checkpointEveryBytes: options.checkpointEveryBytes ?? 64 * 1024,
+        slowSyncMs: 600,
+      },
+      store: {
+        retainedBytesMax: options.retainedBytesMax ?? 64 * 1024,
+        cacheBytesMax: options.cacheBytesMax ?? 64 * 1024,
+        ...(options.reserveBytes !== undefined && { reserveBytes: options.reserveBytes }),
+        // Allow compaction immediately, so that it happens in short runs.
+        sparseObservationMs: 0,
+      },
+      walSegmentBytes: options.walSegmentBytes ?? 256 * 1024,
+      walSyncMode: () => "dsync",
+      requestTimeoutMs: options.requestTimeoutMs ?? 5_000,
+      callsMax: 10_000,
+      clientUrl: () => `sim://${id}`,
+    };
+  }
+
+  #eventsOf(node: SimNode): NodeEvents {
+    const { id } = node;
+    return {
+      fatal: (reason) => this.#died(node, reason),
+      refused: (refusal) => this.#died(node, `refused: ${refusal.kind}`),
+      log: (_level, event, fields) => this.log(id, `${event} ${JSON.stringify(fields)}`),
+      roleChanged: (_group, state) =>
+        this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}`),
+      applied: (_group, entry, machine) => {
+        for (const observer of this.#appliers) observer.applied?.(node, entry, machine);
+      },
+    };
+  }
+
+  #notifyStepped(node: SimNode): void {
+    if (this.#steppers.length === 0) return;
+    const view = viewOf(node);
+    if (view === undefined) return;
+    for (const observer of this.#steppers) observer.stepped?.(view, this.world.nowMs);
+  }
+
+  #died(node: SimNode, reason: string): void {
+    if (node.process === undefined) return;
+    this.log(node.id, `died: ${reason}`);
+    const injected = node.disk.injected - node.injectedBefore;
+    const death = { node: node.id, reason, atMs: this.world.nowMs, injected };
+    this.#end(node, "process");
+    if (this.onDeath?.(death) !== true) this.deaths.push(death);
+  }
+
+  /** A power loss is silent: no peer sees its connection close. */
+  #end(node: SimNode, kind: CrashKind): void {
+    node.lastMembership = this.membershipOf(node.id);
+    node.process?.end();
+    node.process = undefined;
+    node.view = undefined;
+    this.network.detach(node.id, kind === "power");
+    node.disk.crash(kind);
+  }
+}
+
+function viewOf(node: SimNode): NodeView | undefined {
+  const replica = node.process?.engine.replica(GROUP);
+  if (replica === undefined) return undefined;
+  if (node.view?.replica !== replica) {
+    node.view = { id: node.id, process: node.processes, replica };
+  }
+  return node.view;
+}

@@ -1,0 +1,303 @@
+/**
+ * One process of a simulated node: the real engine on a simulated disk, network and clock. The process can be paused,
+ * and it can crash between any two effects (disk or network requests), in which case no later effect happens.
+ */
+import type { ClusterTimeMs, GroupId, MonotonicMs, NodeId, Prng, WallTimeMs } from "@kqueuey/base";
+import { assert } from "@kqueuey/base";
+import type {
+  Channel,
+  EngineReply,
+  EngineRequest,
+  NodeConfig,
+  NodeEvents,
+  Replica,
+} from "@kqueuey/replica";
+import { NodeEngine } from "@kqueuey/replica";
+import { crc32, digest16 } from "../digests.ts";
+import type { CrashKind, SimulatedDisk } from "../disk/disk.ts";
+import type { World } from "../world.ts";
+import type { NodeClocks } from "./clocks.ts";
+import type { Receiver, SimNetwork } from "./network.ts";
+
+/** The interval at which an idle engine is run with the current time, in ms. */
+const TICK_MS = 10;
+
+/** The environment of a process. */
+export interface ProcessHost {
+  readonly world: World;
+  readonly network: SimNetwork;
+  readonly disk: SimulatedDisk;
+  readonly clocks: NodeClocks;
+  readonly random: Prng;
+  readonly config: NodeConfig;
+  readonly events: NodeEvents;
+  /** Called after each step of the engine. */
+  stepped(): void;
+  /** Called when the process reaches its scheduled crash point. The host must then crash it immediately. */
+  cameToItsEnd(kind: CrashKind): void;
+}
+
+/**
+ * The client endpoint of a node's engine. Responses of a crashed process are dropped, and those of a paused one are
+ * held.
+ */
+export interface EngineDoor {
+  call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): number;
+  cancel(handle: number): void;
+  replica(group: GroupId): Replica | undefined;
+  /** Returns the node's current estimate of cluster time, by its own clock. */
+  clusterNow(group: GroupId): ClusterTimeMs | undefined;
+}
+
+type State =
+  | { readonly kind: "running" }
+  /** The process is suspended. `late` holds clock readings from before the pause, which it uses when it resumes. */
+  | { readonly kind: "paused"; readonly late: Readings | undefined }
+  /** The process has passed its last effect, and anything that it still emits is ignored. */
+  | { readonly kind: "ended" };
+
+interface Readings {
+  readonly ms: MonotonicMs;
+  readonly wallMs: WallTimeMs;
+}
+
+/** A scheduled crash, which happens before the `left`th effect from now. */
+interface ArmedCrash {
+  left: number;
+  readonly kind: CrashKind;
+}
+
+/** Runs one node's engine and injects pauses, stalls and crashes into it. */
+export class NodeProcess {
+  readonly id: NodeId;
+  readonly engine: NodeEngine;
+  readonly door: EngineDoor;
+  readonly #host: ProcessHost;
+  #state: State = { kind: "running" };
+  #scheduled = false;
+  /** Whether a run was requested during a pause. */
+  #woken = false;
+  /** The inputs and outputs held back during a pause, in order. */
+  readonly #held: (() => void)[] = [];
+  #armed: ArmedCrash | undefined;
+  /** The length of the stall between the next clock reading and its use. */
+  #stallMs = 0;
+  /** The length of the stall right after the next response. */
+  #answerStallMs = 0;
+
+  constructor(host: ProcessHost) {
+    const { config, random } = host;
+    this.#host = host;
+    this.id = config.id;
+    this.engine = new NodeEngine(
+      config,
+      {
+        disk: host.disk.start({
+          mayRequest: () => this.#passEffect(),
+          deliver: (completion) => this.#passOrHold(() => this.#runGuarded(completion)),
+        }),
+        crc32,
+        digest: digest16,
+        random,
+        randomBytes: (count) => Uint8Array.from({ length: count }, () => random.nextU32() & 0xff),
+        net: {
+          send: (to, channel, frame) =>
+            this.#passEffect() && host.network.send(config.id, to, channel, frame),
+        },
+        wake: () => this.#wake(),
+      },
+      this.#guarded(host.events),
+    );
+    this.door = this.#makeEndpoint();
+  }
+
+  get isPaused(): boolean {
+    return this.#state.kind === "paused";
+  }
+
+  /** Opens the data directory and starts the periodic tick. */
+  open(): void {
+    const now = this.#read();
+    this.engine.open(now.ms, now.wallMs);
+    this.#tick();
+  }
+
+  /** Ends the process and drops all held events. */
+  end(): void {
+    this.#state = { kind: "ended" };
+    this.#held.length = 0;
+  }
+
+  /** Schedules a process crash or a power loss before the `effect`th disk or network request from now. */
+  arm(effect: number, kind: CrashKind): void {
+    assert(effect > 0, "effects are counted from 1");
+    this.#armed = { left: effect, kind };
+  }
+
+  disarm(): void {
+    this.#armed = undefined;
+  }
+
+  /** Suspends the process until `resume`. */
+  pause(): void {
+    if (this.#state.kind === "running") this.#state = { kind: "paused", late: undefined };
+  }
+
+  /** Resumes the process, which is unaware of the pause. */
+  resume(): void {
+    const state = this.#state;
+    if (state.kind !== "paused") return;
+    this.#state = { kind: "running" };
+    // Finish the interrupted step before delivering the events that arrived during the pause.
+    if (state.late !== undefined) this.#run(state.late);
+    for (const pass of this.#held.splice(0)) this.#passOrHold(pass);
+    if (this.#woken) this.#wake();
+  }
+
+  /** At its next step, the process reads its clock and then stalls for `durationMs` before it uses the reading. */
+  stallBeforeStep(lastsMs: number): void {
+    this.#stallMs = lastsMs;
+  }
+
+  /** The process stalls for `durationMs` between producing its next response and delivering it. */
+  stallBeforeAnswer(lastsMs: number): void {
+    this.#answerStallMs = lastsMs;
+  }
+
+  /** The callbacks for the network. */
+  get receiver(): Receiver {
+    const { engine } = this;
+    return {
+      onFrame: (from: NodeId, channel: Channel, frame: Uint8Array) => {
+        if (this.#state.kind === "running") engine.onFrame(from, channel, frame);
+        else this.#passOrHold(() => engine.onFrame(from, channel, frame));
+      },
+      onPeerUp: (peer) => this.#passOrHold(() => engine.onPeerUp(peer, "main")),
+      onPeerDown: (peer) => this.#passOrHold(() => engine.onPeerDown(peer, "main")),
+    };
+  }
+
+  #makeEndpoint(): EngineDoor {
+    const { engine } = this;
+    /** Maps client handles to engine handles. They differ because a request to a paused process has to wait. */
+    const handles = new Map<number, number>();
+    let last = 0;
+    return {
+      call: (group, request, done) => {
+        last += 1;
+        const handle = last;
+        const respond = (reply: EngineReply): void => {
+          handles.delete(handle);
+          if (this.#answerStallMs > 0) this.#stallAnswer();
+          this.#passOrHold(() => done(reply));
+        };
+        this.#passOrHold(() => {
+          handles.set(handle, 0);
+          const inner = engine.call(group, request, respond);
+          if (handles.has(handle)) handles.set(handle, inner);
+        });
+        return handle;
+      },
+      cancel: (handle) =>
+        this.#passOrHold(() => {
+          const inner = handles.get(handle);
+          if (inner !== undefined) engine.cancel(inner);
+        }),
+      replica: (group) => engine.replica(group),
+      clusterNow: (group) => engine.clusterNow(group, this.#read().ms),
+    };
+  }
+
+  /** Passes an event into or out of the process: immediately, after a pause, or never. */
+  #passOrHold(pass: () => void): void {
+    if (this.#state.kind === "running") pass();
+    else if (this.#state.kind === "paused") this.#held.push(pass);
+  }
+
+  /** Runs engine code. An exception ends the process, because an engine that threw must not run again. */
+  #runGuarded(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      this.#host.events.log("error", "process.threw", { stack });
+      this.#host.events.fatal(`threw: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  #stallAnswer(): void {
+    const lastsMs = this.#answerStallMs;
+    this.#answerStallMs = 0;
+    this.pause();
+    this.#host.world.schedule(lastsMs, () => this.resume());
+  }
+
+  #guarded(events: NodeEvents): NodeEvents {
+    const hasEnded = (): boolean => this.#state.kind === "ended";
+    return {
+      fatal: (reason) => {
+        if (!hasEnded()) events.fatal(reason);
+      },
+      refused: (refusal) => {
+        if (!hasEnded()) events.refused(refusal);
+      },
+      log: events.log,
+      roleChanged: events.roleChanged,
+      applied: (group, entry, machine) => {
+        if (!hasEnded()) events.applied?.(group, entry, machine);
+      },
+    };
+  }
+
+  /** Counts an effect. Returns false if the process has crashed before it. */
+  #passEffect(): boolean {
+    if (this.#state.kind === "ended") return false;
+    const armed = this.#armed;
+    if (armed === undefined) return true;
+    armed.left -= 1;
+    if (armed.left > 0) return true;
+    this.end();
+    // The disk or the network is in the middle of a call, so report the crash right after it.
+    this.#host.world.schedule(0, () => this.#host.cameToItsEnd(armed.kind));
+    return false;
+  }
+
+  #tick(): void {
+    if (this.#state.kind === "ended") return;
+    this.#wake();
+    this.#host.world.schedule(TICK_MS, () => this.#tick());
+  }
+
+  #wake(): void {
+    if (this.#state.kind === "paused") this.#woken = true;
+    if (this.#scheduled || this.#state.kind !== "running") return;
+    this.#scheduled = true;
+    this.#woken = false;
+    this.#host.world.schedule(0, () => this.#wokenUp());
+  }
+
+  #wokenUp(): void {
+    this.#scheduled = false;
+    if (this.#state.kind === "paused") this.#woken = true;
+    if (this.#state.kind !== "running") return;
+    const now = this.#read();
+    if (this.#stallMs === 0) {
+      this.#run(now);
+      return;
+    }
+    const stallMs = this.#stallMs;
+    this.#stallMs = 0;
+    this.#state = { kind: "paused", late: now };
+    this.#host.world.schedule(stallMs, () => this.resume());
+  }
+
+  #run(now: Readings): void {
+    this.#runGuarded(() => this.engine.run(now.ms, now.wallMs));
+    if (this.#state.kind !== "ended") this.#host.stepped();
+  }
+
+  #read(): Readings {
+    const { clocks, world } = this.#host;
+    return { ms: clocks.monotonic(world.nowMs), wallMs: clocks.wall(world.nowMs) };
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * The state that all fault injectors share: the cluster, the fault budget and the pending undo actions. Each fault
+ * registers how and when it heals, and the end of the fault phase heals everything at once.
+ */
+import type { NodeId } from "@kqueuey/base";
+import type { RaftStatus } from "@kqueuey/raft";
+import type { SimCluster } from "../cluster/cluster.ts";
+import type { NetworkFaults } from "../cluster/network.ts";
+import { Budget, type Electorate } from "./budget.ts";
+import type { Victim } from "./fault.ts";
+
+/** Gives fault injectors access to the cluster, victim selection and healing. */
+export class Ground {
+  readonly cluster: SimCluster;
+  readonly budget: Budget;
+  /** The behaviour of the network when no fault is active. */
+  readonly calmNetwork: NetworkFaults;
+  /** True once the fault phase has ended. No new fault is injected after that. */
+  isOver = false;
+  /** True during a power outage, when no node can be started. */
+  isDark = false;
+  /** Called for each process that `restart` starts. */
+  onStart: ((id: NodeId) => void) | undefined;
+  /** The pending undo actions. Each runs once, at its scheduled time or at the end of the fault phase. */
+  readonly #mends = new Set<() => void>();
+
+  constructor(cluster: SimCluster, calmNetwork: NetworkFaults) {
+    this.cluster = cluster;
+    this.calmNetwork = calmNetwork;
+    this.budget = new Budget(() => knownVoterSets(cluster));
+  }
+
+  log(id: NodeId | undefined, what: string): void {
+    this.cluster.log(id, what);
+  }
+
+  /** Schedules a task that runs even if the fault phase has ended. */
+  later(delayMs: number, task: () => void): void {
+    this.cluster.world.schedule(delayMs, task);
+  }
+
+  /** Runs `undo` after `durationMs`, or at the end of the fault phase if that is sooner. */
+  mendLater(lastsMs: number, mend: () => void): void {
+    const once = (): void => {
+      if (this.#mends.delete(once)) mend();
+    };
+    this.#mends.add(once);
+    this.cluster.world.schedule(lastsMs, once);
+  }
+
+  /** Counts the node as faulty for `durationMs`, then runs `undo`. */
+  fail(id: NodeId, lastsMs: number, mend: () => void): void {
+    const release = this.budget.hold(id);
+    this.mendLater(lastsMs, () => {
+      release();
+      mend();
+    });
+  }
+
+  /** Ends the fault phase and runs all pending undo actions. */
+  mendAll(): void {
+    this.isOver = true;
+    for (const mend of [...this.#mends]) mend();
+  }
+
+  /** Resolves a victim to a node. `salt` selects among the followers. */
+  resolve(victim: Victim, salt: number): NodeId | undefined {
+    const { ids } = this.cluster;
+    if (typeof victim === "number") return ids.find((id) => id === victim);
+    const leader = this.cluster.leader();
+    if (victim === "leader") return leader;
+    const followers = ids.filter((id) => id !== leader);
+    return followers[salt % followers.length];
+  }
+
+  /** Returns the fault's victim if it is running, healthy and allowed to fail now. */
+  victim(strike: { readonly victim: Victim; readonly atMs: number }): NodeId | undefined {
+    const id = this.resolve(strike.victim, strike.atMs);
+    if (id === undefined || !this.cluster.isUp(id)) return undefined;
+    return !this.budget.isFailed(id) && this.budget.allows([id]) ? id : undefined;
+  }
+
+  restart(id: NodeId): void {
+    if (this.isDark || this.cluster.isUp(id)) return;
+    this.cluster.start(id);
+    this.onStart?.(id);
+  }
+
+  /** Whether the node passes its readiness check, as a rolling upgrade would see it. */
+  isReady(id: NodeId): boolean {
+    if (this.cluster.isPaused(id)) return false;
+    const process = this.cluster.process(id);
+    return process !== undefined && process.engine.unreadyReason() === undefined;
+  }
+
+  /** Returns the leader's Raft status, or undefined if there is no leader or some node has a higher term. */
+  leaderStatus(): RaftStatus | undefined {
+    const { cluster } = this;
+    const leader = cluster.leader();
+    const status = leader === undefined ? undefined : cluster.replica(leader)?.raft.status();
+    if (status === undefined) return undefined;
+    const isDeposed = cluster.ids.some((id) => (cluster.replica(id)?.role.term ?? 0) > status.term);
+    return isDeposed ? undefined : status;
+  }
+
+  /**
+   * Whether the leader counts the node as a caught-up member, or the node is not a member at all. The node's own status
+   * is not sufficient, because a wiped node has also lost the membership.
+   */
+  isTakenIn(id: NodeId): boolean {
+    const own = this.cluster.replica(id)?.raft.status();
+    const theirs = this.leaderStatus();
+    if (own === undefined || theirs === undefined || !theirs.membershipCommitted) return false;
+    const { members, outgoing } = theirs.membership;
+    if (outgoing.length > 0) return false;
+    const member = members.find((each) => each.id === id);
+    if (member === undefined) return true;
+    const counted = member.role !== "joining" && member.incarnation === own.incarnation;
+    return counted && !own.probation && own.durable >= theirs.commit;
+  }
+}
+
+/** Returns the voter sets of every membership that some node uses or will use after a restart. */
+function knownVoterSets(cluster: SimCluster): readonly Electorate[] {
+  const all: Electorate[] = [];
+  for (const id of cluster.ids) {
+    const membership = cluster.membershipOf(id);
+    if (membership === undefined) continue;
+    const { members, outgoing } = membership;
+    const inRole = (role: "voter" | "joining"): NodeId[] =>
+      members.filter((each) => each.role === role).map((each) => each.id);
+    all.push({ voters: inRole("voter"), joining: inRole("joining") });
+    if (outgoing.length > 0) all.push({ voters: outgoing.map((each) => each.id), joining: [] });
+  }
+  return all.length > 0 ? all : [{ voters: cluster.ids, joining: [] }];
+}

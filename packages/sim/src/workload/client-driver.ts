@@ -1,0 +1,208 @@
+/**
+ * The transport of simulated clients. It retries a call on random nodes with one request id until it gets a response,
+ * passes on only grants that are still fresh, undoes grants that no client takes, and records every call in the
+ * history.
+ */
+import { ByteWriter, type NodeId, type Prng } from "@kqueuey/base";
+import type { GrantedOutcome } from "@kqueuey/queue";
+import { encodeUndelivered, fencingToken, NO_REQUEST_ID, sequence } from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "@kqueuey/replica";
+import { isFreshGrant } from "@kqueuey/replica";
+import { GROUP, type SimCluster } from "../cluster/cluster.ts";
+import type { Answer, Operation } from "../history/event.ts";
+import type { History } from "../history/history.ts";
+import { answerOf } from "./response.ts";
+
+/** A call that a client wants to make. */
+export interface Ask {
+  readonly client: number;
+  readonly operation: Operation;
+  readonly request: EngineRequest;
+  readonly requestKey?: string;
+  /** The earlier call that this one repeats. */
+  readonly repeats?: number;
+  /** If set, the client disconnects after this many ms. */
+  readonly hangUpAfterMs?: number;
+}
+
+/** The result that a client receives at the end of a call. */
+export interface Told {
+  readonly call: number;
+  readonly answer: Answer;
+  /** The engine's full reply, including what the history omits. */
+  readonly reply: EngineReply | undefined;
+}
+
+type Done = (told: Told) => void;
+
+interface PendingCall {
+  readonly spec: Ask;
+  readonly call: number;
+  readonly done: Done;
+  attempts: number;
+  isDone: boolean;
+  /** Cancels the attempt in flight. */
+  withdraw: () => void;
+}
+
+/** How long a client waits for a response, beyond a receive's long-poll time, before it retries, in ms. */
+const TIMEOUT_MS = { from: 300, to: 3_000 };
+const PAUSE_MS = { from: 5, to: 50 };
+const ATTEMPTS_MAX = 60;
+const NO_NODE_RETRY_MS = 100;
+
+/** Executes client calls against the cluster. */
+export class Edge {
+  readonly #cluster: SimCluster;
+  readonly #history: History;
+  readonly #random: Prng;
+  /** The number of calls in flight. */
+  busy = 0;
+
+  constructor(cluster: SimCluster, history: History, random: Prng) {
+    this.#cluster = cluster;
+    this.#history = history;
+    this.#random = random;
+  }
+
+  /** Makes a call and returns its number. `done` is called once, with an unknown outcome if the client disconnects. */
+  ask(spec: Ask, done: Done): number {
+    const { world } = this.#cluster;
+    const call = this.#history.invoke(spec.operation, {
+      client: spec.client,
+      atMs: world.nowMs,
+      ...(spec.requestKey === undefined ? {} : { requestKey: spec.requestKey }),
+      ...(spec.repeats === undefined ? {} : { repeats: spec.repeats }),
+    });
+    this.busy += 1;
+    const pending: PendingCall = {
+      spec,
+      call,
+      done,
+      attempts: 0,
+      isDone: false,
+      withdraw: () => undefined,
+    };
+    if (spec.hangUpAfterMs !== undefined) {
+      world.schedule(spec.hangUpAfterMs, () => {
+        if (pending.isDone) return;
+        pending.withdraw();
+        this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
+      });
+    }
+    this.#attempt(pending);
+    return call;
+  }
+
+  #attempt(pending: PendingCall): void {
+    const { world } = this.#cluster;
+    if (pending.isDone) return;
+    const up = this.#cluster.ids.filter((id) => this.#cluster.isUp(id));
+    const node = up.length === 0 ? undefined : this.#random.pick(up);
+    const engine = node === undefined ? undefined : this.#cluster.engine(node);
+    if (node === undefined || engine === undefined) {
+      world.schedule(NO_NODE_RETRY_MS, () => this.#attempt(pending));
+      return;
+    }
+    pending.attempts += 1;
+    const { request } = pending.spec;
+    let isCurrent = true;
+    const handle = engine.call(GROUP, request, (reply) => {
+      if (!isCurrent || pending.isDone) {
+        this.#onLateReply(node, reply);
+        return;
+      }
+      isCurrent = false;
+      this.#onReply(pending, node, reply);
+    });
+    pending.withdraw = () => {
+      isCurrent = false;
+      engine.cancel(handle);
+    };
+    const waitMs = request.kind === "receive" ? request.waitMs : 0;
+    const timeoutMs = waitMs + this.#random.between(TIMEOUT_MS.from, TIMEOUT_MS.to);
+    world.schedule(timeoutMs, () => {
+      if (!isCurrent || pending.isDone) return;
+      pending.withdraw();
+      this.#retry(pending);
+    });
+  }
+
+  /** Undoes a grant that arrives after the client has disconnected or retried elsewhere, for example after a pause. */
+  #onLateReply(node: NodeId, reply: EngineReply): void {
+    if (reply.kind !== "granted" || reply.grant.count === 0 || reply.grant.replayed) return;
+    this.#undoGrant(node, reply.grant);
+  }
+
+  #onReply(pending: PendingCall, node: NodeId, reply: EngineReply): void {
+    if (reply.kind === "failed" && isTransient(reply.code)) {
+      this.#retry(pending);
+      return;
+    }
+    if (reply.kind === "granted" && !this.#isFresh(node, reply.grant)) {
+      // A replayed grant may already be held by the client of an earlier attempt, so it must not be undone.
+      if (!reply.grant.replayed) this.#undoGrant(node, reply.grant);
+      this.#end(pending, {
+        answer: { kind: "granted", messages: [] },
+        reply: undefined,
+        node,
+      });
+      return;
+    }
+    // An earlier attempt may have taken effect even though this one was rejected before it reached the log.
+    const answer = answerOf(reply, pending.attempts > 1);
+    this.#end(pending, { answer, reply, node });
+  }
+
+  #retry(pending: PendingCall): void {
+    const { world } = this.#cluster;
+    if (pending.attempts >= ATTEMPTS_MAX) {
+      this.#end(pending, { answer: { kind: "unknown" }, reply: undefined });
+      return;
+    }
+    const pauseMs = this.#random.between(PAUSE_MS.from, PAUSE_MS.to);
+    world.schedule(pauseMs, () => this.#attempt(pending));
+  }
+
+  #end(
+    pending: PendingCall,
+    end: { answer: Answer; reply: EngineReply | undefined; node?: NodeId },
+  ): void {
+    pending.isDone = true;
+    this.busy -= 1;
+    const clusterTimeMs = this.#clusterTime();
+    this.#history.answer(pending.call, end.answer, {
+      atMs: this.#cluster.world.nowMs,
+      ...(end.node === undefined ? {} : { node: end.node }),
+      ...(clusterTimeMs === undefined ? {} : { clusterTimeMs }),
+      ...(end.node === undefined ? {} : { isLeaders: end.node === this.#cluster.leader() }),
+    });
+    pending.done({ call: pending.call, answer: end.answer, reply: end.reply });
+  }
+
+  /** Returns cluster time by the clock of the leader with the highest term. */
+  #clusterTime(): number | undefined {
+    const leader = this.#cluster.leader();
+    if (leader === undefined) return undefined;
+    return this.#cluster.engine(leader)?.clusterNow(GROUP);
+  }
+
+  #isFresh(node: NodeId, grant: GrantedOutcome): boolean {
+    return isFreshGrant(grant, this.#cluster.engine(node)?.clusterNow(GROUP));
+  }
+
+  #undoGrant(node: NodeId, grant: GrantedOutcome): void {
+    const leases = Array.from({ length: grant.count }, (_, i) => ({
+      sequence: sequence(grant.sequences[i] ?? 0),
+      token: fencingToken(grant.tokens[i] ?? 0),
+    }));
+    const writer = new ByteWriter(64 + leases.length * 12);
+    encodeUndelivered(writer, { requestId: NO_REQUEST_ID, queueId: grant.queueId, leases });
+    const request = { kind: "command", command: writer.take() } as const;
+    this.#cluster.engine(node)?.call(GROUP, request, () => undefined);
+  }
+}
+
+function isTransient(code: string): boolean {
+  return code === "UNAVAILABLE" || code === "THROTTLED";
+}

@@ -1,0 +1,121 @@
+/** The state that the clients of a run share: the plan, the driver, the known queues and the phase of the run. */
+import type { Prng } from "@kqueuey/base";
+import type { SimCluster } from "../cluster/cluster.ts";
+import type { Edge, Told } from "./client-driver.ts";
+import type { CataloguedName, HeldReceipt, KnownQueue, Request } from "./commands.ts";
+import type { WorkloadPlan } from "./plan.ts";
+import type { RequestIds } from "./request-ids.ts";
+
+/** Returns a label that distinguishes a queue from earlier queues with the same name. */
+export function labelOf({ name, lives }: CataloguedName): string {
+  return lives === 1 ? name : `${name}#${lives}`;
+}
+
+/** The number of old receipts that are kept for misuse. */
+const USED_RECEIPTS_MAX = 64;
+
+/** A deduplication id and the group of the message that was first sent under it. */
+export interface UsedId {
+  readonly group: string;
+  readonly deduplicationId: string;
+}
+
+/** The shared state and call helpers of all simulated clients. */
+export class Stage {
+  readonly cluster: SimCluster;
+  readonly plan: WorkloadPlan;
+  readonly edge: Edge;
+  /** The plan's queues in plan order, once they are created. */
+  readonly queues: KnownQueue[] = [];
+  /** The temporary queues that currently exist. */
+  readonly passing: KnownQueue[] = [];
+  /** The names of deleted queues, available for reuse. */
+  readonly freed: CataloguedName[] = [];
+  /** The "owner" attribute of each queue, as last written successfully. */
+  readonly owners: Map<string, string> = new Map();
+  /** Receipts that were already settled or abandoned. */
+  readonly used: HeldReceipt[] = [];
+  /** Senders, readers, administrators and movers run while this is true. Workers run until the end. */
+  isSending = false;
+  /** True before the workload starts and while it drains. Clients do not misbehave then. */
+  isCalm = true;
+  /** The number of senders, administrators and movers with an action in progress. */
+  busy = 0;
+  readonly #random: Prng;
+  readonly #deduplicationIds = new Map<string, UsedId[]>();
+
+  constructor(parts: {
+    readonly cluster: SimCluster;
+    readonly plan: WorkloadPlan;
+    readonly edge: Edge;
+    readonly random: Prng;
+  }) {
+    this.cluster = parts.cluster;
+    this.plan = parts.plan;
+    this.edge = parts.edge;
+    this.#random = parts.random;
+  }
+
+  later(delayMs: number, task: () => void): void {
+    this.cluster.world.schedule(delayMs, task);
+  }
+
+  /** Repeats `act` with random pauses until sending stops. `act` calls `done` when it has finished. */
+  keepActing(client: Client, act: (done: () => void) => void): void {
+    if (!this.isSending) return;
+    this.busy += 1;
+    act(() => {
+      this.busy -= 1;
+      const pauseMs = client.random.between(0, this.plan.otherPauseMs);
+      this.later(pauseMs, () => this.keepActing(client, act));
+    });
+  }
+
+  /** Makes a call as `client`. Occasionally it disconnects early or repeats the call later. */
+  ask(client: Client, request: Request, done: (result: Told) => void): void {
+    const { rates } = this.plan;
+    const { random } = client;
+    const mayMisbehave = !this.isCalm;
+    const hangsUp = mayMisbehave && random.chance(rates.hangUp, 10_000);
+    const spec = {
+      client: client.number,
+      ...request,
+      ...(hangsUp ? { hangUpAfterMs: random.between(0, 60) } : {}),
+    };
+    const call = this.edge.ask(spec, done);
+    // Receives are not repeated, because cancelling the repeat would undo the grants that the first call holds.
+    const repeats =
+      mayMisbehave && request.requestKey !== undefined && request.request.kind === "command";
+    if (!repeats || !random.chance(rates.repeat, 10_000)) return;
+    const delayMs = random.pick([1, 30, 400, 3_000]);
+    this.later(delayMs, () => {
+      if (this.isCalm) return;
+      this.edge.ask({ client: client.number, ...request, repeats: call }, () => undefined);
+    });
+  }
+
+  /** Returns the deduplication ids sent to a FIFO queue. Senders add to the list and reuse its ids. */
+  deduplicationIdsOf(queue: KnownQueue): UsedId[] {
+    let used = this.#deduplicationIds.get(queue.name);
+    if (used === undefined) {
+      used = [];
+      this.#deduplicationIds.set(queue.name, used);
+    }
+    return used;
+  }
+
+  /** Keeps spent receipts so that workers can present them again as stale receipts. */
+  discard(receipts: readonly HeldReceipt[]): void {
+    for (const receipt of receipts) {
+      if (this.used.length < USED_RECEIPTS_MAX) this.used.push(receipt);
+      else this.used[this.#random.between(0, USED_RECEIPTS_MAX - 1)] = receipt;
+    }
+  }
+}
+
+/** A client's number in the history, its request ids and its random generator. */
+export interface Client {
+  readonly number: number;
+  readonly ids: RequestIds;
+  readonly random: Prng;
+}

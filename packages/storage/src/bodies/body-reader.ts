@@ -1,0 +1,263 @@
+/**
+ * Reads message bodies from the entry cache or from their segments. Neighbouring entries are read together, and
+ * sequential access triggers read-ahead. Entries are read whole and verified against the checksum in the entry map
+ * before any body is returned. Corrupt entries are repaired first.
+ */
+import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
+import type { BodyMender } from "../repair/body-repair.ts";
+import {
+  type BodyFraming,
+  type BodyRef,
+  LOST_BODY,
+  type StoreDone,
+  type StoreFailure,
+} from "../store-types.ts";
+import type { EntryCache } from "./entry-cache.ts";
+import type { EntryMap, EntryPlace } from "./entry-map.ts";
+import { type Found, findRecord, type Missing, type PlaceBytes } from "./record-finder.ts";
+import { RUN_BYTES_MAX, RunCache, SegmentRun } from "./run-cache.ts";
+import { IN_MEMORY } from "./segment-ledger.ts";
+import type { SegmentSource } from "./segment-source.ts";
+
+/** Missing ranges closer together than this are merged into one read. */
+const MERGE_GAP = 16 * 1024;
+/** Maximum number of concurrent disk reads per request. */
+const READS_MAX = 8;
+/** Maximum number of entries examined to size a read-ahead. */
+const AHEAD_ENTRIES_MAX = 256;
+const STOPPED: StoreFailure = {
+  code: "closed",
+  message: "cannot repair a corrupt body: the store has stopped",
+};
+
+/** Dependencies of `BodyReader`. */
+export interface ReaderPorts {
+  readonly map: EntryMap;
+  readonly cache: EntryCache;
+  readonly source: SegmentSource;
+  readonly framing: BodyFraming;
+  readonly crc32: Crc32;
+  readonly mender: Pick<BodyMender, "mend" | "kept" | "isStopped">;
+}
+
+interface Request {
+  readonly refs: readonly BodyRef[];
+  readonly records: (Uint8Array | undefined)[];
+  readonly done: StoreDone<readonly Uint8Array[]>;
+  /** Positions in `refs` whose record has not been found yet. */
+  pending: number[];
+  /** The data read for this request, kept here in case the shared cache evicts it. */
+  runs: SegmentRun[];
+  /** Entries whose repair has been attempted. Bodies in them that are still corrupt are lost. */
+  readonly mended: Set<LogIndex>;
+}
+
+/** Serves body reads for one group and tracks which are in flight. */
+export class BodyReader {
+  readonly #ports: ReaderPorts;
+  readonly #recent = new RunCache();
+  /** In-flight requests by number, oldest first. */
+  readonly #active = new Map<number, Request>();
+  #lastNumber = 0;
+
+  constructor(ports: ReaderPorts) {
+    this.#ports = ports;
+  }
+
+  /** The number of the latest request, for use with `isPast`. */
+  get lastNumber(): number {
+    return this.#lastNumber;
+  }
+
+  /** Whether every request up to `number` has completed. */
+  isPast(number: number): boolean {
+    for (const oldest of this.#active.keys()) return oldest > number;
+    return true;
+  }
+
+  /** Offsets of the entry's bodies that in-flight requests are waiting for. Those bodies may have died since. */
+  wantedOf(entry: LogIndex): readonly number[] {
+    const offsets: number[] = [];
+    for (const { refs, pending } of this.#active.values()) {
+      for (const at of pending) {
+        const ref = must(refs[at], "ref");
+        if (ref.entry === entry) offsets.push(ref.offset);
+      }
+    }
+    return offsets;
+  }
+
+  get cacheBytes(): number {
+    return this.#recent.bytes;
+  }
+
+  /** Invalidates all cached reads, because the data on disk has changed. */
+  forget(): void {
+    this.#recent.clear();
+    for (const request of this.#active.values()) request.runs = [];
+  }
+
+  /** Reads the records in order, with `LOST_BODY` for lost ones. Completes synchronously if all are in memory. */
+  read(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
+    const pending: number[] = [];
+    const records: (Uint8Array | undefined)[] = [];
+    for (let at = 0; at < refs.length; at++) {
+      const record = this.#fromEntry(must(refs[at], "ref"));
+      records.push(record);
+      if (record === undefined) pending.push(at);
+    }
+    this.#lastNumber += 1;
+    const number = this.#lastNumber;
+    const request: Request = { refs, records, done, pending, runs: [], mended: new Set() };
+    this.#active.set(number, request);
+    this.#advance(number, request);
+  }
+
+  #fromEntry(ref: BodyRef): Uint8Array | undefined {
+    const { framing, cache, crc32 } = this.#ports;
+    const entry = cache.get(ref.entry);
+    if (entry === undefined) return undefined;
+    const { data, term } = entry;
+    assert(ref.offset + framing.prefixBytes <= data.length, "a body lies in its entry");
+    const length = framing.recordLength(data, ref.offset);
+    assert(length > 0 && ref.offset + length <= data.length, "a body lies in its entry");
+    const record = data.subarray(ref.offset, ref.offset + length);
+    return term === cache.ownTerm || framing.verify(record, crc32) ? record : undefined;
+  }
+
+  /** Takes the records that are in memory, reads the missing ones, and then repairs the corrupt ones. */
+  #advance(number: number, request: Request): void {
+    const bytesAt: PlaceBytes = (place) => this.#inMemory(request, place);
+    const stillPending: number[] = [];
+    const missing: Missing[] = [];
+    const damaged = new Map<LogIndex, number[]>();
+    for (const at of request.pending) {
+      const ref = must(request.refs[at], "ref");
+      const found = this.#find(ref, bytesAt);
+      if (found.kind === "record") {
+        request.records[at] = found.record;
+        continue;
+      }
+      const last = found.kind === "corrupt" ? this.#heldOrLost(request, ref) : undefined;
+      if (last !== undefined) {
+        request.records[at] = last;
+        continue;
+      }
+      stillPending.push(at);
+      if (found.kind === "missing") missing.push(found);
+      else damaged.set(ref.entry, [...(damaged.get(ref.entry) ?? []), ref.offset]);
+    }
+    request.pending = stillPending;
+    if (missing.length > 0) this.#fetch(number, request, mergeMissing(missing));
+    else if (damaged.size > 0) this.#mend(number, request, damaged);
+    else this.#finish(number, request);
+  }
+
+  /** After a repair attempt, returns the record that repair holds in memory, or `LOST_BODY`. */
+  #heldOrLost(request: Request, ref: BodyRef): Uint8Array | undefined {
+    if (!request.mended.has(ref.entry)) return undefined;
+    return this.#ports.mender.kept(ref) ?? LOST_BODY;
+  }
+
+  #mend(number: number, request: Request, damaged: ReadonlyMap<LogIndex, readonly number[]>): void {
+    const { mender } = this.#ports;
+    let open = damaged.size;
+    for (const [entry, offsets] of damaged) {
+      const mended = (): void => {
+        request.mended.add(entry);
+        open -= 1;
+        if (open > 0) return;
+        // A stopped repairer has not asked any peer, so the bodies must not be reported as lost.
+        if (mender.isStopped) this.#fail(number, request, STOPPED);
+        else this.#advance(number, request);
+      };
+      mender.mend(entry, mended, offsets);
+    }
+  }
+
+  #find(ref: BodyRef, bytesAt: PlaceBytes): Found {
+    const place = this.#ports.map.locate(ref.entry);
+    if (place === undefined || place.segment === IN_MEMORY) {
+      return { kind: "corrupt", what: "the entry is not on disk" };
+    }
+    return findRecord(this.#ports, { ref, place }, bytesAt);
+  }
+
+  #inMemory(request: Request, place: EntryPlace): ReturnType<PlaceBytes> {
+    const { segment, position } = place;
+    const end = position + place.length;
+    const own = request.runs.find((run) => run.covers(segment, position, end));
+    const run = own ?? this.#recent.find(segment, position, end);
+    return run === undefined ? "missing" : run.take(place, this.#ports);
+  }
+
+  /** Reads the first few ranges and then re-evaluates the request, since read-ahead may cover the rest. */
+  #fetch(number: number, request: Request, ranges: readonly Missing[]): void {
+    const now = ranges.slice(0, READS_MAX);
+    let open = now.length;
+    let failed = false;
+    for (const range of now) {
+      const { segment, start } = range;
+      const length = this.#readAheadEnd(request, range) - start;
+      this.#ports.source.read({ segment, position: start, length }, (result) => {
+        open -= 1;
+        if (failed) return;
+        if (!result.ok) {
+          failed = true;
+          this.#fail(number, request, result.failure);
+          return;
+        }
+        const run = new SegmentRun(segment, start, result.value);
+        request.runs.push(run);
+        this.#recent.add(run);
+        if (open === 0) this.#advance(number, request);
+      });
+    }
+  }
+
+  /** Returns the end of a read, extended over the following entries if access is sequential. */
+  #readAheadEnd(request: Request, range: Missing): number {
+    const { segment, start, end } = range;
+    if (!this.#recent.isSequential(segment, start)) return end;
+    let index = 0;
+    for (const at of request.pending) index = Math.max(index, must(request.refs[at], "ref").entry);
+    let ahead = end;
+    for (let step = 0; step < AHEAD_ENTRIES_MAX; step++) {
+      const place = this.#ports.map.locate(index + step);
+      if (place === undefined) continue;
+      const placeEnd = place.position + place.length;
+      if (place.segment !== segment || placeEnd - start > RUN_BYTES_MAX) break;
+      // An entry has no disk location until it is durable, so read-ahead never covers bytes that may change.
+      ahead = Math.max(ahead, placeEnd);
+    }
+    return ahead;
+  }
+
+  #fail(number: number, request: Request, failure: StoreFailure): void {
+    this.#active.delete(number);
+    request.done({ ok: false, failure });
+  }
+
+  #finish(number: number, request: Request): void {
+    this.#active.delete(number);
+    const value = request.records.map((record) => must(record, "every record was found"));
+    request.done({ ok: true, value });
+  }
+}
+
+/** Sorts the ranges and merges nearby ones, up to the maximum size of a run. */
+function mergeMissing(missing: readonly Missing[]): Missing[] {
+  const sorted = [...missing].sort((a, b) => a.segment - b.segment || a.start - b.start);
+  const merged: Missing[] = [];
+  for (const range of sorted) {
+    const last = merged.at(-1);
+    const joins =
+      last !== undefined &&
+      last.segment === range.segment &&
+      range.start - last.end <= MERGE_GAP &&
+      range.end - last.start <= Math.max(RUN_BYTES_MAX, last.end - last.start);
+    if (joins) merged[merged.length - 1] = { ...last, end: Math.max(last.end, range.end) };
+    else merged.push(range);
+  }
+  return merged;
+}

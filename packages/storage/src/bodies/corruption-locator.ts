@@ -1,0 +1,128 @@
+/**
+ * Locates the corruption inside an entry whose checksum does not match.
+ *
+ * Each body record stores the CRC of its contents, and the CRCs of parts can be combined into the CRC of the whole. If
+ * the entry's checksum matches when the stored CRCs are substituted for the records' actual contents, then only those
+ * contents are corrupt. A bad sector then loses just the messages in it. Their neighbours survive, and so does the
+ * entry's effect on the state, which does not depend on body contents.
+ */
+import { type Crc32, must } from "@kqueuey/base";
+import type { PlacedRecord } from "../repair/repaired-body-writer.ts";
+import type { BodyFraming } from "../store-types.ts";
+import { BlockTable, decodeBlockTable } from "./body-block.ts";
+import type { EntryPlace } from "./entry-map.ts";
+import type { PlaceRead } from "./record-finder.ts";
+import { isBodySegment } from "./segment-ledger.ts";
+
+/** Dependencies for verifying body records. */
+export interface ProofPorts {
+  readonly framing: BodyFraming;
+  readonly crc32: Crc32;
+}
+
+const ZEROES = new Uint8Array(64 * 1024);
+
+/**
+ * Returns the positions in `bytes` of the corrupt records, given the entry's expected checksum in `location`. The set
+ * is empty if the data is intact. Returns undefined if anything other than record contents is corrupt.
+ */
+export function damagedRecords(
+  ports: ProofPorts,
+  place: Pick<EntryPlace, "segment" | "crc">,
+  bytes: Uint8Array,
+): ReadonlySet<number> | undefined {
+  const { framing, crc32 } = ports;
+  const records = isBodySegment(place.segment)
+    ? recordsOfBlock(ports, bytes)
+    : framing.records(bytes);
+  if (records === undefined) return undefined;
+  const damaged = new Set<number>();
+  let crc = 0;
+  let at = 0;
+  for (const start of records) {
+    const contents = start + framing.prefixBytes;
+    const end = start + framing.recordLength(bytes, start);
+    if (start < at || end < contents || end > bytes.length) return undefined;
+    const stated = framing.statedCrc(bytes, start);
+    if (crc32(bytes.subarray(contents, end)) !== stated) damaged.add(start);
+    crc = combineCrcs(crc32, crc32(bytes.subarray(at, contents), crc), {
+      crc: stated,
+      length: end - contents,
+    });
+    at = end;
+  }
+  return crc32(bytes.subarray(at), crc) === place.crc ? damaged : undefined;
+}
+
+/** Returns all intact records of the data that was read, including dead ones, in ascending order. */
+export function soundRecords(
+  ports: ProofPorts,
+  place: Pick<EntryPlace, "segment">,
+  read: PlaceRead,
+): readonly PlacedRecord[] {
+  const { bytes, damaged, table } = read;
+  if (damaged === undefined) return [];
+  const { framing } = ports;
+  const isBlock = isBodySegment(place.segment);
+  const starts = (isBlock ? recordsOfBlock(ports, bytes) : framing.records(bytes)) ?? [];
+  const ranges = table?.ranges ?? [{ offset: 0, length: bytes.length }];
+  const records: PlacedRecord[] = [];
+  let range = 0;
+  /** Position in `bytes` where the current range starts. */
+  let begin = table?.tableBytes ?? 0;
+  for (const start of starts) {
+    let { offset, length } = must(ranges[range], "a record lies in a range");
+    while (start >= begin + length) {
+      begin += length;
+      range += 1;
+      ({ offset, length } = must(ranges[range], "a record lies in a range"));
+    }
+    if (damaged.has(start)) continue;
+    const end = start + framing.recordLength(bytes, start);
+    records.push({ offset: offset + start - begin, bytes: bytes.subarray(start, end) });
+  }
+  return records;
+}
+
+/** Combines CRC `before` with the CRC and length of the bytes that follow, giving the CRC of the concatenation. */
+function combineCrcs(
+  crc32: Crc32,
+  before: number,
+  next: { readonly crc: number; readonly length: number },
+): number {
+  // CRC-32 is linear: advance the first CRC over as many zeroes, then cancel the zeroes' own contribution.
+  let moved = before;
+  let zeroes = 0;
+  for (let left = next.length; left > 0; left -= ZEROES.length) {
+    const some = ZEROES.subarray(0, Math.min(left, ZEROES.length));
+    moved = crc32(some, moved);
+    zeroes = crc32(some, zeroes);
+  }
+  return (moved ^ zeroes ^ next.crc) >>> 0;
+}
+
+/** Returns the record positions in a block. A range holds either consecutive records or an entry's complete data. */
+function recordsOfBlock(ports: ProofPorts, bytes: Uint8Array): readonly number[] | undefined {
+  const { framing, crc32 } = ports;
+  const table = decodeBlockTable(bytes, crc32);
+  if (!(table instanceof BlockTable) || table.blockBytes !== bytes.length) return undefined;
+  const records: number[] = [];
+  let at = table.tableBytes;
+  for (const { offset, length } of table.ranges) {
+    const end = at + length;
+    if (offset === 0) {
+      const inEntry = framing.records(bytes.subarray(at, end));
+      if (inEntry === undefined) return undefined;
+      for (const record of inEntry) records.push(at + record);
+      at = end;
+    }
+    while (at < end) {
+      records.push(at);
+      const bytesOfRecord = framing.recordLength(bytes, at);
+      if (bytesOfRecord < framing.prefixBytes) return undefined;
+      at += bytesOfRecord;
+    }
+    if (at !== end) return undefined;
+  }
+  return records;
+}

@@ -1,0 +1,97 @@
+/** The dependencies and limits that a group's store is constructed with. */
+import type { Crc32, GroupId } from "@kqueuey/base";
+import type { SpaceReserve } from "../files.ts";
+import type { Disk } from "../io/disk.ts";
+import type { RepairPeers } from "../repair/repair-peers.ts";
+import type { BodyFraming, Digest, StoreFailure } from "../store-types.ts";
+import type { Wal } from "../wal/types.ts";
+
+/** Limits of a group's store. `DEFAULT_LIMITS` has a default for each. */
+export interface GroupStoreLimits {
+  /**
+   * Size of a leader's entry cache. Each entry counts as its data plus 256 bytes. A follower uses a small fraction of
+   * this. Default 64 MiB.
+   */
+  readonly cacheBytesMax: number;
+  /**
+   * Bytes of entry data below the checkpoint that are retained for followers. Default 256 MiB. While a follower
+   * receives a snapshot, up to half the snapshot's size is retained after it, unless the disk is full.
+   */
+  readonly retainedBytesMax: number;
+  /** Rate limit for checkpoints, compaction and snapshot preparation, shared by all groups. Default 64 MiB. */
+  readonly backgroundBytesPerSecond: number;
+  /** A prepared snapshot is released after it has not been read for this long. Default 60,000. */
+  readonly snapshotIdleMs: number;
+  /** A body segment is closed once it reaches this size. Default 64 MiB. */
+  readonly bodySegmentBytes: number;
+  /** Size of the reserve file, which is deleted on a full disk so that space can be reclaimed. Default 16 MiB. */
+  readonly reserveBytes: number;
+  /**
+   * How long a sparse WAL segment is observed before it is compacted. If its live data still shrinks quickly, it may
+   * soon be reclaimable without copying. 0 compacts immediately. Default 2,000.
+   */
+  readonly sparseObservationMs: number;
+}
+
+const MIB = 1024 * 1024;
+
+/** The limits that apply unless the configuration overrides them. */
+export const DEFAULT_LIMITS: GroupStoreLimits = {
+  cacheBytesMax: 64 * MIB,
+  retainedBytesMax: 256 * MIB,
+  backgroundBytesPerSecond: 64 * MIB,
+  snapshotIdleMs: 60_000,
+  bodySegmentBytes: 64 * MIB,
+  reserveBytes: 16 * MIB,
+  sparseObservationMs: 2_000,
+};
+
+/** Dependencies of a group's store. */
+export interface GroupPorts {
+  readonly disk: Disk;
+  readonly crc32: Crc32;
+  readonly digest: Digest;
+  readonly wal: Wal;
+  readonly group: GroupId;
+  readonly framing: BodyFraming;
+  readonly limits: GroupStoreLimits;
+  readonly reserve: SpaceReserve;
+  /** The rate limiter for background work, shared by all groups. */
+  readonly pacer: Pacer;
+  /** The group's other replicas, or undefined if there are none to repair from. */
+  readonly copies: RepairPeers | undefined;
+  readonly failed: (failure: StoreFailure) => void;
+}
+
+/** A token bucket that limits background I/O in bytes per second. An overdraft lengthens the next wait. */
+export class Pacer {
+  readonly #bytesPerSecond: number;
+  #available: number;
+  #atMs: number | undefined;
+
+  constructor(bytesPerSecond: number) {
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#available = this.#burst;
+  }
+
+  /** The bucket holds a tenth of a second's worth of bytes. */
+  get #burst(): number {
+    return this.#bytesPerSecond / 10;
+  }
+
+  tick(nowMs: number): void {
+    const passed = this.#atMs === undefined ? 0 : Math.max(0, nowMs - this.#atMs);
+    this.#atMs = nowMs;
+    const earned = (this.#bytesPerSecond * passed) / 1000;
+    this.#available = Math.min(this.#burst, this.#available + earned);
+  }
+
+  /** Whether work may be done now. */
+  get open(): boolean {
+    return this.#available > 0;
+  }
+
+  spend(bytes: number): void {
+    this.#available -= bytes;
+  }
+}

@@ -1,0 +1,395 @@
+/**
+ * Repairs corrupt message bodies while the node is running. It fetches the whole entry if a peer still has it in its
+ * log, and otherwise fetches record by record. Reassembled records are written to a dedicated body segment, and the
+ * entry map is pointed at them. Bodies that no peer has are recorded as lost and retried periodically, because a peer
+ * that is down may have them.
+ */
+import { type LogIndex, logIndex } from "@kqueuey/base";
+import { soundRecords } from "../bodies/corruption-locator.ts";
+import type { EntryPlace } from "../bodies/entry-map.ts";
+import { findRecord, type PlaceRead } from "../bodies/record-finder.ts";
+import {
+  IN_MEMORY,
+  isBodySegment,
+  type SegmentRef,
+  segmentNumber,
+} from "../bodies/segment-ledger.ts";
+import type { BodyRef, LiveBodies, StoreFailure } from "../store-types.ts";
+import { EntryMender, type EntryMenderPorts } from "./entry-repair.ts";
+import { readPlace } from "./repair-source.ts";
+import { BodyWriter, type BodyWriterPorts, type PlacedRecord } from "./repaired-body-writer.ts";
+
+/** Backoff between attempts to fetch a lost body. It starts at this delay and doubles up to a minute. */
+const RETRY_MS = 5_000;
+const RETRY_MS_MAX = 60_000;
+const CHECK_INTERVAL_MS = 500;
+/** Interval between attempts to write repaired records that are only in memory. */
+const WRITE_INTERVAL_MS = 5_000;
+/** Maximum number of entries that background repair works on concurrently. */
+const CONCURRENT_RETRIES_MAX = 4;
+
+/** Dependencies of `BodyRepairer`. */
+export interface BodyMenderPorts extends EntryMenderPorts, BodyWriterPorts {
+  /** The live bodies, or undefined until the state machine has been restored. */
+  live(): LiveBodies | undefined;
+  /** Offsets of the entry's bodies that in-flight reads are still waiting for. */
+  wantedOf(index: LogIndex): readonly number[];
+  /** The sequence number of the first manifest that is certain to reflect the current entry map. */
+  nextSequence(): number;
+  /** Called after data on disk may have been replaced, so that cached reads are invalidated. */
+  changed(): void;
+  /** Called when a write fails for a reason other than a full disk. */
+  failed(failure: StoreFailure): void;
+}
+
+/** The records of one entry that no peer had, and when to retry. */
+interface LostRecords {
+  readonly offsets: ReadonlySet<number>;
+  readonly againAtMs: number;
+  readonly restMs: number;
+}
+
+/** The available data of an entry: the bytes read from disk, the records held in memory, and the records to write. */
+interface CollectedRecords {
+  readonly place: EntryPlace;
+  readonly read: PlaceRead | undefined;
+  readonly held: readonly PlacedRecord[];
+  readonly records: readonly PlacedRecord[];
+}
+
+/** Repairs the corrupt bodies of one group from its peers, and tracks those that are lost. */
+export class BodyMender {
+  readonly entries: EntryMender;
+  readonly #ports: BodyMenderPorts;
+  readonly #writer: BodyWriter;
+  /** Completion callbacks, for each entry that is being repaired. */
+  readonly #waiting = new Map<LogIndex, (() => void)[]>();
+  readonly #lost = new Map<LogIndex, LostRecords>();
+  /** Repaired records held in memory, because their entry is still in the log or the disk was full. */
+  readonly #held = new Map<LogIndex, readonly PlacedRecord[]>();
+  #nowMs = 0;
+  #nextLookMs = 0;
+  #nextWriteMs = 0;
+  #stopped = false;
+
+  constructor(ports: BodyMenderPorts) {
+    this.#ports = ports;
+    this.entries = new EntryMender(ports);
+    this.#writer = new BodyWriter(ports);
+  }
+
+  /** The body segment that is being written, which must not be removed. */
+  get writing(): SegmentRef | undefined {
+    return this.#writer.writing;
+  }
+
+  tick(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (nowMs < this.#nextLookMs) return;
+    this.#nextLookMs = nowMs + CHECK_INTERVAL_MS;
+    this.#forgetRemovedEntries();
+    const { writing } = this;
+    const isUsed = writing !== undefined && this.#ports.map.ledger.bodyEntries(writing) > 0;
+    if (!isUsed) this.#writer.leave();
+    this.#flushHeld();
+    for (const [index, { againAtMs }] of this.#lost) {
+      if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
+      if (nowMs >= againAtMs && !this.#waiting.has(index)) this.#begin(index, []);
+    }
+  }
+
+  /** True after `stop`, when no more repairs are attempted. */
+  get isStopped(): boolean {
+    return this.#stopped;
+  }
+
+  /** Stops all fetching and writing. Pending callbacks are called immediately, since nothing else would call them. */
+  stop(): void {
+    this.#stopped = true;
+    this.#writer.stop();
+    const waiting = [...this.#waiting.values()].flat();
+    this.#waiting.clear();
+    for (const done of waiting) done();
+  }
+
+  /**
+   * Repairs as many of the entry's live bodies as possible. Completes immediately if all bodies at `offsets` are
+   * already known to be lost or, without offsets, if any body of the entry is.
+   */
+  mend(index: LogIndex, done: () => void, offsets: readonly number[] = []): void {
+    const waiting = this.#waiting.get(index);
+    const lost = this.#lost.get(index)?.offsets;
+    // Callers do not wait again for bodies known to be lost, which are retried in the background. Newly found
+    // corruption does start a repair.
+    const isKnown = lost !== undefined && offsets.every((offset) => lost.has(offset));
+    if (isKnown || this.#stopped) {
+      done();
+      return;
+    }
+    if (waiting !== undefined) {
+      waiting.push(done);
+      return;
+    }
+    this.#begin(index, [done]);
+  }
+
+  /** Whether the entry's corruption is confined to record contents, so that its other records can be served. */
+  isPartlyDamaged(index: LogIndex, done: (isPartial: boolean) => void): void {
+    const place = this.#ports.map.locate(index);
+    if (place === undefined || place.segment === IN_MEMORY) done(false);
+    else readPlace(this.#ports, place, (read) => done(read?.damaged !== undefined));
+  }
+
+  /** Returns a repaired record that is held in memory because it could not be written to its final location yet. */
+  kept(ref: BodyRef): Uint8Array | undefined {
+    return this.#held.get(ref.entry)?.find(({ offset }) => offset === ref.offset)?.bytes;
+  }
+
+  /** Lists the live bodies that no peer had at the last attempt. */
+  lost(): readonly BodyRef[] {
+    const alive = new Map<LogIndex, Set<number>>();
+    const visit = (entry: LogIndex, offset: number): void => {
+      if (this.#lost.get(entry)?.offsets.has(offset) !== true) return;
+      const offsets = alive.get(entry);
+      if (offsets === undefined) alive.set(entry, new Set([offset]));
+      else offsets.add(offset);
+    };
+    for (const range of rangesOf(this.#lost.keys())) {
+      this.#ports.live()?.visitLiveBodies(range, visit);
+    }
+    const refs: BodyRef[] = [];
+    for (const entry of this.#lost.keys()) {
+      const offsets = alive.get(entry);
+      if (offsets === undefined) this.#lost.delete(entry);
+      else for (const offset of [...offsets].sort((a, b) => a - b)) refs.push({ entry, offset });
+    }
+    return refs;
+  }
+
+  /** Writes held records whose entries have left the log. Otherwise a restart would have to fetch them again. */
+  #flushHeld(): void {
+    if (this.#nowMs < this.#nextWriteMs) return;
+    this.#nextWriteMs = this.#nowMs + WRITE_INTERVAL_MS;
+    for (const index of this.#held.keys()) {
+      if (this.#waiting.size >= CONCURRENT_RETRIES_MAX) return;
+      const isDue = index <= this.#ports.map.logBase && !this.#waiting.has(index);
+      if (isDue) this.#begin(index, []);
+    }
+  }
+
+  /** Forgets entries that are no longer in the entry map, since nothing needs them. */
+  #forgetRemovedEntries(): void {
+    for (const entries of [this.#lost, this.#held]) {
+      for (const index of entries.keys()) {
+        if (this.#ports.map.locate(index) === undefined) entries.delete(index);
+      }
+    }
+  }
+
+  #begin(index: LogIndex, waiting: (() => void)[]): void {
+    this.#waiting.set(index, waiting);
+    const place = this.#ports.map.locate(index);
+    if (place === undefined || place.segment === IN_MEMORY) {
+      this.#finish(index);
+      return;
+    }
+    readPlace(this.#ports, place, (read) => {
+      if (this.#stopped) return;
+      if (read?.isWhole === true || isBodySegment(place.segment)) {
+        this.#collect(index, place, read);
+        return;
+      }
+      this.entries.fetch({ index, place, isVital: false }, (data) => {
+        if (this.#stopped) return;
+        if (data === undefined) this.#collect(index, place, read);
+        else if (this.#ports.map.locate(index)?.segment !== place.segment) {
+          // Compaction moved the entry meanwhile, without its corrupt records, so the fetched data was not stored.
+          this.#begin(index, this.#waiting.get(index) ?? []);
+        } else {
+          this.#lost.delete(index);
+          this.#held.delete(index);
+          // A previously reassembled copy may lack some of the records.
+          this.#ports.map.former.forget(index);
+          this.#finish(index);
+        }
+      });
+    });
+  }
+
+  /**
+   * Reassembles the entry's records from the intact local ones and those that peers can supply. Dead bodies are not
+   * fetched, unless a read is waiting for them: that read will continue at the entry's new location.
+   */
+  #collect(index: LogIndex, place: EntryPlace, read: PlaceRead | undefined): void {
+    const records: PlacedRecord[] = [];
+    const missing: number[] = [];
+    const wanted = new Set([...this.#liveOffsets(index), ...this.#ports.wantedOf(index)]);
+    for (const offset of wanted) {
+      const ref = { entry: index, offset };
+      const local =
+        read === undefined ? undefined : findRecord(this.#ports, { ref, place }, () => read);
+      const bytes = local?.kind === "record" ? local.record : this.kept(ref);
+      if (bytes === undefined) missing.push(offset);
+      else records.push({ offset, bytes });
+    }
+    const localCount = records.length;
+    const held = this.#held.get(index) ?? [];
+    const isInMemory = records.some(({ offset, bytes }) => {
+      return bytes === this.kept({ entry: index, offset });
+    });
+    // Nothing depends on the held records any more: compaction copied them along with the entry.
+    if (missing.length === 0 && !isInMemory) this.#held.delete(index);
+    const lost = new Set<number>();
+    const next = (at: number): void => {
+      const offset = missing[at];
+      if (this.#stopped) return;
+      if (offset !== undefined) {
+        this.#fetchRecord(index, { place, offset }, (bytes) => {
+          if (bytes === undefined) lost.add(offset);
+          else records.push({ offset, bytes });
+          next(at + 1);
+        });
+        return;
+      }
+      if (lost.size === 0) this.#lost.delete(index);
+      else this.#markLost(index, lost);
+      records.sort((a, b) => a.offset - b.offset);
+      // Live records are moved away from corrupt neighbours, even dead ones, because a snapshot needs intact blocks.
+      const mustRelocate =
+        read?.isWhole !== true && records.length > 0 && index <= this.#ports.map.logBase;
+      const collected = { place, read, held, records };
+      const isWanted = isInMemory && (this.#waiting.get(index) ?? []).length > 0;
+      if (records.length > localCount || mustRelocate) this.#store(index, collected);
+      else if (isWanted && !this.#ports.map.former.has(index))
+        this.#writeTemporaryCopy(index, collected);
+      else this.#finish(index);
+    };
+    next(0);
+  }
+
+  #markLost(index: LogIndex, offsets: ReadonlySet<number>): void {
+    const before = this.#lost.get(index)?.restMs ?? 0;
+    const restMs = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS, 2 * before));
+    this.#lost.set(index, { offsets, restMs, againAtMs: this.#nowMs + restMs });
+  }
+
+  #fetchRecord(
+    index: LogIndex,
+    from: { readonly place: EntryPlace; readonly offset: number },
+    done: (bytes: Uint8Array | undefined) => void,
+  ): void {
+    const { copies, framing, crc32 } = this.#ports;
+    if (copies === undefined) {
+      done(undefined);
+      return;
+    }
+    const { segment, position } = from.place;
+    const kind = isBodySegment(segment) ? "body segment" : "WAL segment";
+    const where = `${kind} ${segmentNumber(segment)} at offset ${position}`;
+    const target = { kind: "body", entry: index, offset: from.offset } as const;
+    const isValid = (bytes: Uint8Array): boolean => framing.verify(bytes, crc32);
+    copies.fetch({ target, where, isRequired: false, isValid }, done);
+  }
+
+  /**
+   * Writes a temporary copy of an entry that is still in the log, including its held records, because snapshots read
+   * only from disk. The copy is registered as a previous location and stays readable until the next manifest.
+   */
+  #writeTemporaryCopy(index: LogIndex, collected: CollectedRecords): void {
+    const { map, source, nextSequence, covered } = this.#ports;
+    if (index > covered()) {
+      this.#finish(index);
+      return;
+    }
+    const records = this.#withDead(index, collected);
+    this.#write({ index, records }, (written) => {
+      if (written !== undefined) {
+        source.holdUntil(written.segment, nextSequence());
+        map.former.forget(index);
+        map.former.note(index, written);
+      }
+      this.#finish(index);
+    });
+  }
+
+  /** Stores repaired records: on disk if the entry has left the log, and in memory until then. */
+  #store(index: LogIndex, collected: CollectedRecords): void {
+    const { map, source, nextSequence } = this.#ports;
+    const { place, records } = collected;
+    if (index > map.logBase) {
+      this.#held.set(index, records);
+      this.#writeTemporaryCopy(index, collected);
+      return;
+    }
+    const all = this.#withDead(index, collected);
+    this.#write({ index, records: all }, (written) => {
+      // The disk is full. Hold the records in memory and retry the write later.
+      if (written === undefined) this.#held.set(index, records);
+      else if (map.move(index, place.segment, { ...written, bodies: all.length })) {
+        source.holdUntil(place.segment, nextSequence());
+        this.#held.delete(index);
+      } else {
+        // Compaction moved the entry meanwhile, without the repaired records.
+        this.#begin(index, this.#waiting.get(index) ?? []);
+        return;
+      }
+      this.#finish(index);
+    });
+  }
+
+  /** Writes the records as a block and returns its location, or undefined if the disk is full. */
+  #write(
+    block: { readonly index: LogIndex; readonly records: readonly PlacedRecord[] },
+    done: (place: EntryPlace | undefined) => void,
+  ): void {
+    this.#writer.write({
+      ...block,
+      done: (written) => {
+        if (this.#stopped) return;
+        if (written.ok) done(written.value);
+        else if (written.failure.code === "no-space") done(undefined);
+        else this.#ports.failed(written.failure);
+      },
+    });
+  }
+
+  /**
+   * Adds the intact dead records. Bodies that died after the latest checkpoint are live in it, so snapshots need them.
+   */
+  #withDead(index: LogIndex, collected: CollectedRecords): readonly PlacedRecord[] {
+    const { place, read, held, records } = collected;
+    if (index > this.#ports.covered()) return records;
+    const all = new Map<number, PlacedRecord>();
+    const sound = read === undefined ? [] : soundRecords(this.#ports, place, read);
+    for (const record of [...sound, ...held, ...records]) all.set(record.offset, record);
+    return [...all.values()].sort((a, b) => a.offset - b.offset);
+  }
+
+  #liveOffsets(index: LogIndex): number[] {
+    const offsets = new Set<number>();
+    const range = { from: index, upTo: logIndex(index) };
+    this.#ports.live()?.visitLiveBodies(range, (_, offset) => offsets.add(offset));
+    return [...offsets].sort((a, b) => a - b);
+  }
+
+  #finish(index: LogIndex): void {
+    this.#ports.changed();
+    const waiting = this.#waiting.get(index) ?? [];
+    this.#waiting.delete(index);
+    for (const done of waiting) done();
+  }
+}
+
+/** Lost entries closer together than this are looked up in one range, because each lookup scans the whole state. */
+const NEAR_ENTRIES = 1_024;
+
+/** Groups the entries into index ranges that contain all of them and few others. */
+function rangesOf(entries: Iterable<LogIndex>): { readonly from: LogIndex; upTo: LogIndex }[] {
+  const ranges: { readonly from: LogIndex; upTo: LogIndex }[] = [];
+  for (const entry of [...entries].sort((a, b) => a - b)) {
+    const last = ranges.at(-1);
+    if (last !== undefined && entry - last.upTo < NEAR_ENTRIES) last.upTo = entry;
+    else ranges.push({ from: entry, upTo: entry });
+  }
+  return ranges;
+}

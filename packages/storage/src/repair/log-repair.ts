@@ -1,0 +1,75 @@
+/**
+ * Repairs a group's Raft log at startup, before the node takes part in Raft. Entries that recovery found corrupt are
+ * fetched from peers, so that no quorum counts on a copy that cannot be read. If no peer has an entry:
+ *
+ * - If only the contents of message bodies are corrupt, the entry stays. It may have been acknowledged, whether or not
+ *   it is committed, and everything that the state depends on is verified. The bodies count as lost until a peer has
+ *   them.
+ * - If the checkpoint covers the entry, the log starts after it. A follower that needs it is sent a snapshot.
+ * - Otherwise the replica cannot continue. It restarts from an empty state and must be readmitted, so it first waits
+ *   until a quorum of its peers can do that.
+ */
+import { type LogIndex, logIndex } from "@kqueuey/base";
+import type { EntryMap } from "../bodies/entry-map.ts";
+import { isBodySegment, segmentNumber } from "../bodies/segment-ledger.ts";
+import type { SegmentSource } from "../bodies/segment-source.ts";
+import type { GroupPorts } from "../group/group-deps.ts";
+import { damage, type StoreDone } from "../store-types.ts";
+import type { RecoveredGroup } from "../wal/types.ts";
+import { EntryMender } from "./entry-repair.ts";
+import { makeLender } from "./repair-source.ts";
+
+/** Maximum number of concurrent entry repairs. Each entry is at most 8 MiB. */
+const CONCURRENT_REPAIRS_MAX = 8;
+
+/** A group's log as recovery found it, before repair. */
+export interface RecoveredLog {
+  readonly map: EntryMap;
+  readonly source: SegmentSource;
+  readonly log: RecoveredGroup;
+  /** The index of the checkpoint. */
+  readonly stateIndex: LogIndex;
+  /** The log holds every entry after this index. */
+  readonly base: LogIndex;
+}
+
+/** Repairs the log and returns the index after which it is readable. Peers' repair requests are served meanwhile. */
+export function mendLog(ports: GroupPorts, found: RecoveredLog, done: StoreDone<LogIndex>): void {
+  const { map, source, log, stateIndex } = found;
+  const { framing, crc32, wal, copies } = ports;
+  const sourceDeps = { framing, crc32, map, source, cache: undefined, covered: () => stateIndex };
+  copies?.serveFrom(makeLender(sourceDeps));
+  const mender = new EntryMender({ ...sourceDeps, wal, copies });
+  const wanted = log.corruptEntries.filter((index) => {
+    const place = map.locate(index);
+    return index > found.base && place !== undefined && !isBodySegment(place.segment);
+  });
+  let base: number = found.base;
+  let damaged: LogIndex | undefined;
+  let open = 0;
+  const next = (): void => {
+    while (open < CONCURRENT_REPAIRS_MAX) {
+      const index = wanted.shift();
+      if (index === undefined) break;
+      open += 1;
+      mender.salvage(index, (data) => {
+        open -= 1;
+        if (data === undefined && index <= stateIndex) base = Math.max(base, index);
+        else if (data === undefined) damaged ??= index;
+        next();
+      });
+    }
+    if (open > 0) return;
+    open = Number.POSITIVE_INFINITY;
+    if (damaged === undefined) done({ ok: true, value: logIndex(base) });
+    else done({ ok: false, failure: lostEntry(map, damaged) });
+  };
+  next();
+}
+
+function lostEntry(map: EntryMap, index: LogIndex): ReturnType<typeof damage> {
+  const place = map.locate(index);
+  const where =
+    place === undefined ? "" : ` ${segmentNumber(place.segment)} at offset ${place.position}`;
+  return damage(`WAL segment${where}`, `entry ${index} is corrupt, and no other replica has it`);
+}

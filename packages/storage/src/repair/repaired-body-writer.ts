@@ -1,0 +1,146 @@
+/** Writes bodies that were repaired from peers into a dedicated body segment, one block per entry. */
+import type { Crc32, GroupId } from "@kqueuey/base";
+import { type DataRange, encodeBlockTable } from "../bodies/body-block.ts";
+import type { EntryPlace } from "../bodies/entry-map.ts";
+import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
+import type { SegmentSource } from "../bodies/segment-source.ts";
+import { encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
+import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../files.ts";
+import type { GroupStoreLimits } from "../group/group-deps.ts";
+import type { Disk } from "../io/disk.ts";
+import type { StoreDone } from "../store-types.ts";
+
+/** Dependencies of `RepairedBodyWriter`. */
+export interface BodyWriterPorts {
+  readonly disk: Disk;
+  readonly crc32: Crc32;
+  readonly group: GroupId;
+  readonly reserve: SpaceReserve;
+  readonly source: SegmentSource;
+  /** The directory that contains the body segments. */
+  readonly folder: string;
+  /** A body segment is closed once it reaches `bodySegmentBytes`. */
+  readonly limits: Pick<GroupStoreLimits, "bodySegmentBytes">;
+}
+
+/** A body record and its offset in its entry's data. */
+export interface PlacedRecord {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+interface Job {
+  readonly index: number;
+  /** Ascending by offset. */
+  readonly records: readonly PlacedRecord[];
+  readonly done: StoreDone<EntryPlace>;
+}
+
+/** Appends blocks of repaired records to a body segment, one write at a time. */
+export class BodyWriter {
+  readonly #ports: BodyWriterPorts;
+  readonly #jobs: Job[] = [];
+  #target: { readonly number: number; readonly appender: FileAppender } | undefined;
+  #busy = false;
+  #stopped = false;
+
+  constructor(ports: BodyWriterPorts) {
+    this.#ports = ports;
+  }
+
+  /** The body segment that is being written: it may be neither removed nor compacted. */
+  get writing(): SegmentRef | undefined {
+    return this.#target === undefined ? undefined : bodySegmentRef(this.#target.number);
+  }
+
+  /** Durably writes the records as a block and reports its location. */
+  write(job: Job): void {
+    this.#jobs.push(job);
+    this.#next();
+  }
+
+  /** Closes the current file so that it can be removed, unless a write is in flight. */
+  leave(): void {
+    if (this.#busy) return;
+    this.#target?.appender.close(() => undefined);
+    this.#target = undefined;
+  }
+
+  /** Closes the file. Queued writes never complete. */
+  stop(): void {
+    this.#stopped = true;
+    this.#target?.appender.close(() => undefined);
+  }
+
+  #next(): void {
+    const job = this.#busy || this.#stopped ? undefined : this.#jobs.shift();
+    if (job === undefined) return;
+    this.#busy = true;
+    const { disk, source, reserve, folder, crc32, group, limits } = this.#ports;
+    const isNew = this.#target === undefined;
+    if (this.#target === undefined) {
+      const number = source.takeNumber();
+      this.#target = { number, appender: new FileAppender(disk, source.path(number), reserve) };
+    }
+    const { number, appender } = this.#target;
+    const header = isNew ? [encodeFileHeader({ kind: "bodies", group, number }, crc32)] : [];
+    const position = isNew ? FILE_HEADER_BYTES : appender.length;
+    const chunks = blockOf(job, crc32);
+    runSteps(
+      [
+        (next) => (isNew ? appender.create(next) : next(undefined)),
+        (next) => appender.write([...header, ...chunks], next),
+        (next) => appender.sync(next),
+        (next) => {
+          if (isNew) disk.syncDirectory(folder, (result) => next(failureOf(result, folder)));
+          else next(undefined);
+        },
+      ],
+      (failure) => {
+        this.#busy = false;
+        if (this.#stopped) return;
+        if (failure === undefined) {
+          source.addBodySegment(number, appender.length);
+          // Close a full segment, because only closed segments can be compacted and removed.
+          if (appender.length >= limits.bodySegmentBytes) {
+            this.#target = undefined;
+            appender.close(() => undefined);
+          }
+          job.done({ ok: true, value: placeOf(number, position, { chunks, crc32 }) });
+        } else {
+          // The next block goes to a new file.
+          this.#target = undefined;
+          if (isNew) appender.discard(() => undefined);
+          else appender.close(() => undefined);
+          job.done({ ok: false, failure });
+        }
+        this.#next();
+      },
+    );
+  }
+}
+
+function blockOf({ index, records }: Job, crc32: Crc32): readonly Uint8Array[] {
+  const ranges: DataRange[] = [];
+  for (const { offset, bytes } of records) {
+    const last = ranges.at(-1);
+    if (last !== undefined && last.offset + last.length === offset) {
+      ranges[ranges.length - 1] = { offset: last.offset, length: last.length + bytes.length };
+    } else ranges.push({ offset, length: bytes.length });
+  }
+  return [encodeBlockTable(index, ranges, crc32), ...records.map(({ bytes }) => bytes)];
+}
+
+function placeOf(
+  number: number,
+  position: number,
+  block: { readonly chunks: readonly Uint8Array[]; readonly crc32: Crc32 },
+): EntryPlace {
+  let length = 0;
+  let crc = 0;
+  for (const chunk of block.chunks) {
+    length += chunk.length;
+    crc = block.crc32(chunk, crc);
+  }
+  return { segment: bodySegmentRef(number), position, length, kind: 0, crc };
+}
