@@ -1,4 +1,4 @@
-/** Makes the page's files in site/, compressed: nodes serve them as they lie there. */
+/** Builds the console into site/ and precompresses the files, which nodes serve as they are. */
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { brotliCompressSync, constants, gzipSync } from "node:zlib";
@@ -6,9 +6,10 @@ import { ROOT } from "../../scripts/bootstrap.mjs";
 
 const HERE = join(ROOT, "packages", "console");
 
+/** The output directory. */
 export const CONSOLE_SITE = join(HERE, "site");
 
-/** The last file to come: half a page is none. */
+/** The file that is written last. Its presence marks a complete build. */
 export const CONSOLE_PAGE = "index.html.gz";
 
 /** Builds, unless what is there is newer than all that goes into it. */
@@ -36,11 +37,11 @@ function isPresent() {
   return madeMs > 0 && sources.every((path) => changedMs(path) <= madeMs);
 }
 
-/** Fonts are compressed already; of all else only the compressed forms are kept. */
+/** Replaces a file with its Brotli and gzip forms. Fonts are left alone because they are already compressed. */
 function compress(path) {
   if (path.endsWith(".woff2")) return;
   const bytes = readFileSync(path);
-  // The last steps of brotli take a second and save two percent.
+  // The highest Brotli levels take a second longer and save only two percent.
   const params = { [constants.BROTLI_PARAM_QUALITY]: 9 };
   writeFileSync(`${path}.br`, brotliCompressSync(bytes, { params }));
   writeFileSync(`${path}.gz`, gzipSync(bytes, { level: 9 }));
@@ -53,7 +54,7 @@ function filesIn(folder) {
   return files.map(({ parentPath, name }) => join(parentPath, name));
 }
 
-/** 0 when there is no such file. */
+/** Returns a file's modification time, or 0 if it does not exist. */
 function changedMs(path) {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }

@@ -1,3 +1,4 @@
+/** Vite configuration of the console, for its build and its development server. */
 import { join, relative } from "node:path";
 import { defaultClientConditions, defineConfig } from "vite";
 import { ROOT } from "../../scripts/bootstrap.mjs";
@@ -18,13 +19,13 @@ const notices = {
   },
 };
 
-/** `npm run dev -w @kqueuey/console` serves the page by itself and asks the node of `npm start`. */
+/** The node to which the development server (`npm run dev -w @kqueuey/console`) proxies API calls. */
 const node = process.env.KQUEUEY_URL ?? "http://127.0.0.1:9324";
 
 export default defineConfig({
   root: join(ROOT, "packages", "console"),
   base: "/console/",
-  // The contract's sources: the page needs no other build before its own.
+  // Resolve the contract package to its sources, so that the console needs no earlier build step.
   resolve: { conditions: ["dev", ...defaultClientConditions] },
   build: {
     outDir: "site",
@@ -35,7 +36,7 @@ export default defineConfig({
     reportCompressedSize: false,
     chunkSizeWarningLimit: 1_000,
     rolldownOptions: {
-      // Libraries mark what is for browsers alone; here all is.
+      // Ignore the "use client" directives of libraries: all of this code runs in the browser.
       onLog: (level, log, tell) => {
         if (log.code !== "MODULE_LEVEL_DIRECTIVE") tell(level, log);
       },

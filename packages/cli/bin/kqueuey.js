@@ -1,3 +1,3 @@
 #!/usr/bin/env node
-// The command is made by the build; this file is here before that, so that npm can link and mark it.
+// Loads the bundle that the build produces. This file is checked in so that npm can link it before the first build.
 import "../bundle/main.js";

@@ -1,4 +1,4 @@
-/** The page: asks who is there, then shows the place that its address names. */
+/** The console's entry point: shows the sign-in form if needed, otherwise the page for the current URL. */
 import { Toast } from "@base-ui/react/toast";
 import { type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
@@ -18,7 +18,7 @@ import { Shell } from "./shell/shell.tsx";
 import { SignIn } from "./shell/sign-in.tsx";
 import { useStore } from "./store.ts";
 
-/** Nothing is asked of a node that wants a key, until there is one. */
+/** While sign-in is required no page is mounted, so no API calls are made. */
 function Console(): ReactNode {
   return useStore(access) === "wants-key" ? <SignIn /> : <Pages />;
 }

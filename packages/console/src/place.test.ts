@@ -1,3 +1,4 @@
+/** Tests the mapping between routes and URL paths. */
 import { expect, test } from "vitest";
 import { addressOf, type Place, placeAt } from "./place.ts";
 

@@ -1,9 +1,12 @@
-/** Where in the console one is, as an address below /console. */
+/** The console's router: maps pages to URL paths below /console and back. */
 import { createStore } from "./store.ts";
 
+/** The tabs of the queue page. "now" is the statistics tab. */
 export const QUEUE_TABS = ["now", "messages", "dead-letters", "settings"] as const;
+/** The name of a tab of the queue page. */
 export type QueueTab = (typeof QUEUE_TABS)[number];
 
+/** A page and its parameters. */
 export type Place =
   | { readonly page: "overview" }
   | { readonly page: "queues" }
@@ -14,6 +17,7 @@ export type Place =
 
 const ROOT = "/console";
 
+/** Returns the URL path of a route. */
 export function addressOf(place: Place): string {
   switch (place.page) {
     case "overview":
@@ -33,6 +37,7 @@ export function addressOf(place: Place): string {
   }
 }
 
+/** Parses a URL path into a route. */
 export function placeAt(path: string): Place {
   const parts = path
     .slice(ROOT.length)
@@ -59,10 +64,12 @@ function decode(part: string): string {
   }
 }
 
+/** The path that the browser currently shows. */
 export const currentPath = createStore(globalThis.location?.pathname ?? ROOT);
 
 globalThis.window?.addEventListener("popstate", () => currentPath.set(location.pathname));
 
+/** Navigates to a route without a page load. */
 export function goTo(place: Place): void {
   const address = addressOf(place);
   if (address === currentPath.get()) return;

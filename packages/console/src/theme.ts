@@ -1,11 +1,14 @@
-/** Light, dark, or as the system has it: the one thing that this page keeps in the browser. */
+/** The colour theme: light, dark or the system's. It is the only thing that the console stores in the browser. */
 import { createStore } from "./store.ts";
 
+/** The selectable themes. */
 export const THEMES = ["system", "light", "dark"] as const;
+/** The name of a theme. */
 export type Theme = (typeof THEMES)[number];
 
 const KEY = "kqueuey.theme";
 
+/** The selected theme. */
 export const theme = createStore<Theme>(read());
 
 apply(theme.get());
@@ -14,11 +17,11 @@ theme.subscribe(() => {
   try {
     localStorage.setItem(KEY, theme.get());
   } catch {
-    // A browser that keeps nothing forgets it with the page.
+    // Storage is unavailable, so the choice lasts only until the page is closed.
   }
 });
 
-/** Tells `listener` when colours are others now: by the visitor's choice, or the system's. */
+/** Calls `listener` when the user's or the system's theme changes. Returns a function that unsubscribes. */
 export function followColours(listener: () => void): () => void {
   const system = matchMedia("(prefers-color-scheme: dark)");
   const forget = theme.subscribe(listener);

@@ -1,4 +1,4 @@
-/** The state of the cluster, which every page needs: asked for once, by the shell. */
+/** The cluster status, which every page needs. It is streamed once and shared through a React context. */
 import type { StatusResponse } from "@kqueuey/contract";
 import { createContext, useContext } from "react";
 import { type Live, useWatched } from "./live.ts";
@@ -10,12 +10,15 @@ const NOTHING: Live<StatusResponse> = {
   refresh: () => undefined,
 };
 
+/** Provides the cluster status to all pages. */
 export const ClusterContext = createContext<Live<StatusResponse>>(NOTHING);
 
+/** Returns the shared cluster status. */
 export function useCluster(): Live<StatusResponse> {
   return useContext(ClusterContext);
 }
 
+/** Subscribes to the cluster status. Only the root component calls this. */
 export function useClusterStatus(): Live<StatusResponse> {
   return useWatched(watchStatus, asItIs);
 }

@@ -1,3 +1,4 @@
+/** Tests the detection of dead-letter queues and the expiry of its cache. */
 import { create } from "@bufbuild/protobuf";
 import { QueueFiguresSchema } from "@kqueuey/contract";
 import { afterEach, expect, test, vi } from "vitest";
@@ -8,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Those of one queue that nobody receives from. */
+/** Runs the detection for one queue that has no consumers. */
 function look(queue: string): Promise<ReadonlySet<string>> {
   const figures = create(QueueFiguresSchema, { queue, available: 3, oldestMs: 300_000n });
   return deadLetterQueuesOf([figures], new AbortController().signal);

@@ -1,4 +1,4 @@
-/** Which queues hold dead letters. Their first message says it, so each is looked into, and again after a while. */
+/** Detects dead-letter queues by peeking at a queue's first message, and caches the result for a minute. */
 import type { QueueFigures } from "@kqueuey/contract";
 import { sourceOf } from "../parts/dead-letter.ts";
 import { isForgotten } from "../words/findings.ts";
@@ -11,10 +11,10 @@ interface Known {
 }
 
 const known = new Map<string, Known>();
-/** A queue may be made anew, or begin to get dead letters, while the page is open for days. */
+/** Entries expire because a queue may be recreated, or start to get dead letters, while the page is open for days. */
 const KNOWN_MS = 60_000;
 
-/** Of `queues`, those from which nobody receives since they are for dead letters. */
+/** Returns the names of those `queues` that have no consumers because they are dead-letter queues. */
 export async function deadLetterQueuesOf(
   queues: readonly QueueFigures[],
   signal: AbortSignal,
@@ -36,7 +36,7 @@ async function look(queue: string, signal: AbortSignal): Promise<void> {
     const [first] = messages;
     if (first !== undefined) learn(sourceOf(first) !== undefined);
   } catch (error) {
-    // Whoever may not look into it is told no more than that nobody receives. Other reasons pass: the next look asks.
+    // Without the right to peek, treat it as an ordinary queue. Other errors are temporary, so they are not cached.
     if (!signal.aborted && problemOf(error).kind === "denied") learn(false);
   }
 }

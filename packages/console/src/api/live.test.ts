@@ -1,8 +1,9 @@
+/** Tests how the console consumes server streams and detects an unreachable node. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { keptAfter, tellAll } from "./live.ts";
 import { access, clusterApi, LASTING } from "./node.ts";
 
-/** The requests of the page, of which each is answered by one empty status and then goes on. */
+/** The abort signals of all requests. Each request gets one empty status and then stays open. */
 const requests: AbortSignal[] = [];
 
 function answer(_address: string, { signal }: RequestInit): Promise<Response> {

@@ -1,29 +1,30 @@
-/** What a page shows of the cluster, kept fresh while somebody looks. */
+/** React hooks that keep cluster data up to date, by polling or streaming, while the page is visible. */
 import { useCallback, useEffect, useRef, useState } from "react";
 import { access } from "./node.ts";
 import { type Problem, problemOf } from "./problem.ts";
 import { type Repetition, repeat } from "./repeat.ts";
 
+/** Data that refreshes itself. */
 export interface Live<T> {
-  /** The last answer; it stays when a later call fails, unless what it told of is gone. */
+  /** The last response. It is kept when a later call fails, unless the queue is gone or access is denied. */
   readonly value: T | undefined;
-  /** Why the last call gave none. */
+  /** The error of the last call, if it failed. */
   readonly problem: Problem | undefined;
-  /** Asks now, as after a change. */
+  /** Refreshes immediately, for example after a change. */
   readonly refresh: () => void;
 }
 
-/** Also how long a page waits before it asks again a node that failed. */
+/** The default polling interval, and the delay before a failed call is retried. */
 export const REFRESH_MS = 2_000;
-/** A node says something every ten seconds: one that is silent for longer is gone. */
+/** A stream sends at least every ten seconds, so a longer silence means that the node is unreachable. */
 const SILENT_MS = 15_000;
 
 type Tell<T> = (value: T) => void;
 
-/** When the node last said anything, to whichever part of the page. */
+/** When any stream of this page last received a response. */
 let heardMs = Number.NEGATIVE_INFINITY;
 
-/** Calls `load` again and again, and another one at once: `useCallback` keeps it while it asks for the same. */
+/** Polls `load`. A new `load` function restarts polling at once, so callers must memoise it with `useCallback`. */
 export function useLive<T>(
   load: (signal: AbortSignal) => Promise<T>,
   everyMs: number = REFRESH_MS,
@@ -35,7 +36,7 @@ export function useLive<T>(
   return useFollowed(follow, everyMs, false);
 }
 
-/** Shows what a node tells by itself: `watch` begins an answer that goes on, and is kept by `useCallback`, too. */
+/** Subscribes to the server stream that `watch` opens and maps each response with `read`. Both must be memoised. */
 export function useWatched<T, Answer>(
   watch: (signal: AbortSignal) => AsyncIterable<Answer>,
   read: (answer: Answer, signal: AbortSignal) => Promise<T> | T,
@@ -48,7 +49,7 @@ export function useWatched<T, Answer>(
   return useFollowed(follow, REFRESH_MS, true);
 }
 
-/** Reads one answer after the other, until `signal` ends it or the node is silent. */
+/** Passes each response of a stream to `read`, until `signal` is aborted or the stream times out. */
 export async function tellAll<Answer>(
   watch: (signal: AbortSignal) => AsyncIterable<Answer>,
   read: (answer: Answer) => Promise<void>,
@@ -56,7 +57,8 @@ export async function tellAll<Answer>(
 ): Promise<void> {
   const ending = new AbortController();
   const giveUp = (): void => {
-    // A call that is ended from here tells nobody why. Without a leader a node has no figures, but answers others.
+    // The interceptor ignores aborted calls, so set the state here. Other streams count too: without a leader a node
+    // sends no statistics but still sends its status.
     if (performance.now() - heardMs >= SILENT_MS) access.set("unreachable");
     ending.abort();
   };
@@ -71,12 +73,12 @@ export async function tellAll<Answer>(
     }
   } finally {
     clearTimeout(timer);
-    // Its connection would stay open when an answer could not be read, and a browser has six for a node.
+    // Close the stream even if `read` threw: a browser allows only six connections per node.
     ending.abort();
   }
 }
 
-/** Nobody is shown as present what is deleted, or what his key may not see any more. */
+/** Returns the value to keep showing after an error: none if the queue was deleted or access is now denied. */
 export function keptAfter<T>({ kind }: Problem, value: T | undefined): T | undefined {
   return kind === "no-queue" || kind === "denied" ? undefined : value;
 }

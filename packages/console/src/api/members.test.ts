@@ -1,3 +1,4 @@
+/** Tests the errors of the console's membership API client. */
 import { afterEach, expect, test, vi } from "vitest";
 import { orderMembers, planRemoval } from "./members.ts";
 

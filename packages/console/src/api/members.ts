@@ -1,45 +1,48 @@
-/** Orders about the cluster's own nodes: plain JSON at `/members`, which the leader alone answers. */
+/** Client for the membership API: plain JSON at `/members`, which only the leader serves. */
 import { authorizationOf } from "@kqueuey/contract";
 import { sentence } from "../figures/words.ts";
 import { accessKey } from "./node.ts";
 
-/** A node as its leader sees it. */
+/** A cluster member as the leader sees it. */
 export interface Member {
   readonly id: number;
   readonly role: string;
   readonly healthy: boolean;
   readonly drained: boolean;
-  /** Entries of the log that it lacks. */
+  /** The replication lag in log entries. */
   readonly behind: number;
 }
 
-/** What holds the cluster's next level of features up. */
+/** Whether the cluster's feature level can be raised. */
 export interface NextLevel {
-  /** Undefined while it can't be raised, or when there is none. */
+  /** The next level. Undefined if there is none or it cannot be enabled yet. */
   readonly next: number | undefined;
-  /** Nodes of older programs, and silent ones. */
+  /** The nodes that block the next level because they run an older version or are unreachable. */
   readonly missing: readonly number[];
 }
 
 type NoAnswer =
-  /** Another node leads, there, or none does. */
+  /** This node is not the leader. `leaderUrl` is undefined if there is no leader. */
   | {
       readonly kind: "elsewhere";
       readonly leaderUrl: string | undefined;
       readonly message: string;
-      /** It was heard, and may be carried out still. */
+      /** The request was received and may still take effect. */
       readonly isUndecided?: boolean;
     }
   | { readonly kind: "refused"; readonly message: string };
 
+/** The member list, or the reason why this node does not provide it. */
 export type MembersAnswer =
   | { readonly kind: "members"; readonly members: readonly Member[]; readonly level: NextLevel }
   | NoAnswer;
 
+/** A change that the console can request for a member. */
 export type MemberOrder =
   | { readonly action: "transfer" | "remove"; readonly node: number }
   | { readonly action: "drain"; readonly node: number; readonly undo: boolean };
 
+/** Fetches the members and the state of the feature level. */
 export async function listMembers(signal: AbortSignal): Promise<MembersAnswer> {
   const answer = await ask({ signal });
   if (answer.kind !== "answer") return answer;
@@ -54,9 +57,9 @@ export async function listMembers(signal: AbortSignal): Promise<MembersAnswer> {
   };
 }
 
-/** Why nothing says that an order was carried out. */
+/** A membership request failed, or its outcome is unknown. */
 export class OrderError extends Error {
-  /** It may have been, all the same. */
+  /** Whether the request may have taken effect despite the error. */
   readonly isUndecided: boolean;
 
   constructor(message: string, isUndecided: boolean) {
@@ -65,20 +68,20 @@ export class OrderError extends Error {
   }
 }
 
-/** Throws an `OrderError` when it was not done, or when nobody knows. */
+/** Sends a change request. Throws a `MemberRequestError` if it failed or its outcome is unknown. */
 export async function orderMembers(order: MemberOrder): Promise<void> {
   await give(order);
 }
 
-/** What the removal of a node comes to. */
+/** The effect that removing a node would have. */
 export interface Plan {
   readonly does: string;
-  /** Nodes that have all data then, and how many of them may fail. */
+  /** The number of voters afterwards. `mayFailAfter` is how many failures they can tolerate. */
   readonly votersAfter: number;
   readonly mayFailAfter: number;
 }
 
-/** Throws with the reason when the node can't be removed. */
+/** Performs a dry run of a removal. Throws with the reason if the node cannot be removed. */
 export async function planRemoval(node: number): Promise<Plan> {
   const { does, votersAfter, mayFailAfter } = await give({ action: "remove", node, dryRun: true });
   return {
@@ -98,7 +101,7 @@ async function give(order: MemberOrder & { readonly dryRun?: true }): Promise<To
 
 type Told = Readonly<Record<string, unknown>>;
 
-/** A change may have to wait for another one, or for an election. */
+/** The request timeout. A membership change may have to wait for another change or for an election. */
 const CALL_MS = 30_000;
 
 async function ask({

@@ -1,6 +1,6 @@
 /**
- * The node that serves this page, by its native API. The access key is kept in this page's memory alone: not in the
- * address, not in the browser's storage; a reload asks for it again.
+ * RPC clients for the node that serves this page. The access key is held only in memory, never in the URL or the
+ * browser's storage, so a reload asks for it again.
  */
 import { createClient, type Interceptor } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
@@ -14,16 +14,18 @@ import {
 import { createStore, type Store } from "../store.ts";
 import { problemOf } from "./problem.ts";
 
-/** Whether the node answers, and whether it wants a key. */
+/** Whether the node is reachable and whether it requires sign-in. */
 export type Access = "unknown" | "open" | "wants-key" | "unreachable";
 
+/** The access key that the user signed in with. */
 export const accessKey: Store<AccessKey | undefined> = createStore<AccessKey | undefined>(
   undefined,
 );
+/** The state of the connection to the node, updated by every call. */
 export const access: Store<Access> = createStore<Access>("unknown");
 
 const CALL_MS = 15_000;
-/** For answers that go on. */
+/** Call options for streams, which have no deadline. */
 export const LASTING = { timeoutMs: 0 };
 
 const signed: Interceptor = (next) => async (request) => {
@@ -49,10 +51,13 @@ const transport = createConnectTransport({
   baseUrl: globalThis.location?.origin ?? "",
   defaultTimeoutMs: CALL_MS,
   interceptors: [signed],
-  // Without credentials of its own the browser does not put its own window for a password in front of the page.
+  // Omitting credentials stops the browser from showing its own password dialog on a 401.
   fetch: (input, init) => fetch(input, { ...init, credentials: "omit", cache: "no-store" }),
 });
 
+/** The client for queue and message operations. */
 export const queueApi = createClient(QueueService, transport);
+/** The client for statistics and message inspection. */
 export const lookApi = createClient(LookService, transport);
+/** The client for the cluster status. */
 export const clusterApi = createClient(ClusterService, transport);

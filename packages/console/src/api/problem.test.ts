@@ -1,3 +1,4 @@
+/** Tests the error toasts for failed operations. */
 import { Code, ConnectError } from "@connectrpc/connect";
 import { ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";

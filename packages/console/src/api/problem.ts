@@ -1,49 +1,52 @@
-/** What a call ended with, when it was no answer: in words, and by what the page does about it. */
+/** Classifies failed API calls by how the page should react, and gives each a message for the user. */
 import { Code, ConnectError } from "@connectrpc/connect";
 import { ErrorDetailSchema } from "@kqueuey/contract";
 import { sentence } from "../figures/words.ts";
 
+/** The category of a failed call. */
 export type ProblemKind =
-  /** The node that serves this page does not answer. */
+  /** The node that serves this page does not respond. */
   | "unreachable"
-  /** It answers, but can't right now: there is no leader, or too much to do. */
+  /** The error is temporary: there is no leader, or the node is overloaded. */
   | "retry"
-  /** It wants an access key, or another one. */
+  /** The node requires an access key, or rejected the current one. */
   | "sign-in"
-  /** The key may not do this. */
+  /** The access key lacks the required right. */
   | "denied"
-  /** The queue is not there. */
+  /** The queue does not exist. */
   | "no-queue"
-  /** The node is of a version that lacks the call. */
+  /** The node's version does not support the call. */
   | "unsupported"
   | "refused";
 
+/** A failed call, ready for display. */
 export interface Problem {
   readonly kind: ProblemKind;
   readonly message: string;
 }
 
+/** Classifies the error of a call. */
 export function problemOf(error: unknown): Problem {
   const known = ConnectError.from(error);
   const [detail] = known.findDetails(ErrorDetailSchema);
   if (detail !== undefined) {
     return { kind: kindOf(detail.code, detail.retryable), message: sentence(detail.message) };
   }
-  // Anything else is what the browser says of a node, or a proxy before it, that is not there.
+  // Any other error comes from the browser, when the node or a proxy in front of it is unreachable.
   return BARE.get(known.code) ?? { kind: "unreachable", message: "This node does not answer." };
 }
 
-/** With these nobody knows whether the call took effect. */
+/** The error codes after which the call may or may not have taken effect. */
 const UNDECIDED: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED"]);
 
-/** As a toast says it. */
+/** The content of an error toast. */
 export interface Failure {
   readonly title: string;
   readonly description: string;
   readonly type: "refused";
 }
 
-/** What is said of an order that failed: `refused` only when it was certainly not carried out. */
+/** Builds the toast for a failed operation. It has the given title only if the operation certainly had no effect. */
 export function failureOf(error: unknown, refused: string): Failure {
   const [detail] = ConnectError.from(error).findDetails(ErrorDetailSchema);
   const { kind, message } = problemOf(error);
@@ -52,12 +55,13 @@ export function failureOf(error: unknown, refused: string): Failure {
   return failure(isUndecided, refused, message);
 }
 
+/** Builds an error toast, whose title says so if the outcome is unknown. */
 export function failure(isUndecided: boolean, refused: string, description: string): Failure {
   const title = isUndecided ? "Nobody knows whether it was done" : refused;
   return { title, description, type: "refused" };
 }
 
-/** Errors without a detail: of the door in front of the API, or of the library that calls it. */
+/** Errors without a KQueuey error detail, which come from the HTTP layer or from the RPC library. */
 const BARE: ReadonlyMap<Code, Problem> = new Map([
   [Code.Unauthenticated, { kind: "sign-in", message: "This node asks for an access key." }],
   [Code.PermissionDenied, { kind: "denied", message: "Your access key does not allow this." }],

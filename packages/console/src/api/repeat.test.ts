@@ -1,3 +1,4 @@
+/** Tests repeating calls and streams as the page is shown and hidden. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { repeat } from "./repeat.ts";
 

@@ -1,23 +1,25 @@
-/** Repeats a call while somebody looks: never twice at once, and not while the page is hidden. */
+/** Repeats a call at an interval, never concurrently and only while the page is visible. */
 
+/** A handle to a repeating call. */
 export interface Repetition {
-  /** Calls now, or right after the call that is under way. */
+  /** Calls immediately, or as soon as the call in flight has finished. */
   now(): void;
   stop(): void;
 }
 
-/** What of the browser decides whether somebody looks. */
+/** The part of `document` that reports the page's visibility. */
 export type Watched = EventTarget & Pick<Document, "hidden">;
 
+/** How a call is repeated. */
 export interface RepeatOptions {
-  /** Between the end of a call and the next. */
+  /** The delay between the end of one call and the start of the next. */
   readonly everyMs: number;
-  /** The call goes on until its signal ends it: when the page is hidden, and for a call that is to be made now. */
+  /** Whether the call is a stream. A stream is aborted when the page is hidden or `now` is called. */
   readonly lasts?: boolean;
   readonly page?: Watched;
 }
 
-/** `call` never rejects. */
+/** Starts repeating `call`, which must never reject. */
 export function repeat(
   call: (signal: AbortSignal) => Promise<void>,
   { everyMs, lasts = false, page = document }: RepeatOptions,

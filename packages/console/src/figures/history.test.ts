@@ -1,9 +1,10 @@
+/** Tests gaps and clock changes in the statistics history. */
 import { create } from "@bufbuild/protobuf";
 import { QueueFiguresSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { historyOf, isGap, remember } from "./history.ts";
 
-/** Gaps in the history of a queue that was heard of at these moments. */
+/** Records samples at these times and returns the number of gaps in the history. */
 function gapsOf(queue: string, ...moments: readonly number[]): number {
   for (const atMs of moments) remember(create(QueueFiguresSchema, { queue }), atMs);
   const times = historyOf(queue).map(({ atMs }) => atMs);
@@ -11,7 +12,7 @@ function gapsOf(queue: string, ...moments: readonly number[]): number {
 }
 
 test("a queue in which nothing happens has a line, and one that nobody watched has a gap", () => {
-  // A node says every ten seconds that nothing changed, and its word takes a moment.
+  // A node sends an unchanged update every ten seconds, and each arrives slightly late.
   expect(gapsOf("quiet", 0, 10_012, 20_031, 32_040)).toBe(0);
   expect(gapsOf("unseen", 0, 60_000)).toBe(1);
 });

@@ -1,6 +1,7 @@
-/** What was seen of each queue while the page is open: charts and the small lines of the list draw it. */
+/** Records each queue's statistics while the page is open, for the charts and sparklines. */
 import type { QueueFigures } from "@kqueuey/contract";
 
+/** One sample of a queue's message counts and per-second rates. */
 export interface Point {
   readonly atMs: number;
   readonly available: number;
@@ -11,30 +12,31 @@ export interface Point {
   readonly deleted: number;
 }
 
-/** As long as the charts are wide. */
+/** How long samples are kept, which is the time span of the charts. */
 export const HISTORY_MS = 300_000;
-/** A node looks every two seconds and speaks when something changed, or after ten. */
+/** A node samples every two seconds, and sends an update when something changed or after ten seconds. */
 const LOOK_MS = 2_000;
 const SILENCE_MS = 13_000;
-/** Whoever scrolls through 10,000 queues does not fill the browser's memory. */
+/** Bounds memory use when the user scrolls through thousands of queues. */
 const QUEUES_MAX = 500;
 
-/** Of all queues together, under a name that no queue has. */
+/** The key for the totals of all queues. No queue can have this name. */
 export const ALL_QUEUES = "";
 
 const histories = new Map<string, readonly Point[]>();
 
+/** Adds a sample to a queue's history and drops expired ones. */
 export function remember(figures: QueueFigures, atMs: number): void {
   const before = histories.get(figures.queue) ?? [];
-  // A clock that was set back leaves points that are yet to come.
+  // Also drop samples from the future, which remain after the clock is set back.
   const kept = before.filter((point) => point.atMs > atMs - HISTORY_MS && point.atMs < atMs);
   const last = kept.at(-1);
   const silentMs = atMs - (last?.atMs ?? atMs);
-  // A silence means that nothing changed until a moment ago: no slope from there to here.
+  // No update means no change. Repeat the last sample, so that the chart shows a step and not a slope.
   if (last !== undefined && silentMs > 1.5 * LOOK_MS && silentMs <= SILENCE_MS) {
     kept.push({ ...last, atMs: atMs - LOOK_MS });
   }
-  // What was seen last is the last to go.
+  // Reinsert the entry, so that the least recently updated queue is evicted first.
   histories.delete(figures.queue);
   histories.set(figures.queue, [
     ...kept,
@@ -52,11 +54,12 @@ export function remember(figures: QueueFigures, atMs: number): void {
   if (histories.size > QUEUES_MAX && oldest !== undefined) histories.delete(oldest);
 }
 
-/** Whether nobody looked between two moments: a chart draws no line there. */
+/** Whether samples are missing between two times, in which case a chart draws no line there. */
 export function isGap(fromMs: number, toMs: number): boolean {
   return toMs - fromMs > SILENCE_MS;
 }
 
+/** Returns a queue's samples, oldest first. */
 export function historyOf(queue: string): readonly Point[] {
   return histories.get(queue) ?? [];
 }

@@ -1,3 +1,4 @@
+/** Tests the formatting of numbers, durations and server messages. */
 import { expect, test } from "vitest";
 import { bytes, duration, exactDuration, plural, rate, sentence, shortCount } from "./words.ts";
 

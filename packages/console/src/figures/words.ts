@@ -1,18 +1,19 @@
-/** Numbers as people read them. */
+/** Formats numbers, durations, sizes and timestamps for display. */
 
 const COUNT = new Intl.NumberFormat("en-US");
 const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
 
+/** Formats a number with thousands separators. */
 export function count(value: number): string {
   return COUNT.format(value);
 }
 
-/** For places with little room: 12.3K. */
+/** Formats a number compactly from 10,000 on: 12.3K. */
 export function shortCount(value: number): string {
   return value < 10_000 ? COUNT.format(value) : SHORT.format(value);
 }
 
-/** So many a second; little is told more exactly than much. */
+/** Formats a per-second rate, with more precision for small values. */
 export function rate(perSecond: number): string {
   if (perSecond === 0) return "0";
   if (perSecond < 0.1) return "<0.1";
@@ -26,7 +27,7 @@ const UNITS = [
   ["s", 1],
 ] as const;
 
-/** The two largest parts: `2 d 4 h`, `3 min 12 s`, `0 s`. */
+/** Formats a duration in its two largest units: `2 d 4 h`, `3 min 12 s`, `0 s`. */
 export function duration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1_000));
   const first = UNITS.findIndex(([, length]) => seconds >= length);
@@ -41,7 +42,7 @@ export function duration(ms: number): string {
   return parts.join(" ");
 }
 
-/** All parts, for what somebody chose: `1 min 30 s`, `500 ms`. */
+/** Formats a duration exactly, for configured values: `1 min 30 s`, `500 ms`. */
 export function exactDuration(ms: number): string {
   let rest = ms;
   const parts: string[] = [];
@@ -53,11 +54,12 @@ export function exactDuration(ms: number): string {
   return parts.length === 0 ? "0 s" : parts.join(" ");
 }
 
-/** The largest part alone, for columns: `2 d`. */
+/** Formats a duration in its largest unit only, for table columns: `2 d`. */
 export function age(ms: number): string {
   return duration(ms).split(" ").slice(0, 2).join(" ");
 }
 
+/** Formats a size in binary units. */
 export function bytes(value: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
   let at = 0;
@@ -69,12 +71,12 @@ export function bytes(value: number): string {
   return `${at === 0 || rest >= 100 ? Math.round(rest) : rest.toFixed(1)} ${units[at]}`;
 }
 
-/** `1 message`, `2 messages`. */
+/** Formats a count with its noun: `1 message`, `2 messages`. */
 export function plural(value: number, noun: string): string {
   return `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
 }
 
-/** A clause of the server as a sentence of its own. */
+/** Turns a lower-case server message into a sentence. */
 export function sentence(text: string): string {
   const first = text.charAt(0).toUpperCase() + text.slice(1);
   return /[.!?]$/.test(first) ? first : `${first}.`;
@@ -82,7 +84,7 @@ export function sentence(text: string): string {
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
-/** A moment of the wall clock, where the reader is. */
+/** Formats a timestamp in the user's time zone. */
 export function moment(ms: number): string {
   return CLOCK.format(ms);
 }

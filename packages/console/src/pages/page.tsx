@@ -1,10 +1,11 @@
+/** The layout that all pages share. */
 import { type ReactNode, useEffect, useRef } from "react";
 
 interface PageProps {
   readonly title: string;
-  /** Above the title: where this belongs to. */
+  /** Breadcrumbs above the title. */
   readonly above?: ReactNode;
-  /** Beside the title. */
+  /** Badges beside the title. */
   readonly marks?: ReactNode;
   readonly actions?: ReactNode;
   readonly children: ReactNode;
@@ -12,7 +13,7 @@ interface PageProps {
 
 let visits = 0;
 
-/** The frame of every page. Who comes by a link starts at its title, as with a page that is loaded. */
+/** Renders a page's heading and content. After navigation the heading gets the focus, as it would after a page load. */
 export function Page({ title, above, marks, actions, children }: PageProps): ReactNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {

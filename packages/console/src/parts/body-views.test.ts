@@ -1,3 +1,4 @@
+/** Tests the JSON and hex views of message bodies. */
 import { expect, test } from "vitest";
 import { asHex, asJson, bodyOf } from "./body-views.ts";
 

@@ -1,14 +1,16 @@
-/** A message's body as text, as JSON and as hex. */
+/** Formats a message body as text, indented JSON or a hex dump. */
 
+/** A message body. */
 export interface Body {
-  /** Undefined when the bytes are no text. */
+  /** Undefined if the body is binary. */
   readonly text: string | undefined;
   readonly bytes: Uint8Array;
 }
 
+/** The ways to display a body. */
 export type BodyView = "text" | "json" | "hex";
 
-/** Of a peeked message's `body`. */
+/** Converts the `body` field of a peeked message. */
 export function bodyOf(
   body:
     | { readonly case: "text"; readonly value: string }
@@ -20,7 +22,7 @@ export function bodyOf(
   return { text: undefined, bytes: body.case === "data" ? body.value : new Uint8Array() };
 }
 
-/** Indented, with numbers as they were written; undefined for what is no JSON object or list. */
+/** Returns the body as indented JSON, or undefined if it is not a JSON object or array. */
 export function asJson({ text }: Body): string | undefined {
   if (text === undefined || !/^\s*[[{]/.test(text)) return undefined;
   try {
@@ -31,10 +33,10 @@ export function asJson({ text }: Body): string | undefined {
   }
 }
 
-/** Deeper lines begin at the same place: a small body of nothing but brackets would become gigabytes of space. */
+/** Caps the indentation: a small body of nested brackets would otherwise expand to gigabytes of spaces. */
 const DEPTH_MAX = 32;
 
-/** `JSON.stringify` would round large numbers: only the space between the tokens is changed. */
+/** Changes only the whitespace between tokens, because parsing and stringifying would round large numbers. */
 function indent(text: string): string {
   const tokens = text.match(/"(?:\\.|[^"\\])*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
   let depth = 0;
@@ -58,7 +60,7 @@ function indent(text: string): string {
 
 const ROW_BYTES = 16;
 
-/** Sixteen bytes a line: where, what, and what of it is readable. */
+/** Returns a hex dump with 16 bytes per line: offset, bytes and printable characters. */
 export function asHex({ bytes }: Body): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += ROW_BYTES) {

@@ -1,3 +1,4 @@
+/** The viewer for a message body. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { PeekedMessage } from "@kqueuey/contract";
@@ -11,7 +12,7 @@ const VIEWS: readonly (readonly [BodyView, string])[] = [
   ["hex", "Hex"],
 ];
 
-/** What a message says. It is shown as text whatever is in it. */
+/** Shows a body as text, JSON or hex. The content is always rendered as plain text, never as HTML. */
 export function MessageBody({ message }: { readonly message: PeekedMessage }): ReactNode {
   const [chosen, setChosen] = useState<BodyView>();
   const body = bodyOf(message.body);

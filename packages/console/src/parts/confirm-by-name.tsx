@@ -1,3 +1,4 @@
+/** The confirmation dialog for destructive actions. */
 import { type ReactNode, useState } from "react";
 import { Dialog } from "./dialog.tsx";
 import { Field, Form } from "./form.tsx";
@@ -12,7 +13,7 @@ interface ConfirmByNameProps {
   readonly onConfirm: () => Promise<void>;
 }
 
-/** For what can't be undone: who types the name has read it. */
+/** Enables the action only after the user has typed the name of its target. */
 export function ConfirmByName({
   onConfirm,
   name,

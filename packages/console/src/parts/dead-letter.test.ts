@@ -1,13 +1,14 @@
+/** Tests the choice of the destination for a redrive. */
 import { create } from "@bufbuild/protobuf";
 import { type PeekedMessage, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { wayBackOf } from "./dead-letter.ts";
 
-/** As the cluster sets one aside. */
+/** A message that the cluster dead-lettered. */
 const setAside = (deadLetterSource: string): PeekedMessage =>
   create(PeekedMessageSchema, { deadLetterSource });
 
-/** As a handler sends one. */
+/** A copy that a worker's handler sent to the dead-letter queue. */
 function copy(from: string): PeekedMessage {
   const value = { case: "text", value: from } as const;
   return create(PeekedMessageSchema, { attributes: [{ name: "DeadLetterSource", value }] });

@@ -1,22 +1,24 @@
-/** What a dead letter says of where it came from. */
+/** Determines the source queue of dead letters. */
 import type { PeekedMessage } from "@kqueuey/contract";
 
 /**
- * The queue that a dead letter came from; undefined for another message. The cluster knows it of those that it set
- * aside; a copy that a handler sent says it in an attribute.
+ * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
+ * dead-letters a message; a copy sent by a worker's handler carries it in an attribute.
  */
 export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
 }
 
+/** Returns the value of a string attribute, if the message has it. */
 export function textAttribute({ attributes }: PeekedMessage, name: string): string | undefined {
   const value = attributes.find((attribute) => attribute.name === name)?.value;
   return value?.case === "text" ? value.value : undefined;
 }
 
 /**
- * Where to move dead letters: undefined sends each back to the queue that the cluster knows. It knows none of a copy:
- * then all go to the one queue that they name. When they name several, none is right for all.
+ * Returns the destination for a redrive, or undefined to move each message to its recorded source. Copies sent by
+ * handlers have no recorded source, so they need an explicit destination, which exists only if all messages name the
+ * same queue.
  */
 export function wayBackOf(letters: readonly PeekedMessage[]): string | undefined {
   const copies = letters.filter(({ deadLetterSource }) => deadLetterSource === undefined);

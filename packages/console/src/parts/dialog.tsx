@@ -1,3 +1,4 @@
+/** The modal dialog of the console. */
 import { Dialog as Base } from "@base-ui/react/dialog";
 import type { ReactNode } from "react";
 import { Icon } from "./icon.tsx";
@@ -10,7 +11,7 @@ interface DialogProps {
   readonly children: ReactNode;
 }
 
-/** A window above the page: it keeps the focus, and gives it back. */
+/** A modal dialog that traps the focus and restores it when closed. */
 export function Dialog({ isOpen, onClose, title, text, children }: DialogProps): ReactNode {
   return (
     <Base.Root open={isOpen} onOpenChange={(next) => !next && onClose()}>

@@ -1,3 +1,4 @@
+/** One entry of a description list. */
 import type { ReactNode } from "react";
 
 interface FactProps {
@@ -5,7 +6,7 @@ interface FactProps {
   readonly children: ReactNode;
 }
 
-/** In a list of class `facts`: what something is called, and what it is. */
+/** A name and its value, for use inside `<dl className="facts">`. */
 export function Fact({ name, children }: FactProps): ReactNode {
   return (
     <div>

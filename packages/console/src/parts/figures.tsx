@@ -1,3 +1,4 @@
+/** The statistics panel for one queue or for all queues together. */
 import type { QueueFigures } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { Point } from "../figures/history.ts";
@@ -20,11 +21,11 @@ interface FiguresProps {
   readonly label: string;
   readonly figures: QueueFigures | undefined;
   readonly points: readonly Point[];
-  /** First of all, when it is about many queues. */
+  /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
 }
 
-/** What queues hold now, in one line, and how that changed while the page is open. */
+/** Shows the current message counts, and charts of their history since the page was opened. */
 export function Figures({ label, figures, points, queueCount }: FiguresProps): ReactNode {
   const oldest =
     figures === undefined || figures.oldestMs === 0n ? "none" : duration(Number(figures.oldestMs));

@@ -1,3 +1,4 @@
+/** Tests reading numbers from form fields. */
 import { expect, test } from "vitest";
 import { numberIn } from "./form.tsx";
 

@@ -1,3 +1,4 @@
+/** Form components, and functions that read their values. */
 import {
   cloneElement,
   type FormEvent,
@@ -9,18 +10,18 @@ import {
 import { problemOf } from "../api/problem.ts";
 
 interface FormProps {
-  /** What the button says. */
+  /** The label of the submit button. */
   readonly action: string;
   readonly isDangerous?: boolean;
   readonly isReady?: boolean;
-  /** Throws to have its reason shown; a text is one, too. */
+  /** Submits the form. A returned string or a thrown error is shown as the error message. */
   readonly onSubmit: (form: FormData) => Promise<string | undefined>;
-  /** Undefined where there is no way back. */
+  /** Undefined if the form cannot be cancelled. */
   readonly onCancel?: () => void;
   readonly children: ReactNode;
 }
 
-/** A form that stays open until the cluster has said yes, and says why when it did not. */
+/** A form that is disabled while it submits and shows the error if submission fails. */
 export function Form(props: FormProps): ReactNode {
   const { action, isDangerous = false, isReady = true, onSubmit, onCancel, children } = props;
   const [refusal, setRefusal] = useState<string>();
@@ -56,7 +57,7 @@ export function Form(props: FormProps): ReactNode {
   );
 }
 
-/** What ties an input to its label and its hint. */
+/** The props that link an input to its label and hint. */
 interface Tied {
   readonly id?: string;
   readonly "aria-describedby"?: string;
@@ -68,7 +69,7 @@ interface FieldProps {
   readonly children: ReactElement<Tied>;
 }
 
-/** One question, its answer and what the answer means. */
+/** An input with a label and an optional hint. */
 export function Field({ label, hint, children }: FieldProps): ReactNode {
   const id = useId();
   return (
@@ -95,9 +96,9 @@ interface DurationProps extends Tied {
   readonly ms: number;
 }
 
-/** In a `Field`: a length of time in the unit that suits it. */
+/** A duration input with a unit selector, for use inside a `Field`. */
 export function Duration({ name, ms: given, ...tied }: DurationProps): ReactNode {
-  // A browser takes a later number into a field that nobody touched, but not its unit.
+  // Freeze the initial value: a browser applies a changed default to an untouched input, but not to the unit selector.
   const [ms] = useState(given);
   const [unit, , length] = UNITS.find(([, , one]) => ms >= one && ms % one === 0) ?? UNITS[3];
   return (
@@ -114,23 +115,24 @@ export function Duration({ name, ms: given, ...tied }: DurationProps): ReactNode
   );
 }
 
-/** Milliseconds of a `Duration`; NaN when it holds no number. */
+/** Reads a `Duration` input in milliseconds. Returns NaN if it is not a number. */
 export function durationIn(form: FormData, name: string): number {
   const unit = form.get(`${name}-unit`);
   const length = UNITS.find(([key]) => key === unit)?.[2] ?? 1_000;
   return Math.round(numberIn(form, name) * length);
 }
 
-/** Commas between thousands, as this page writes them itself; `0,500` has none. */
+/** Matches a number with commas as thousands separators, as the console prints them. `0,500` does not match. */
 const GROUPED = /^[1-9]\d{0,2}(,\d{3})+(\.\d*)?$/;
 
-/** What somebody typed: `1,000` is a thousand, `1,5` one and a half. */
+/** Reads a number. A comma may separate thousands (`1,000`) or decimals (`1,5`). */
 export function numberIn(form: FormData, name: string): number {
   const text = textIn(form, name).trim();
   if (text === "") return Number.NaN;
   return Number(GROUPED.test(text) ? text.replaceAll(",", "") : text.replace(",", "."));
 }
 
+/** Reads a text field. Returns "" if it is missing. */
 export function textIn(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === "string" ? value : "";

@@ -1,6 +1,7 @@
+/** The console's inline SVG icons. */
 import type { ReactNode } from "react";
 
-/** Lines on a field of 16 by 16, in the colour of the text. */
+/** Stroke paths on a 16 by 16 grid, drawn in the current text colour. */
 const PATHS = {
   overview: "M2 9.5h3l2-6 3 9 2-5h2",
   queues: "M2.5 4h11M2.5 8h11M2.5 12h7",
@@ -26,9 +27,10 @@ const PATHS = {
   out: "M9.5 2.5h-6v11h6M7 8h6.5M11 5.5 13.5 8 11 10.5",
 } as const;
 
+/** The name of an icon. */
 export type IconName = keyof typeof PATHS;
 
-/** Beside words that say the same, so a screen reader passes over it. */
+/** A decorative icon. It is hidden from screen readers because a label always accompanies it. */
 export function Icon({ name }: { readonly name: IconName }): ReactNode {
   return (
     <svg className="icon" viewBox="0 0 16 16" aria-hidden="true" focusable="false">

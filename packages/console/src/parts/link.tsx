@@ -1,3 +1,4 @@
+/** Client-side navigation between the console's pages. */
 import type { AnchorHTMLAttributes, MouseEvent, ReactNode } from "react";
 import { addressOf, goTo, type Place } from "../place.ts";
 
@@ -6,7 +7,7 @@ type LinkProps = Omit<AnchorHTMLAttributes<HTMLAnchorElement>, "href"> & {
   readonly children: ReactNode;
 };
 
-/** A real link, so that it opens in a new tab as all do; a plain click changes the page without loading it. */
+/** A real anchor, so that it can open in a new tab. A plain click navigates without a page load. */
 export function Link({ to, children, ...rest }: LinkProps): ReactNode {
   const follow = (event: MouseEvent): void => {
     const isPlain =

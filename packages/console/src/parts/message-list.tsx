@@ -1,3 +1,4 @@
+/** The expandable list of peeked messages. */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { duration, moment, plural } from "../figures/words.ts";
@@ -7,13 +8,13 @@ import { Fact } from "./fact.tsx";
 import { Link } from "./link.tsx";
 
 interface MessageListProps {
-  /** Where the messages are. */
+  /** The queue that holds the messages. */
   readonly queue: string;
   readonly messages: readonly PeekedMessage[];
   readonly nowMs: number;
 }
 
-/** Messages as they lie in a queue; each opens to show all of itself. */
+/** Lists messages. Each entry expands to show its details and body. */
 export function MessageList({ queue, messages, nowMs }: MessageListProps): ReactNode {
   return (
     <ul className="messages">
@@ -28,7 +29,7 @@ interface EntryProps extends Pick<MessageListProps, "queue" | "nowMs"> {
   readonly message: PeekedMessage;
 }
 
-/** Bodies may be long: one is drawn when it is looked at. */
+/** One list entry. Bodies can be large, so one is rendered only while its entry is expanded. */
 function Entry({ queue, message, nowMs }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   return (
@@ -64,7 +65,7 @@ function excerptOf({ body, isLost }: PeekedMessage): string {
   return "(bytes that are no text)";
 }
 
-/** Workers of our client give the reason along; else the number of tries is one. */
+/** Returns the failure reason that the worker reported, or else the receive count. */
 function reasonOf(message: PeekedMessage): string {
   const tries = `received ${plural(message.receiveCount, "time")}`;
   const reason = textAttribute(message, "DeadLetterReason") ?? message.lastFailure ?? tries;
@@ -83,7 +84,7 @@ function stateOf({ state, remainingMs }: PeekedMessage): string {
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} more`;
 }
 
-/** All that is known of a message beside its body. */
+/** Shows a message's metadata and attributes. */
 export function MessageFacts({ message }: { readonly message: PeekedMessage }): ReactNode {
   const { attributes, groupId, deduplicationId, deadLetterSource, traceHeader, sender } = message;
   const isNamed = sender !== "" && sender !== "anonymous";

@@ -1,3 +1,4 @@
+/** Components for findings and for empty, loading and error states. */
 import type { ReactNode } from "react";
 import type { Problem } from "../api/problem.ts";
 import { addressOf, currentPath } from "../place.ts";
@@ -5,7 +6,7 @@ import { useStore } from "../store.ts";
 import type { Finding } from "../words/findings.ts";
 import { Link } from "./link.tsx";
 
-/** What the reader should know, with what to do, and a way to where one sees more. */
+/** Lists findings, each with its advice and a link to the page with details. */
 export function Notices({ findings }: { readonly findings: readonly Finding[] }): ReactNode {
   const here = useStore(currentPath);
   if (findings.length === 0) return null;
@@ -31,7 +32,7 @@ interface EmptyProps {
   readonly children?: ReactNode;
 }
 
-/** In the place of what is not there. */
+/** A placeholder for missing content. */
 export function Empty({ title, children }: EmptyProps): ReactNode {
   return (
     <div className="empty">
@@ -42,17 +43,17 @@ export function Empty({ title, children }: EmptyProps): ReactNode {
 }
 
 interface AwaitedProps {
-  /** What is said until there is an answer. */
+  /** The text to show while loading. */
   readonly asking: string;
   readonly problem: Problem | undefined;
 }
 
-/** In the place of what has not come yet. */
+/** A placeholder for content that has not loaded: the loading text, or the error. */
 export function Awaited({ asking, problem }: AwaitedProps): ReactNode {
   return problem === undefined ? <Empty title={asking} /> : <Trouble problem={problem} />;
 }
 
-/** In the place of what could not be loaded; what was loaded before stays. */
+/** Shows why content could not be loaded. */
 export function Trouble({ problem }: { readonly problem: Problem }): ReactNode {
   const title = TITLES[problem.kind] ?? "This could not be loaded";
   return (

@@ -1,10 +1,11 @@
+/** The sparkline in each row of the queue table. */
 import type { ReactNode } from "react";
 import { HISTORY_MS, type Point } from "../figures/history.ts";
 
 const WIDTH = 88;
 const HEIGHT = 20;
 
-/** What a queue held in the last minutes, without numbers: beside them, for the eye alone. */
+/** Draws a queue's depth over the last minutes. It has no axes and is hidden from screen readers. */
 export function Sparkline({ points }: { readonly points: readonly Point[] }): ReactNode {
   const last = points.at(-1);
   if (last === undefined || points.length < 2) return <span className="spark" />;

@@ -1,12 +1,14 @@
+/** A line chart of queue statistics over time, drawn with uPlot. */
 import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { HISTORY_MS, isGap, type Point } from "../figures/history.ts";
 import { followColours } from "../theme.ts";
 
+/** One series of the chart. */
 export interface Line {
   readonly label: string;
-  /** Of the style sheet: `series--sent`. */
+  /** Selects the CSS class that sets the colour, such as `series--sent`. */
   readonly series: "sent" | "received" | "deleted" | "available" | "flight" | "delayed";
   readonly of: (point: Point) => number;
 }
@@ -20,7 +22,7 @@ interface TimeChartProps {
 
 const HEIGHT = 168;
 
-/** What was seen in the last minutes: a young chart shows the little that there is, and more as it gets older. */
+/** Charts the samples of the last minutes. The time axis grows until it spans the whole history. */
 export function TimeChart({ title, points, lines, format }: TimeChartProps): ReactNode {
   const [at, setAt] = useState<number | null>(null);
   const columns = useMemo(() => columnsOf(points, lines), [points, lines]);
@@ -68,7 +70,7 @@ export function TimeChart({ title, points, lines, format }: TimeChartProps): Rea
 
 type Columns = [number[], ...(number | null)[][]];
 
-/** Seconds and values, with a gap where the page did not look. */
+/** Converts samples to uPlot's columns (seconds, then one column per series), with nulls where samples are missing. */
 function columnsOf(points: readonly Point[], lines: readonly Line[]): Columns {
   const times: number[] = [];
   const values: (number | null)[][] = lines.map(() => []);
@@ -97,7 +99,7 @@ function optionsOf(
   legend: HTMLElement | null,
   { format, setAt }: Behaviour,
 ): uPlot.Options {
-  // Colours are asked for whenever the chart is drawn: the page may be light, and then dark.
+  // Colours are read on every redraw, because the theme can change.
   const style = getComputedStyle(box);
   const axis = {
     stroke: () => style.color,
@@ -144,12 +146,12 @@ function optionsOf(
   };
 }
 
-/** One value makes no line yet, but a point. */
+/** Whether there is only one sample, which is drawn as a point. */
 function isAlone(chart: uPlot): boolean {
   return chart.data[0].length === 1;
 }
 
-/** A chart is at least this wide, in seconds: less would be noise. */
+/** The minimum time span of the chart in seconds. A shorter one would show only noise. */
 const SPAN_MIN = 30;
 
 function spanOf(times: ArrayLike<number>): [number, number] {
@@ -160,7 +162,7 @@ function spanOf(times: ArrayLike<number>): [number, number] {
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
-/** Half a label: closer to the edge it would be cut. */
+/** Half the width of a label in pixels. Labels closer to the edge would be clipped and are omitted. */
 const LABEL_ROOM = 26;
 
 function clockTimes(chart: uPlot, splits: readonly number[]): string[] {

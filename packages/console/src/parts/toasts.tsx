@@ -1,8 +1,9 @@
+/** Toast notifications. */
 import { Toast } from "@base-ui/react/toast";
 import type { ReactNode } from "react";
 import { Icon } from "./icon.tsx";
 
-/** Short words about what was just done. They go by themselves, and wait while one reads them. */
+/** Shows the outcomes of recent actions. Toasts close automatically, except while the pointer is over them. */
 export function Toasts(): ReactNode {
   const { toasts } = Toast.useToastManager();
   return (

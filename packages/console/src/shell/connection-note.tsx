@@ -1,3 +1,4 @@
+/** The banner for an unreachable node or an unavailable cluster. */
 import type { NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../api/cluster.ts";
@@ -5,7 +6,7 @@ import { access } from "../api/node.ts";
 import { useStore } from "../store.ts";
 import { standstillOf } from "../words/findings.ts";
 
-/** Says calmly that what is on the page may be old, and where to go meanwhile. */
+/** Warns that the page may be out of date, and links to other nodes' consoles if this node is unreachable. */
 export function ConnectionNote(): ReactNode {
   const { value: status } = useCluster();
   const isSilent = useStore(access) === "unreachable";
@@ -28,7 +29,7 @@ export function ConnectionNote(): ReactNode {
   );
 }
 
-/** The same page, as the other nodes serve it. */
+/** Links to the same page on the other healthy nodes. */
 function Elsewhere({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
   const others = nodes.filter(({ clientUrl, healthy }) => healthy && /^https?:/.test(clientUrl));
   const reachable = others.filter(({ clientUrl }) => clientUrl !== location.origin);

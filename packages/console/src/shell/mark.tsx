@@ -1,6 +1,7 @@
+/** The KQueuey logo. */
 import type { ReactNode } from "react";
 
-/** The sign of KQueuey: three messages, one behind the other. */
+/** Draws the logo: three lines that stand for queued messages. */
 export function Mark(): ReactNode {
   return (
     <svg className="mark" viewBox="0 0 32 32" aria-hidden="true">

@@ -1,3 +1,4 @@
+/** The frame around every page. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { ReactNode } from "react";
@@ -34,7 +35,7 @@ interface ShellProps {
   readonly children: ReactNode;
 }
 
-/** What stays while pages change: where one can go, which cluster this is, whether it answers. */
+/** Renders the navigation, the cluster id, the theme switch and the connection banner around a page. */
 export function Shell({ place, children }: ShellProps): ReactNode {
   const { value: status } = useCluster();
   return (

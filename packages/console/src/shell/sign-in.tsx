@@ -1,3 +1,4 @@
+/** The sign-in page of a cluster that requires authentication. */
 import { ACCESS_KEY_RULE, isAccessKeyId, isAccessKeySecret } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { accessKey, clusterApi } from "../api/node.ts";
@@ -5,7 +6,7 @@ import { problemOf } from "../api/problem.ts";
 import { Field, Form, textIn } from "../parts/form.tsx";
 import { Mark } from "./mark.tsx";
 
-/** Asks for the key that every call shows from then on. */
+/** Asks for the access key that all later calls use. */
 export function SignIn(): ReactNode {
   return (
     <main className="signin">
@@ -36,7 +37,7 @@ async function signIn(form: FormData): Promise<string | undefined> {
   try {
     await clusterApi.status({});
   } catch (error) {
-    // Of all else the pages tell, which are there by now.
+    // Any other error is not about the key. The pages, which are mounted by now, report it.
     if (problemOf(error).kind !== "sign-in") return undefined;
     accessKey.set(undefined);
     return "The node does not know this key, or its secret is another.";

@@ -1,3 +1,4 @@
+/** Tests the findings that the console derives from the cluster status and queue statistics. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type NodeStatusSchema, QueueFiguresSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";

@@ -1,14 +1,15 @@
-/** What is wrong now, the worst first, in words, and what to do about it first. */
+/** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
 import type { NodeStatus, QueueFigures, StatusResponse } from "@kqueuey/contract";
 import { count, duration, plural } from "../figures/words.ts";
 import type { Place, QueueTab } from "../place.ts";
 import { type Level, wordsFor } from "./conditions.ts";
 
+/** A problem or an informational note. */
 export interface Finding {
   readonly level: Level;
   readonly title: string;
   readonly advice: string;
-  /** Where one sees more. */
+  /** The page with the details. */
   readonly place: Place;
 }
 
@@ -16,7 +17,7 @@ const CLUSTER: Place = { page: "cluster" };
 
 const ORDER: readonly Level[] = ["bad", "warn", "note"];
 
-/** Of the cluster itself. */
+/** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
   const { nodes } = status;
   const silent = nodes.filter(({ healthy }) => !healthy);
@@ -31,24 +32,25 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
   return sorted(findings);
 }
 
-/** Of so many voters. */
+/** Returns the quorum size for a number of voters. */
 export function majorityOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
-/** Those of whom a majority is needed. What a silent node was nobody says, so it is one. */
+/** Returns the voters. An unreachable node's role is unknown, so it is assumed to be a voter. */
 export function votersAmong(nodes: readonly NodeStatus[]): readonly NodeStatus[] {
   return nodes.filter(({ role }) => role !== "learner");
 }
 
-/** Who lost its data answers, and has no vote until the others admit it again. */
+/** A node in probation has lost its data: it is reachable but cannot vote until it is readmitted. */
 function canVote({ healthy, role }: NodeStatus): boolean {
   return healthy && role !== "probation";
 }
 
-/** Why no queue goes on now; undefined while a node leads. */
+/** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
 export function standstillOf({ leader, nodes }: StatusResponse): Finding | undefined {
-  // A leader that no majority answers steps down. A silent node may be one that never had a vote.
+  // Trust a healthy leader over the count: it would step down without a quorum, and an unreachable node may be a
+  // learner.
   if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
   const voters = votersAmong(nodes);
   const able = voters.filter(canVote).length;
@@ -76,7 +78,7 @@ export function standstillOf({ leader, nodes }: StatusResponse): Finding | undef
   };
 }
 
-/** `spare`: how many more may stop. */
+/** The finding for an unreachable node. `spare` is the number of further failures that the cluster can tolerate. */
 function silentFinding({ id }: NodeStatus, spare: number): Finding {
   const others =
     spare > 0
@@ -96,17 +98,20 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
   });
 }
 
-/** A message that nobody takes for so long is worth a word. */
+/** A queue without consumers is reported once its oldest message has waited this long. */
 const FORGOTTEN_MS = 60_000;
 
-/** Whether messages wait and nobody comes for them. */
+/** Whether a queue has old messages and no sign of a consumer. */
 export function isForgotten(figures: QueueFigures): boolean {
   const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = figures;
   const isAlone = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
   return available > 0 && isAlone && Number(oldestMs) >= FORGOTTEN_MS;
 }
 
-/** Of queues. `deadLetterQueues`: those of whom one expects nothing else. */
+/**
+ * Returns notes about paused and unconsumed queues. `deadLetterQueues` are those that are expected to have no
+ * consumers.
+ */
 export function queueFindings(
   queues: readonly QueueFigures[],
   deadLetterQueues: ReadonlySet<string> = new Set(),

@@ -1,3 +1,4 @@
+/** Tests the summary panel of the cluster page. */
 import { create } from "@bufbuild/protobuf";
 import { StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";

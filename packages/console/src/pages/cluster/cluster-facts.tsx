@@ -1,3 +1,4 @@
+/** The summary panel of the cluster page. */
 import type { Backup, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { MembersAnswer, NextLevel } from "../../api/members.ts";
@@ -6,11 +7,11 @@ import { Fact } from "../../parts/fact.tsx";
 
 interface ClusterFactsProps {
   readonly status: StatusResponse;
-  /** Only the leader tells them. */
+  /** Only the leader provides the member list. */
   readonly members: MembersAnswer | undefined;
 }
 
-/** What is true of the cluster as a whole. */
+/** Shows the cluster's id, leader, feature level and last backup. */
 export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode {
   const { clusterId, lastBackup, leader, level, term } = status;
   const next = members?.kind === "members" ? members.level : undefined;
@@ -38,7 +39,7 @@ interface LevelProps {
 }
 
 function Level({ level, next }: LevelProps): ReactNode {
-  // A node of an older version does not tell it.
+  // Older nodes do not report the level.
   if (level === 0) return "unknown";
   if (next?.next !== undefined) {
     return (

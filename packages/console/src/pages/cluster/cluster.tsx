@@ -1,3 +1,4 @@
+/** The cluster page: one card per member, with its state and the available actions. */
 import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
@@ -12,10 +13,10 @@ import { mayStop } from "./may-stop.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { NodeFacts } from "./node-facts.tsx";
 
-/** They change rarely. */
+/** The polling interval of the member list, which rarely changes. */
 const MEMBERS_MS = 4_000;
 
-/** The members, and what one may do with them now. */
+/** The cluster page. */
 export function Cluster(): ReactNode {
   const { value: status, problem, refresh } = useCluster();
   const members = useLive(listMembers, MEMBERS_MS);
@@ -59,7 +60,7 @@ function Orders({ id, members, onChange }: OrdersProps): ReactNode {
   return <MemberActions member={member} members={members} onChange={onChange} />;
 }
 
-/** The leader alone changes the cluster, and its page may not be this one. */
+/** Explains where members are managed. Only the leader's console can change them. */
 function Elsewhere({ answer }: { readonly answer: MembersAnswer | undefined }): ReactNode {
   if (answer === undefined) return null;
   switch (answer.kind) {

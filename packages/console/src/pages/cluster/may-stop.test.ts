@@ -1,3 +1,4 @@
+/** Tests which nodes are safe to stop. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type NodeStatusSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";

@@ -1,20 +1,22 @@
-/** Whether a node may be stopped, for an update or for good, without the queues standing still. */
+/** Determines whether a node can be stopped without the cluster losing its quorum. */
 import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
 import { plural } from "../../figures/words.ts";
 import { majorityOf, votersAmong } from "../../words/findings.ts";
 
+/** The verdict, with an explanation for the user. */
 export interface Judgement {
   readonly isSafe: boolean;
   readonly reason: string;
 }
 
-/** Nodes that count: who is not ready does not help the others yet. */
+/** Whether a node currently counts toward the quorum. */
 function counts({ healthy, role, conditions }: NodeStatus): boolean {
   return (
     healthy && role !== "probation" && role !== "learner" && !conditions.includes("node.unready")
   );
 }
 
+/** Checks whether the other ready voters form a quorum without `node`. */
 export function mayStop(node: NodeStatus, { nodes, leader }: StatusResponse): Judgement {
   const voters = votersAmong(nodes);
   const majority = majorityOf(voters.length);

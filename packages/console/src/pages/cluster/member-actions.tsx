@@ -1,3 +1,4 @@
+/** The buttons that transfer leadership to a member, drain it or remove it. */
 import { Toast } from "@base-ui/react/toast";
 import { type ReactNode, useState } from "react";
 import {
@@ -18,11 +19,11 @@ interface MemberActionsProps {
   readonly onChange: () => void;
 }
 
-/** What one may have a node do; what is unsafe now is there, too, and says why it can't be chosen. */
+/** Shows a member's actions. An action that is unsafe now is disabled, with the reason. */
 export function MemberActions({ member, members, onChange }: MemberActionsProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isRemoving, setRemoving] = useState(false);
-  /** What removing it comes to; it stays while the window about it closes. */
+  /** The result of the dry run. It is kept while the confirmation dialog closes. */
   const [plan, setPlan] = useState<Plan>();
   const [isBusy, setBusy] = useState(false);
   const offers = offersFor(member, members);

@@ -1,3 +1,4 @@
+/** Tests which member actions the console enables. */
 import { expect, test } from "vitest";
 import type { Member } from "../../api/members.ts";
 import { offersFor } from "./member-orders.ts";
@@ -6,7 +7,7 @@ const voter: Member = { id: 2, role: "voter", healthy: true, drained: false, beh
 const leader: Member = { ...voter, id: 1, role: "leader" };
 const third: Member = { ...voter, id: 3 };
 
-/** Labels; those that are not offered now in parentheses. */
+/** Returns the labels of the actions, with disabled ones in parentheses. */
 function offered(member: Member, ...others: readonly Member[]): readonly string[] {
   const offers = offersFor(member, [member, ...others]);
   return offers.map(({ label, unsafe }) => (unsafe === undefined ? label : `(${label})`));

@@ -1,16 +1,18 @@
-/** What one may have a node do now, and why not the rest. The leader has the last word. */
+/** Lists the actions for a member and explains those that are unsafe now. The leader makes the final check. */
 import type { Member, MemberOrder } from "../../api/members.ts";
 import { majorityOf } from "../../words/findings.ts";
 
+/** An action that the console offers for a member. */
 export interface Offer {
   readonly label: string;
   readonly order: MemberOrder;
-  /** What is said when it is done. */
+  /** The confirmation to show after success. */
   readonly done: string;
-  /** Why it is not offered now. */
+  /** Why the action is disabled, if it is. */
   readonly unsafe: string | undefined;
 }
 
+/** Returns the actions for `member`. */
 export function offersFor(member: Member, members: readonly Member[]): readonly Offer[] {
   const { id: node, role, drained } = member;
   const name = `Node ${node}`;

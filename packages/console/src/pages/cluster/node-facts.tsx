@@ -1,3 +1,4 @@
+/** The details on a member's card. */
 import type { NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { bytes, duration } from "../../figures/words.ts";
@@ -10,7 +11,7 @@ interface NodeFactsProps {
   readonly leading: NodeStatus | undefined;
 }
 
-/** What a node says of itself. Older programs say less, and a silent one nothing. */
+/** Shows what a node reports about itself. Older versions report fewer fields, and an unreachable node reports none. */
 export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
   const { certificateEndsAtMs, clientUrl, conditions, peerAddress, version, zone } = node;
   return (

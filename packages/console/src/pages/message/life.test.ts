@@ -1,9 +1,10 @@
+/** Tests the current step of a message's timeline. */
 import { create } from "@bufbuild/protobuf";
 import { ExplainMessageResponseSchema, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { lifeOf } from "./life.ts";
 
-/** What is so now of a message that lies in its queue. */
+/** Returns the text of the current step for a ready message with this explanation. */
 function nowFor(reason: string, remainingMs?: bigint): string | undefined {
   const message = create(PeekedMessageSchema, { state: "ready" });
   const told = { reason, ...(remainingMs !== undefined && { remainingMs }) };

@@ -1,14 +1,15 @@
-/** A message's life as steps: what was, what is, what comes next if nothing changes. */
+/** Builds a message's timeline: past events, its current state, and what happens next. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
 import { duration, moment, plural } from "../../figures/words.ts";
 
+/** One entry of the timeline. */
 export interface Step {
   readonly title: string;
   readonly text: string;
   readonly when: "past" | "now" | "next";
 }
 
-/** `receivesMax`: after so many receives it becomes a dead letter. */
+/** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
 export function lifeOf(
   message: PeekedMessage,
   explained: ExplainMessageResponse,
@@ -56,7 +57,7 @@ function nowOf({ state }: PeekedMessage, { reason, remainingMs }: ExplainMessage
     case "moving":
       return { title: "Moving", text: "It is on its way to another queue.", when: "now" };
     default: {
-      // A paused queue, for one, holds its messages back for nobody knows how long.
+      // Some reasons, such as a paused queue, have no known end time.
       const text = HELD_BACK.has(reason) ? "It is held back." : "It can be received.";
       return {
         title: "In the queue",

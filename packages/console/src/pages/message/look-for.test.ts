@@ -1,3 +1,4 @@
+/** Tests finding a message with limited access rights. */
 import { afterEach, expect, test, vi } from "vitest";
 import { lookFor } from "./look-for.ts";
 
@@ -5,7 +6,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** A cluster that tells of a dead letter, and answers all else with `status`. */
+/** Finds a message in a cluster that explains it as a dead letter and fails every other call with `status`. */
 function look(status: number): ReturnType<typeof lookFor> {
   const explained = { text: "it is a dead letter", sequence: "7", deadLetterQueue: "orders-dead" };
   vi.stubGlobal("fetch", async (address: string) =>

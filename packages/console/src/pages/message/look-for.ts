@@ -1,4 +1,4 @@
-/** Looks for one message, in its queue and among the dead letters. */
+/** Finds one message by its id, in its queue or in the dead-letter queue. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
 import { lookApi, queueApi } from "../../api/node.ts";
 import { problemOf } from "../../api/problem.ts";
@@ -14,6 +14,7 @@ interface Known extends Found {
 
 const NOTHING: Found = { message: undefined, receivesMax: undefined };
 
+/** Returns the explanation of a message's state and, if it still exists and may be read, the message. */
 export async function lookFor(
   queue: string,
   messageId: string,
@@ -21,7 +22,7 @@ export async function lookFor(
 ): Promise<Known> {
   const explained = await lookApi.explainMessage({ queue, messageId }, { signal });
   const found = await read(queue, messageId, { explained, signal }).catch((error: unknown) => {
-    // Whoever may not see the dead letters is told all the same that it is one.
+    // A user who may not read the dead-letter queue still gets the explanation.
     if (problemOf(error).kind === "denied") return NOTHING;
     throw error;
   });

@@ -1,3 +1,4 @@
+/** The page of one message. */
 import { type ReactNode, useCallback } from "react";
 import { useLive } from "../../api/live.ts";
 import { sentence } from "../../figures/words.ts";
@@ -14,7 +15,7 @@ interface MessageProps {
   readonly id: string;
 }
 
-/** One message: why no worker has it now, and what happened to it. */
+/** Shows why the message is not being delivered, its timeline and its content. */
 export function Message({ queue, id }: MessageProps): ReactNode {
   const look = useCallback((signal: AbortSignal) => lookFor(queue, id, signal), [queue, id]);
   const { value, problem } = useLive(look);

@@ -1,9 +1,10 @@
+/** The cluster diagram of the overview page, and the node descriptions that it shares with the cluster page. */
 import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { bytes, count } from "../../figures/words.ts";
 import { wordsFor } from "../../words/conditions.ts";
 
-/** The leader, and its lines to those that follow it. */
+/** Draws the leader with a line to each follower. */
 export function ClusterPicture({ status }: { readonly status: StatusResponse }): ReactNode {
   const leading = leadingIn(status);
   const others = status.nodes.filter((node) => node !== leading);
@@ -26,7 +27,7 @@ export function ClusterPicture({ status }: { readonly status: StatusResponse }):
   );
 }
 
-/** One line from the leader to each follower; a silent one's is broken. */
+/** The lines from the leader to its followers. The line to an unreachable node is dashed. */
 function Wires({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
   return (
     <svg
@@ -77,26 +78,26 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
   );
 }
 
-/** Undefined while the leader is gone and no other is chosen. */
+/** Returns the leader, or undefined if there is no healthy one. */
 export function leadingIn({ leader, nodes }: StatusResponse): NodeStatus | undefined {
   return nodes.find(({ id, healthy }) => id === leader && healthy);
 }
 
-/** An address without its scheme, which a card has no room for. */
+/** Strips the scheme from an address, to save space on a card. */
 export function hostOf(url: string): string {
   return url.replace(/^https?:\/\//, "");
 }
 
-/** The colour of a node's dot. */
+/** Returns the colour of a node's status dot. */
 export function markOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "bad" {
   if (!healthy) return "bad";
   return conditions.length === 0 ? "good" : "warn";
 }
 
-/** Fewer entries than this are on their way: every follower lacks some while there is traffic. */
+/** A lag up to this many entries is normal under load and counts as caught up. */
 const IN_STEP = 2_000;
 
-/** What a node does, in a few words that don't change all the time. */
+/** Describes a node's state in a few words that stay stable under load. */
 export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): string {
   if (!node.healthy) return "does not answer";
   if (node === leading) return `log at entry ${count(Number(node.appliedIndex))}`;

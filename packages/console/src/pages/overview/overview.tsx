@@ -1,3 +1,4 @@
+/** The overview page. */
 import type { ListQueueFiguresResponse, QueueFigures, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
@@ -21,7 +22,7 @@ import { ClusterPicture } from "./cluster-picture.tsx";
 
 const OLDEST_SHOWN = 6;
 
-/** Is all well? If not, what first? Then what happens now. */
+/** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
 export function Overview(): ReactNode {
   const { value: status, problem } = useCluster();
   const { value: seen } = useWatched(watch, read);
@@ -61,11 +62,11 @@ async function read({ queues, queueCount, total }: ListQueueFiguresResponse, sig
 
 interface VerdictProps {
   readonly status: StatusResponse;
-  /** Worth a word, and no reason to worry. */
+  /** Informational findings, which do not make the cluster unhealthy. */
   readonly notes: readonly Finding[];
 }
 
-/** One sentence when all is well; else what is wrong, the worst first. */
+/** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
 function Verdict({ status, notes }: VerdictProps): ReactNode {
   const wrong = clusterFindings(status);
   return (
@@ -92,7 +93,7 @@ function AllIsWell({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
   );
 }
 
-/** Where messages wait longest: with what one usually comes here for. */
+/** Lists the queues with the oldest messages, where a backlog shows first. */
 function Longest({ queues }: { readonly queues: readonly QueueFigures[] }): ReactNode {
   const waiting = queues.filter(({ oldestMs }) => oldestMs > 0n);
   return (

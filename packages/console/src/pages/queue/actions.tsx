@@ -1,3 +1,4 @@
+/** The action buttons and menu of the queue page. */
 import { Menu } from "@base-ui/react/menu";
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
@@ -16,7 +17,7 @@ interface ActionsProps {
 
 type Open = "send" | "purge" | "delete" | undefined;
 
-/** What one can do with a queue. What can't be undone asks for its name. */
+/** Offers send, pause, purge and delete. Destructive actions require typing the queue's name. */
 export function Actions({ description, onChange }: ActionsProps): ReactNode {
   const [open, setOpen] = useState<Open>();
   const toasts = Toast.useToastManager();

@@ -1,3 +1,4 @@
+/** The dead letters tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse, MoveTask } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useRef } from "react";
@@ -13,7 +14,7 @@ import { Peeked } from "./messages.tsx";
 import { type Peek, type Peeking, usePeek } from "./peek.ts";
 import { areAllFor } from "./way-back.ts";
 
-/** Messages that were tried in vain, and the way back for them. */
+/** Lists a queue's dead letters and offers to redrive them. */
 export function DeadLetters({
   description,
 }: {
@@ -21,7 +22,7 @@ export function DeadLetters({
 }): ReactNode {
   const { queue, attributes } = description;
   const target = attributes?.deadLetter?.queue;
-  // A queue without one may be the one where others' dead letters are.
+  // A queue without a dead-letter queue may itself be the dead-letter queue of others.
   const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters");
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
@@ -60,7 +61,7 @@ export function DeadLetters({
 
 interface LettersProps {
   readonly peeking: Peeking;
-  /** The dead letters among what was seen. */
+  /** The peeked messages that are dead letters. */
   readonly peek: Peek;
   readonly tasks: Live<readonly MoveTask[]>;
   readonly where: string;
@@ -121,7 +122,7 @@ function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNo
   );
 }
 
-/** The ways back, the newest first. `onMoved`: letters went since the last look. */
+/** Polls the queue's move tasks, newest first, and calls `onMoved` when they have made progress. */
 function useMoveTasks(queue: string, onMoved: () => void): Live<readonly MoveTask[]> {
   const known = useRef<string>(undefined);
   const look = useCallback(
@@ -149,7 +150,7 @@ interface TasksProps {
   readonly onChange: () => void;
 }
 
-/** The newest way back, with how far it is. */
+/** Shows the newest move task and its progress. */
 function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [task] = tasks;

@@ -1,11 +1,12 @@
-/** Message attributes as one types them: a name, a colon, a value, one a line. */
+/** Parses message attributes from a text field, one `name: value` per line. */
 
+/** A message attribute with a string value. */
 export interface TextAttribute {
   readonly name: string;
   readonly value: { readonly case: "text"; readonly value: string };
 }
 
-/** The attributes, or what is wrong with the text. */
+/** Returns the attributes, or an error message. */
 export function attributesOf(text: string): TextAttribute[] | string {
   const attributes: TextAttribute[] = [];
   for (const line of text.split("\n")) {

@@ -1,3 +1,4 @@
+/** The messages tab of the queue page. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import { type ReactNode, useState } from "react";
@@ -13,7 +14,7 @@ const STATES: readonly (readonly [PeekState, string, string])[] = [
   ["all", "All", "The queue is empty"],
 ];
 
-/** A look into the queue that takes nothing. */
+/** Lists a queue's messages by state without receiving them. */
 export function Messages({ queue }: { readonly queue: string }): ReactNode {
   const [state, setState] = useState<PeekState>("next");
   const peeking = usePeek(queue, state);
@@ -49,7 +50,7 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
   );
 }
 
-/** The messages that were seen so far, and a way to those behind them. */
+/** Shows the messages loaded so far, and a button to load more. */
 export function Peeked({ peek, isBusy, more }: Peeking): ReactNode {
   if (peek === undefined) return null;
   return (

@@ -1,3 +1,4 @@
+/** Tests the validation and deduplication of the send form. */
 import { afterEach, expect, test, vi } from "vitest";
 import { beginSending, type SendForm } from "./new-message.ts";
 

@@ -1,4 +1,4 @@
-/** A message as the form says it, which is sent once however often its sender tries. */
+/** Sends the message of the send form, and deduplicates repeated submissions. */
 import { isFifoQueueName } from "@kqueuey/contract";
 import { queueApi } from "../../api/node.ts";
 import { sentence } from "../../figures/words.ts";
@@ -12,12 +12,15 @@ interface NewMessage {
   readonly groupId?: string;
 }
 
-/** Gives the message's id, or why there is none. */
+/** Submits the form and returns the message id, or an error message. */
 export type SendForm = (
   form: FormData,
 ) => Promise<{ readonly messageId: string } | { readonly refusal: string }>;
 
-/** For one message: when an answer is lost, the next try tells the cluster that it is the same. */
+/**
+ * Returns the submit function for one message. All attempts share a request id, so a retry after a lost response is not
+ * stored twice.
+ */
 export function beginSending(queue: string): SendForm {
   const random = crypto.getRandomValues(new Uint32Array(4));
   const requestId = `console-${random.join("-")}`;
@@ -31,7 +34,7 @@ export function beginSending(queue: string): SendForm {
   };
 }
 
-/** The message, or what is wrong with the form. */
+/** Returns the message that the form describes, or an error message. */
 function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
   const text = textIn(form, "body");
   if (text === "") return "A message has at least one character.";
@@ -43,6 +46,6 @@ function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
     return groupId === "" ? message : { ...message, groupId };
   }
   const delayMs = durationIn(form, "delay");
-  // Without one the message would have the queue's, also where somebody typed 0.
+  // Always send the delay: otherwise the queue's default would apply even if the user typed 0.
   return delayMs >= 0 ? { ...message, delayMs } : "Delay must be a number, such as 0.";
 }

@@ -1,3 +1,4 @@
+/** The statistics tab of the queue page. */
 import type { DescribeQueueResponse, QueueFigures } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { historyOf } from "../../figures/history.ts";
@@ -8,12 +9,12 @@ import { queueFindings } from "../../words/findings.ts";
 
 interface NowProps {
   readonly description: DescribeQueueResponse;
-  /** Of this queue alone; none when it is not listed. */
+  /** This queue's statistics as a list of one, or empty if the node did not list it. */
   readonly figures: readonly QueueFigures[];
   readonly deadLetterQueues: ReadonlySet<string>;
 }
 
-/** What happens in the queue. */
+/** Shows a queue's findings, statistics and noisy groups. */
 export function Now({ description, figures, deadLetterQueues }: NowProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
   return (

@@ -1,3 +1,4 @@
+/** Tests loading, retrying and paging the message list. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { beginLooking, type Looking, type Seen } from "./peek.ts";
 
@@ -22,7 +23,7 @@ function noLeader(): void {
   answer({ code: "unavailable", message: "no node leads" }, 503);
 }
 
-/** What a reader has before them after so long. */
+/** Advances time, then returns the ids shown and the kind of the current error. */
 async function shownAfter(ms: number): Promise<readonly unknown[]> {
   await vi.advanceTimersByTimeAsync(ms);
   const { messages } = seen?.peek ?? {};

@@ -1,4 +1,7 @@
-/** Messages of a queue as they were at one moment: they would run away under the reader's eyes otherwise. */
+/**
+ * Loads a queue's messages page by page. The list refreshes only on request, so that it does not change while the user
+ * reads it.
+ */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
 import { keptAfter, REFRESH_MS } from "../../api/live.ts";
@@ -6,35 +9,40 @@ import { lookApi } from "../../api/node.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { type Repetition, repeat } from "../../api/repeat.ts";
 
+/** The message states that can be listed. */
 export type PeekState = "next" | "in_flight" | "delayed" | "all" | "dead_letters";
 
+/** The messages loaded so far. */
 export interface Peek {
   readonly messages: readonly PeekedMessage[];
-  /** Where they are. */
+  /** The queue that holds the messages, which may be the dead-letter queue. */
   readonly queue: string;
   readonly atMs: number;
-  /** Where the next look goes on, when there are more. */
+  /** The cursor of the next page, if there is one. */
   readonly nextAfter: bigint | undefined;
 }
 
+/** The state of the message list. */
 export interface Seen {
   readonly peek: Peek | undefined;
-  /** Why the last look gave none. It is tried again until it does. */
+  /** The error of the last attempt. Loading is retried until it succeeds. */
   readonly problem: Problem | undefined;
   readonly isBusy: boolean;
 }
 
+/** The state of the message list, with functions to reload it and to load the next page. */
 export interface Peeking extends Seen {
   readonly again: () => void;
   readonly more: () => void;
 }
 
 const PAGE = 20;
-/** A page may come back empty though more follow; so many are asked for until the reader is asked. */
+/** A page may be empty although more messages follow. After this many empty pages the user must ask for more. */
 const EMPTY_PAGES_MAX = 20;
 
 const NOTHING_YET: Seen = { peek: undefined, problem: undefined, isBusy: true };
 
+/** Loads the messages of `queue` that are in `state`. */
 export function usePeek(queue: string, state: PeekState): Peeking {
   const [seen, setSeen] = useState(NOTHING_YET);
   const looking = useRef<Looking>(undefined);
@@ -48,13 +56,14 @@ export function usePeek(queue: string, state: PeekState): Peeking {
   return { ...seen, again, more };
 }
 
+/** Controls the loading of one message list. */
 export interface Looking {
   again(): void;
   more(): void;
   stop(): void;
 }
 
-/** Looks once, and then when it is told to. `tell` hears of these messages alone: others are another look. */
+/** Loads the first page, and further pages on request. `onChange` receives every new state of this list. */
 export function beginLooking(
   asked: Pick<Wanted, "queue" | "state">,
   tell: (seen: Seen) => void,

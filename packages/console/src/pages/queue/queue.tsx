@@ -1,3 +1,4 @@
+/** The page of one queue. */
 import { Tabs } from "@base-ui/react/tabs";
 import {
   isFifoQueueName,
@@ -31,7 +32,7 @@ interface QueueProps {
   readonly tab: QueueTab;
 }
 
-/** One queue: what happens in it, what is in it, and what one can do with it. */
+/** Shows a queue's actions and its tabs: statistics, messages, dead letters and settings. */
 export function Queue({ queue, tab }: QueueProps): ReactNode {
   const watch = useCallback(
     (signal: AbortSignal) => lookApi.watchQueueFigures({ queues: [queue] }, { signal, ...LASTING }),

@@ -1,3 +1,4 @@
+/** The dialog that sends a message to a queue. */
 import { Toast } from "@base-ui/react/toast";
 import { type DescribeQueueResponse, isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
@@ -13,7 +14,7 @@ interface SendMessageProps {
   readonly onSent: () => void;
 }
 
-/** One message, to see what becomes of it. */
+/** Lets the user send one test message. */
 export function SendMessage({ isOpen, ...rest }: SendMessageProps): ReactNode {
   const { description, onClose } = rest;
   return (

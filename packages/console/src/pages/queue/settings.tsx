@@ -1,3 +1,4 @@
+/** The settings tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
@@ -14,7 +15,7 @@ interface SettingsProps {
   readonly onChange: () => void;
 }
 
-/** What the queue is told, and a form to tell it otherwise. */
+/** Shows a queue's attributes and tags, with a dialog to edit the attributes. */
 export function Settings({ description, onChange }: SettingsProps): ReactNode {
   const [isEditing, setEditing] = useState(false);
   return (
@@ -93,7 +94,7 @@ function Edit({ isOpen, ...rest }: EditProps): ReactNode {
 function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">): ReactNode {
   const toasts = Toast.useToastManager();
   const { queue } = description;
-  // Others may change them while somebody types: what is saved is what was typed here, and no more.
+  // Compare with the attributes at the time the dialog opened, so that saving does not undo a concurrent change.
   const [before] = useState(description.attributes);
   const save = async (form: FormData): Promise<string | undefined> => {
     const attributes = attributesIn(form, before);

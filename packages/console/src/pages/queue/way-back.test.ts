@@ -1,3 +1,4 @@
+/** Tests the check of dead letters' source queues before a redrive. */
 import { afterEach, expect, test, vi } from "vitest";
 import { areAllFor } from "./way-back.ts";
 
@@ -5,7 +6,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Pages of a dead-letter queue, each with the queues that its letters came from. */
+/** Stubs the pages of a dead-letter queue. Each page lists the source queues of its messages. */
 function letters(...pages: readonly (readonly string[])[]): void {
   vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {
     const text = await new Response(body).text();

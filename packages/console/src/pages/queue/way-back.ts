@@ -1,12 +1,17 @@
-/** Whether dead letters may all go to one queue: the page shows the first ones, and a move takes all. */
+/**
+ * Checks that all dead letters have the same source before a redrive: the page shows only the first ones, but the
+ * redrive moves all.
+ */
 import { lookApi } from "../../api/node.ts";
 import { sourceOf } from "../../parts/dead-letter.ts";
 
 const PAGE = 100;
-/** 10,000 letters: to look at more takes longer than anybody waits. */
+/** Limits the check to 10,000 messages, because more would take too long. */
 const PAGES_MAX = 100;
 
-/** False when one in `queue` says that it came from elsewhere, or when there are too many to know. */
+/**
+ * Whether no dead letter in `queue` came from a queue other than `destination`. False if there are too many to check.
+ */
 export async function areAllFor(destination: string, queue: string): Promise<boolean> {
   let after = 0n;
   for (let pages = 0; pages < PAGES_MAX; pages++) {

@@ -1,3 +1,4 @@
+/** Tests reading queue attributes from the form. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type QueueAttributes, QueueAttributesSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
@@ -12,7 +13,7 @@ function attributes(other: Others = {}): QueueAttributes {
   return create(QueueAttributesSchema, { ...times, receiveWaitMs: 1, deadLetter, ...other });
 }
 
-/** As a browser reads it, in which somebody typed `typed`. */
+/** Returns the form data that a browser would submit after the user entered `typed`. */
 function formOf(now: QueueAttributes, typed: Readonly<Record<string, string>> = {}): FormData {
   const form = new FormData();
   const page = markupOf(AttributeFields, { now });

@@ -1,4 +1,4 @@
-/** The attributes of a queue as a form: for a new one and for one that is there. */
+/** The form fields for queue attributes, shared by the create and edit dialogs. */
 import { QUEUE_ATTRIBUTE_DEFAULTS, type QueueAttributes, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { duration, exactDuration } from "../../figures/words.ts";
@@ -6,6 +6,7 @@ import { Duration, durationIn, Field, numberIn, textIn } from "../../parts/form.
 
 type Time = "visibilityTimeoutMs" | "delayMs" | "retentionMs" | "receiveWaitMs";
 
+/** The attributes that the form sets. */
 export interface NewAttributes extends Partial<Record<Time, number>> {
   readonly deadLetter?: { readonly queue: string; readonly maximumReceives: number };
 }
@@ -23,7 +24,7 @@ const TIMES: readonly (readonly [Time, string, string])[] = [
 
 const RECEIVES_DEFAULT = 5;
 
-/** `now`: what the queue has; undefined for a new one. */
+/** Renders the fields. `now` holds the current attributes, or is undefined for a new queue. */
 export function AttributeFields({
   now,
 }: {
@@ -59,8 +60,8 @@ export function AttributeFields({
 }
 
 /**
- * What the form says that is not so `now`, or what is wrong with it: what somebody else changed meanwhile stays. The
- * cluster checks the rest.
+ * Returns the attributes that differ from `now`, or an error message. Unchanged ones are left out so that concurrent
+ * edits survive. The cluster validates the rest.
  */
 export function attributesIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
   const times: Partial<Record<Time, number>> = {};
@@ -85,7 +86,7 @@ export function attributesIn(form: FormData, now?: QueueAttributes): NewAttribut
   return isSame ? times : { ...times, deadLetter: { queue, maximumReceives } };
 }
 
-/** Empty when messages are to be tried until their retention ends. */
+/** Returns the name of the dead-letter queue in the form, or "" for none. */
 export function deadLetterQueueIn(form: FormData): string {
   return textIn(form, "dead-queue").trim();
 }

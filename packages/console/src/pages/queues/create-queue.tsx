@@ -1,3 +1,4 @@
+/** The dialog that creates a queue. */
 import { Toast } from "@base-ui/react/toast";
 import { isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
@@ -12,6 +13,7 @@ interface CreateQueueProps {
   readonly onClose: () => void;
 }
 
+/** Creates a queue and then navigates to its page. */
 export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
   const toasts = Toast.useToastManager();
   const create = async (form: FormData): Promise<string | undefined> => {

@@ -1,4 +1,4 @@
-/** The list of queues as the node sorts and searches it, a window at a time. */
+/** Streams the visible window of the queue list. The node does the searching and sorting. */
 import type { ListQueueFiguresResponse, QueueFigures } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
 import { type Live, useWatched } from "../../api/live.ts";
@@ -7,25 +7,29 @@ import { remember } from "../../figures/history.ts";
 import { createStore } from "../../store.ts";
 import type { RowWindow } from "./window.ts";
 
+/** The columns that the list can be sorted by. */
 export type Sort = "name" | "available" | "in_flight" | "delayed" | "oldest" | "sent" | "received";
 
+/** The user's search text and sort order. */
 export interface View {
   readonly search: string;
   readonly sort: Sort;
   readonly descending: boolean;
 }
 
-/** Stays as it was for who comes back from a queue. */
+/** Global state, so that the search and sort order survive a visit to a queue's page. */
 export const view = createStore<View>({ search: "", sort: "name", descending: false });
 
+/** The loaded part of the queue list. */
 export interface QueueList {
-  /** Queues that the search found, and all that there are. */
+  /** The number of queues that match the search. `queueCount` is the number of all queues. */
   readonly found: number;
   readonly queueCount: number;
-  /** By their place in the list; what was scrolled past stays until it comes anew. */
+  /** Rows by index. A row that was scrolled out of view keeps its old values until it is loaded again. */
   readonly rows: ReadonlyMap<number, QueueFigures>;
 }
 
+/** Subscribes to the rows in the given window. */
 export function useQueueList(order: View, { first, count }: RowWindow): Live<QueueList> {
   const known = useRef({ order, rows: new Map<number, QueueFigures>() });
   const watch = useCallback(
@@ -37,7 +41,7 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   );
   const read = useCallback(
     ({ queues, found, queueCount }: ListQueueFiguresResponse): QueueList => {
-      // Rows of another order are at other places.
+      // Cached rows are dropped when the search or sort order changes, because their indexes no longer apply.
       const rows = new Map(known.current.order === order ? known.current.rows : []);
       known.current = { order, rows };
       const atMs = Date.now();

@@ -1,3 +1,4 @@
+/** The virtualised table of queues. */
 import type { QueueFigures } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { historyOf } from "../../figures/history.ts";
@@ -9,13 +10,13 @@ import { useStore } from "../../store.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
 import type { RowWindow } from "./window.ts";
 
-/** The style sheet holds rows to it. */
+/** The row height in pixels. It must match the style sheet. */
 export const ROW_HEIGHT = 41;
 
 interface Column {
   readonly sort: Sort;
   readonly name: string;
-  /** Hidden where there is little room. */
+  /** Whether the column is hidden on narrow screens. */
   readonly isExtra?: boolean;
   readonly of: (queue: QueueFigures) => string;
 }
@@ -43,6 +44,7 @@ interface QueueTableProps {
   readonly drawn: RowWindow;
 }
 
+/** Renders the rows in the `drawn` window, with spacers for the rest. */
 export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
   const { found, rows } = list;
   const first = Math.min(drawn.first, Math.max(0, found - drawn.count));
@@ -70,7 +72,7 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
   );
 }
 
-/** In the place of rows that are not drawn. */
+/** A spacer with the height of the rows that are not rendered. */
 function Gap({ rows }: { readonly rows: number }): ReactNode {
   if (rows === 0) return null;
   return (
@@ -84,7 +86,7 @@ function Head({ sort, name, isExtra }: Pick<Column, "sort" | "name" | "isExtra">
   const now = useStore(view);
   const isSorted = now.sort === sort;
   const order = now.descending ? "descending" : "ascending";
-  // Of numbers one wants the largest first.
+  // Numeric columns sort in descending order first.
   const descending = isSorted ? !now.descending : sort !== "name";
   return (
     <th aria-sort={isSorted ? order : "none"} className={classes(sort, isExtra)}>

@@ -1,3 +1,4 @@
+/** The page that lists all queues. */
 import { type ReactNode, useDeferredValue, useEffect, useRef, useState } from "react";
 import { count, plural } from "../../figures/words.ts";
 import { Icon } from "../../parts/icon.tsx";
@@ -9,7 +10,7 @@ import { useQueueList, type View, view } from "./queue-list.ts";
 import { QueueTable, ROW_HEIGHT } from "./queue-table.tsx";
 import { useRowWindow } from "./window.ts";
 
-/** All queues, however many: the node searches and sorts, the page draws what is on the screen. */
+/** Lists any number of queues: the node searches and sorts, and the page renders only the visible rows. */
 export function Queues(): ReactNode {
   const shown = useStore(view);
   const [isCreating, setCreating] = useState(false);
@@ -77,7 +78,7 @@ function change(part: Partial<View>): void {
   view.set({ ...view.get(), ...part });
 }
 
-/** "/" leads here from anywhere on the page. */
+/** The search field. Pressing "/" anywhere on the page focuses it. */
 function Search(): ReactNode {
   const field = useRef<HTMLInputElement>(null);
   const { search } = useStore(view);

@@ -1,3 +1,4 @@
+/** Tests the row window of the virtualised table. */
 import { expect, test } from "vitest";
 import { windowAt } from "./window.ts";
 

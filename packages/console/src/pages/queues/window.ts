@@ -1,19 +1,22 @@
-/** Which part of a very long table is on the screen, so that only that is asked for and drawn. */
+/** Computes which rows of a long table are on screen, so that only those are fetched and rendered. */
 import { type RefObject, useEffect, useState } from "react";
 
+/** A range of rows. */
 export interface RowWindow {
   readonly first: number;
   readonly count: number;
 }
 
-/** The window moves in steps of this many rows: most scrolling changes nothing. */
+/** The window moves in steps of this many rows, so that most scroll events change nothing. */
 const STEP = 20;
-/** Rows drawn above and below the screen. */
+/** Extra rows rendered above and below the viewport. */
 const MARGIN = 20;
-/** Rows are asked for when scrolling has stopped for so long. */
+/** Rows are fetched once the window has not changed for this long. */
 const SETTLED_MS = 80;
 
-/** Of rows of one height, which begin at the top of `body`. */
+/**
+ * Returns the rows to render and, debounced, the rows to fetch. Rows have equal height and start at the top of `body`.
+ */
 export function useRowWindow(
   body: RefObject<HTMLElement | null>,
   rowHeight: number,
@@ -41,7 +44,7 @@ export function useRowWindow(
   return { drawn, asked };
 }
 
-/** `above`: how much of the rows is above the screen, in the same unit as their height. */
+/** Returns the window for a table whose first `above` pixels are scrolled out of the viewport. */
 export function windowAt(above: number, screen: number, rowHeight: number): RowWindow {
   const top = Math.max(0, Math.floor(above / rowHeight) - MARGIN);
   const count = Math.ceil(screen / rowHeight) + 2 * MARGIN + STEP;
