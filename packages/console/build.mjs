@@ -14,7 +14,7 @@ export const CONSOLE_PAGE = "index.html.gz";
 
 /** Builds, unless what is there is newer than all that goes into it. */
 export async function buildConsole() {
-  if (isPresent()) return;
+  if (isUpToDate()) return;
   rmSync(CONSOLE_SITE, { recursive: true, force: true });
   const { build } = await import("vite");
   await build({ configFile: join(HERE, "vite.config.mjs"), logLevel: "warn" });
@@ -25,7 +25,7 @@ export async function buildConsole() {
   }
 }
 
-function isPresent() {
+function isUpToDate() {
   const madeMs = changedMs(join(CONSOLE_SITE, CONSOLE_PAGE));
   const folders = ["packages/console/src", "packages/contract/src"];
   const files = ["index.html", "vite.config.mjs", "build.mjs", "package.json"];

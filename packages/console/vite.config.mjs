@@ -37,8 +37,8 @@ export default defineConfig({
     chunkSizeWarningLimit: 1_000,
     rolldownOptions: {
       // Ignore the "use client" directives of libraries: all of this code runs in the browser.
-      onLog: (level, log, tell) => {
-        if (log.code !== "MODULE_LEVEL_DIRECTIVE") tell(level, log);
+      onLog: (level, log, defaultHandler) => {
+        if (log.code !== "MODULE_LEVEL_DIRECTIVE") defaultHandler(level, log);
       },
     },
   },

@@ -24,36 +24,36 @@ function Console(): ReactNode {
 }
 
 function Pages(): ReactNode {
-  const place = placeAt(useStore(currentPath));
+  const route = placeAt(useStore(currentPath));
   const cluster = useClusterStatus();
   return (
     <ClusterContext value={cluster}>
       <Toast.Provider>
-        <Shell place={place}>{pageOf(place)}</Shell>
+        <Shell place={route}>{pageOf(route)}</Shell>
         <Toasts />
       </Toast.Provider>
     </ClusterContext>
   );
 }
 
-function pageOf(place: Place): ReactNode {
-  switch (place.page) {
+function pageOf(route: Place): ReactNode {
+  switch (route.page) {
     case "overview":
       return <Overview />;
     case "queues":
       return <Queues />;
     case "queue":
-      return <Queue key={place.queue} {...place} />;
+      return <Queue key={route.queue} {...route} />;
     case "message":
-      return <Message key={place.id} {...place} />;
+      return <Message key={route.id} {...route} />;
     case "cluster":
       return <Cluster />;
-    case "nowhere":
+    case "not-found":
       return (
-        <Page title="Nothing is here">
-          <Empty title="This address leads nowhere">
+        <Page title="Page not found">
+          <Empty title="There is no page at this address">
             <Link to={{ page: "overview" }} className="button">
-              To the overview
+              Go to the overview
             </Link>
           </Empty>
         </Page>

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { addressOf, type Place, placeAt } from "./place.ts";
 
-test("each place has an address that leads back to it", () => {
-  const places: readonly Place[] = [
+test("every route survives a round trip through its URL path", () => {
+  const routes: readonly Place[] = [
     { page: "overview" },
     { page: "queues" },
     { page: "cluster" },
@@ -11,11 +11,11 @@ test("each place has an address that leads back to it", () => {
     { page: "queue", queue: "orders", tab: "dead-letters" },
     { page: "message", queue: "orders", id: "b2f1c0de-0000-4000-8000-000000000001" },
   ];
-  expect(places.map((place) => placeAt(addressOf(place)))).toEqual(places);
+  expect(routes.map((route) => placeAt(addressOf(route)))).toEqual(routes);
 });
 
-test("an address that leads nowhere says so, whatever is in it", () => {
+test("an unknown or malformed path maps to the not-found page", () => {
   for (const path of ["/console/elsewhere", "/console/queues/a/b", "/console/cluster/%E0%A4%A"]) {
-    expect(placeAt(path)).toEqual({ page: "nowhere" });
+    expect(placeAt(path)).toEqual({ page: "not-found" });
   }
 });

@@ -13,26 +13,26 @@ export type Place =
   | { readonly page: "queue"; readonly queue: string; readonly tab: QueueTab }
   | { readonly page: "message"; readonly queue: string; readonly id: string }
   | { readonly page: "cluster" }
-  | { readonly page: "nowhere" };
+  | { readonly page: "not-found" };
 
 const ROOT = "/console";
 
 /** Returns the URL path of a route. */
-export function addressOf(place: Place): string {
-  switch (place.page) {
+export function addressOf(route: Place): string {
+  switch (route.page) {
     case "overview":
-    case "nowhere":
+    case "not-found":
       return ROOT;
     case "queues":
     case "cluster":
-      return `${ROOT}/${place.page}`;
+      return `${ROOT}/${route.page}`;
     case "queue": {
-      const address = `${ROOT}/queues/${encodeURIComponent(place.queue)}`;
-      return place.tab === "now" ? address : `${address}/${place.tab}`;
+      const address = `${ROOT}/queues/${encodeURIComponent(route.queue)}`;
+      return route.tab === "now" ? address : `${address}/${route.tab}`;
     }
     case "message": {
-      const queue = encodeURIComponent(place.queue);
-      return `${ROOT}/queues/${queue}/messages/${encodeURIComponent(place.id)}`;
+      const queue = encodeURIComponent(route.queue);
+      return `${ROOT}/queues/${queue}/messages/${encodeURIComponent(route.id)}`;
     }
   }
 }
@@ -48,12 +48,12 @@ export function placeAt(path: string): Place {
   if (page === "queues" && queue !== undefined) {
     if (tab === "messages" && id !== undefined) return { page: "message", queue, id };
     const known = QUEUE_TABS.find((name) => name === tab);
-    return known === undefined ? { page: "nowhere" } : { page: "queue", queue, tab: known };
+    return known === undefined ? { page: "not-found" } : { page: "queue", queue, tab: known };
   }
-  if (parts.length > 1) return { page: "nowhere" };
+  if (parts.length > 1) return { page: "not-found" };
   return page === "overview" || page === "queues" || page === "cluster"
     ? { page }
-    : { page: "nowhere" };
+    : { page: "not-found" };
 }
 
 function decode(part: string): string {
@@ -70,8 +70,8 @@ export const currentPath = createStore(globalThis.location?.pathname ?? ROOT);
 globalThis.window?.addEventListener("popstate", () => currentPath.set(location.pathname));
 
 /** Navigates to a route without a page load. */
-export function goTo(place: Place): void {
-  const address = addressOf(place);
+export function goTo(route: Place): void {
+  const address = addressOf(route);
   if (address === currentPath.get()) return;
   history.pushState(null, "", address);
   currentPath.set(address);

@@ -24,18 +24,18 @@ theme.subscribe(() => {
 /** Calls `listener` when the user's or the system's theme changes. Returns a function that unsubscribes. */
 export function followColours(listener: () => void): () => void {
   const system = matchMedia("(prefers-color-scheme: dark)");
-  const forget = theme.subscribe(listener);
+  const unsubscribe = theme.subscribe(listener);
   system.addEventListener("change", listener);
   return () => {
-    forget();
+    unsubscribe();
     system.removeEventListener("change", listener);
   };
 }
 
 function read(): Theme {
   try {
-    const kept = localStorage.getItem(KEY);
-    return THEMES.find((name) => name === kept) ?? "system";
+    const stored = localStorage.getItem(KEY);
+    return THEMES.find((name) => name === stored) ?? "system";
   } catch {
     return "system";
   }

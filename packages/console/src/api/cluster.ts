@@ -4,14 +4,14 @@ import { createContext, useContext } from "react";
 import { type Live, useWatched } from "./live.ts";
 import { clusterApi, LASTING } from "./node.ts";
 
-const NOTHING: Live<StatusResponse> = {
+const NOT_LOADED: Live<StatusResponse> = {
   value: undefined,
   problem: undefined,
   refresh: () => undefined,
 };
 
 /** Provides the cluster status to all pages. */
-export const ClusterContext = createContext<Live<StatusResponse>>(NOTHING);
+export const ClusterContext = createContext<Live<StatusResponse>>(NOT_LOADED);
 
 /** Returns the shared cluster status. */
 export function useCluster(): Live<StatusResponse> {
@@ -20,13 +20,13 @@ export function useCluster(): Live<StatusResponse> {
 
 /** Subscribes to the cluster status. Only the root component calls this. */
 export function useClusterStatus(): Live<StatusResponse> {
-  return useWatched(watchStatus, asItIs);
+  return useWatched(watchStatus, identity);
 }
 
 function watchStatus(signal: AbortSignal): AsyncIterable<StatusResponse> {
   return clusterApi.watchStatus({}, { signal, ...LASTING });
 }
 
-function asItIs(status: StatusResponse): StatusResponse {
+function identity(status: StatusResponse): StatusResponse {
   return status;
 }

@@ -10,27 +10,27 @@ afterEach(() => {
 });
 
 /** Runs the detection for one queue that has no consumers. */
-function look(queue: string): Promise<ReadonlySet<string>> {
-  const figures = create(QueueFiguresSchema, { queue, available: 3, oldestMs: 300_000n });
-  return deadLetterQueuesOf([figures], new AbortController().signal);
+function detect(queue: string): Promise<ReadonlySet<string>> {
+  const stats = create(QueueFiguresSchema, { queue, available: 3, oldestMs: 300_000n });
+  return deadLetterQueuesOf([stats], new AbortController().signal);
 }
 
-test("a dead-letter queue is known for one after the cluster could not be asked for a while", async () => {
+test("a failed check is not cached, so a dead-letter queue is detected once the cluster responds", async () => {
   vi.stubGlobal("fetch", async () =>
     Response.json({ code: "unavailable", message: "no node leads" }, { status: 503 }),
   );
-  expect([...(await look("orders-dead"))]).toEqual([]);
+  expect([...(await detect("orders-dead"))]).toEqual([]);
   vi.stubGlobal("fetch", async () => Response.json({ messages: [{ deadLetterSource: "orders" }] }));
-  expect([...(await look("orders-dead"))]).toEqual(["orders-dead"]);
+  expect([...(await detect("orders-dead"))]).toEqual(["orders-dead"]);
 });
 
-test("a queue that gets dead letters later is known for one, and not asked about all the time", async () => {
+test("a result is cached for a minute, after which a new dead-letter queue is detected", async () => {
   vi.useFakeTimers();
-  const answers = [{ messages: [{}] }, { messages: [{ deadLetterSource: "bills" }] }];
-  vi.stubGlobal("fetch", async () => Response.json(answers.shift() ?? {}));
-  expect([...(await look("bills-dead"))]).toEqual([]);
+  const responses = [{ messages: [{}] }, { messages: [{ deadLetterSource: "bills" }] }];
+  vi.stubGlobal("fetch", async () => Response.json(responses.shift() ?? {}));
+  expect([...(await detect("bills-dead"))]).toEqual([]);
   vi.advanceTimersByTime(59_000);
-  expect([...(await look("bills-dead"))]).toEqual([]);
+  expect([...(await detect("bills-dead"))]).toEqual([]);
   vi.advanceTimersByTime(1_000);
-  expect([...(await look("bills-dead"))]).toEqual(["bills-dead"]);
+  expect([...(await detect("bills-dead"))]).toEqual(["bills-dead"]);
 });

@@ -6,7 +6,7 @@ import { access, clusterApi, LASTING } from "./node.ts";
 /** The abort signals of all requests. Each request gets one empty status and then stays open. */
 const requests: AbortSignal[] = [];
 
-function answer(_address: string, { signal }: RequestInit): Promise<Response> {
+function respond(_address: string, { signal }: RequestInit): Promise<Response> {
   const body = new ReadableStream<Uint8Array>({
     start(stream) {
       stream.enqueue(Uint8Array.of(0, 0, 0, 0, 2, 0x7b, 0x7d));
@@ -22,7 +22,7 @@ const watch = (signal: AbortSignal) => clusterApi.watchStatus({}, { signal, ...L
 
 beforeEach(() => {
   vi.useFakeTimers();
-  vi.stubGlobal("fetch", answer);
+  vi.stubGlobal("fetch", respond);
   requests.length = 0;
 });
 afterEach(() => {
@@ -31,13 +31,13 @@ afterEach(() => {
   access.set("unknown");
 });
 
-test("a page that fails over an answer keeps no connection open", async () => {
+test("the stream is closed when handling a response throws", async () => {
   const fail = () => Promise.reject(new Error("There is no such queue."));
   await expect(tellAll(watch, fail, new AbortController().signal)).rejects.toThrow("no such queue");
   expect(requests.map(({ aborted }) => aborted)).toEqual([true]);
 });
 
-test("a node that falls silent is said not to answer, until it does again", async () => {
+test("a silent node is marked unreachable until it responds again", async () => {
   const seen: string[] = [];
   const read = async (): Promise<void> => void seen.push(access.get());
   const once = async (): Promise<void> => {
@@ -51,20 +51,20 @@ test("a node that falls silent is said not to answer, until it does again", asyn
   expect(seen).toEqual(["open", "open"]);
 });
 
-test("a node that has no figures without a leader is not said to be silent while it tells its status", async () => {
+test("a stream timeout does not mark the node unreachable while another stream is active", async () => {
   const read = (): Promise<void> => Promise.resolve();
   const ended = expect(tellAll(watch, read, new AbortController().signal)).rejects.toThrow();
   await vi.advanceTimersByTimeAsync(8_000);
   const status = new AbortController();
-  const telling = expect(tellAll(watch, read, status.signal)).rejects.toThrow();
+  const statusStream = expect(tellAll(watch, read, status.signal)).rejects.toThrow();
   await vi.advanceTimersByTimeAsync(7_000);
   await ended;
   expect(access.get()).toBe("open");
   status.abort();
-  await telling;
+  await statusStream;
 });
 
-test("what was seen stays while nobody answers, and goes with its queue or the right to see it", () => {
+test("the last value survives temporary errors, but not a deleted queue or denied access", () => {
   const kinds = ["unreachable", "retry", "no-queue", "denied"] as const;
   const kept = kinds.filter((kind) => keptAfter({ kind, message: "" }, "seen") === "seen");
   expect(kept).toEqual(["unreachable", "retry"]);

@@ -17,12 +17,12 @@ export interface Live<T> {
 /** The default polling interval, and the delay before a failed call is retried. */
 export const REFRESH_MS = 2_000;
 /** A stream sends at least every ten seconds, so a longer silence means that the node is unreachable. */
-const SILENT_MS = 15_000;
+const STREAM_TIMEOUT_MS = 15_000;
 
-type Tell<T> = (value: T) => void;
+type Emit<T> = (value: T) => void;
 
 /** When any stream of this page last received a response. */
-let heardMs = Number.NEGATIVE_INFINITY;
+let lastResponseMs = Number.NEGATIVE_INFINITY;
 
 /** Polls `load`. A new `load` function restarts polling at once, so callers must memoise it with `useCallback`. */
 export function useLive<T>(
@@ -30,46 +30,46 @@ export function useLive<T>(
   everyMs: number = REFRESH_MS,
 ): Live<T> {
   const follow = useCallback(
-    async (signal: AbortSignal, tell: Tell<T>) => tell(await load(signal)),
+    async (signal: AbortSignal, emit: Emit<T>) => emit(await load(signal)),
     [load],
   );
-  return useFollowed(follow, everyMs, false);
+  return useRefreshing(follow, everyMs, false);
 }
 
 /** Subscribes to the server stream that `watch` opens and maps each response with `read`. Both must be memoised. */
-export function useWatched<T, Answer>(
-  watch: (signal: AbortSignal) => AsyncIterable<Answer>,
-  read: (answer: Answer, signal: AbortSignal) => Promise<T> | T,
+export function useWatched<T, Item>(
+  watch: (signal: AbortSignal) => AsyncIterable<Item>,
+  read: (response: Item, signal: AbortSignal) => Promise<T> | T,
 ): Live<T> {
   const follow = useCallback(
-    (signal: AbortSignal, tell: Tell<T>) =>
-      tellAll(watch, async (answer) => tell(await read(answer, signal)), signal),
+    (signal: AbortSignal, emit: Emit<T>) =>
+      tellAll(watch, async (response) => emit(await read(response, signal)), signal),
     [watch, read],
   );
-  return useFollowed(follow, REFRESH_MS, true);
+  return useRefreshing(follow, REFRESH_MS, true);
 }
 
 /** Passes each response of a stream to `read`, until `signal` is aborted or the stream times out. */
-export async function tellAll<Answer>(
-  watch: (signal: AbortSignal) => AsyncIterable<Answer>,
-  read: (answer: Answer) => Promise<void>,
+export async function tellAll<Item>(
+  watch: (signal: AbortSignal) => AsyncIterable<Item>,
+  read: (response: Item) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
   const ending = new AbortController();
-  const giveUp = (): void => {
+  const onTimeout = (): void => {
     // The interceptor ignores aborted calls, so set the state here. Other streams count too: without a leader a node
     // sends no statistics but still sends its status.
-    if (performance.now() - heardMs >= SILENT_MS) access.set("unreachable");
+    if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) access.set("unreachable");
     ending.abort();
   };
-  let timer = setTimeout(giveUp, SILENT_MS);
+  let timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
   try {
-    for await (const answer of watch(AbortSignal.any([signal, ending.signal]))) {
+    for await (const response of watch(AbortSignal.any([signal, ending.signal]))) {
       clearTimeout(timer);
-      heardMs = performance.now();
+      lastResponseMs = performance.now();
       if (access.get() === "unreachable") access.set("open");
-      await read(answer);
-      timer = setTimeout(giveUp, SILENT_MS);
+      await read(response);
+      timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
     }
   } finally {
     clearTimeout(timer);
@@ -83,10 +83,10 @@ export function keptAfter<T>({ kind }: Problem, value: T | undefined): T | undef
   return kind === "no-queue" || kind === "denied" ? undefined : value;
 }
 
-function useFollowed<T>(
-  follow: (signal: AbortSignal, tell: Tell<T>) => Promise<void>,
+function useRefreshing<T>(
+  follow: (signal: AbortSignal, emit: Emit<T>) => Promise<void>,
   everyMs: number,
-  lasts: boolean,
+  isStream: boolean,
 ): Live<T> {
   const [state, setState] = useState<Omit<Live<T>, "refresh">>({
     value: undefined,
@@ -105,10 +105,10 @@ function useFollowed<T>(
           setState(({ value }) => ({ value: keptAfter(problem, value), problem }));
       }
     };
-    const running = repeat(once, { everyMs, lasts });
+    const running = repeat(once, { everyMs, lasts: isStream });
     repetition.current = running;
     return () => running.stop();
-  }, [follow, everyMs, lasts]);
+  }, [follow, everyMs, isStream]);
   const refresh = useCallback(() => repetition.current?.now(), []);
   return { ...state, refresh };
 }

@@ -21,7 +21,7 @@ export interface NextLevel {
   readonly missing: readonly number[];
 }
 
-type NoAnswer =
+type FailedResponse =
   /** This node is not the leader. `leaderUrl` is undefined if there is no leader. */
   | {
       readonly kind: "elsewhere";
@@ -35,7 +35,7 @@ type NoAnswer =
 /** The member list, or the reason why this node does not provide it. */
 export type MembersAnswer =
   | { readonly kind: "members"; readonly members: readonly Member[]; readonly level: NextLevel }
-  | NoAnswer;
+  | FailedResponse;
 
 /** A change that the console can request for a member. */
 export type MemberOrder =
@@ -44,12 +44,12 @@ export type MemberOrder =
 
 /** Fetches the members and the state of the feature level. */
 export async function listMembers(signal: AbortSignal): Promise<MembersAnswer> {
-  const answer = await ask({ signal });
-  if (answer.kind !== "answer") return answer;
-  const { next, missing } = answer.told;
+  const result = await callMembersApi({ signal });
+  if (result.kind !== "ok") return result;
+  const { next, missing } = result.body;
   return {
     kind: "members",
-    members: listOf(answer.told["nodes"]).map(memberOf),
+    members: listOf(result.body["nodes"]).map(memberOf),
     level: {
       next: typeof next === "number" ? next : undefined,
       missing: listOf(missing).map(Number),
@@ -62,15 +62,15 @@ export class OrderError extends Error {
   /** Whether the request may have taken effect despite the error. */
   readonly isUndecided: boolean;
 
-  constructor(message: string, isUndecided: boolean) {
+  constructor(message: string, isOutcomeUnknown: boolean) {
     super(sentence(message));
-    this.isUndecided = isUndecided;
+    this.isUndecided = isOutcomeUnknown;
   }
 }
 
 /** Sends a change request. Throws a `MemberRequestError` if it failed or its outcome is unknown. */
-export async function orderMembers(order: MemberOrder): Promise<void> {
-  await give(order);
+export async function orderMembers(request: MemberOrder): Promise<void> {
+  await post(request);
 }
 
 /** The effect that removing a node would have. */
@@ -83,7 +83,7 @@ export interface Plan {
 
 /** Performs a dry run of a removal. Throws with the reason if the node cannot be removed. */
 export async function planRemoval(node: number): Promise<Plan> {
-  const { does, votersAfter, mayFailAfter } = await give({ action: "remove", node, dryRun: true });
+  const { does, votersAfter, mayFailAfter } = await post({ action: "remove", node, dryRun: true });
   return {
     does: String(does),
     votersAfter: Number(votersAfter),
@@ -91,29 +91,32 @@ export async function planRemoval(node: number): Promise<Plan> {
   };
 }
 
-async function give(order: MemberOrder & { readonly dryRun?: true }): Promise<Told> {
-  const answer = await ask({ method: "POST", body: JSON.stringify(order) }).catch(() => undefined);
-  if (answer === undefined) throw new OrderError("the node did not answer", order.dryRun !== true);
-  if (answer.kind === "answer") return answer.told;
-  const isUndecided = answer.kind === "elsewhere" && answer.isUndecided === true;
-  throw new OrderError(answer.message, isUndecided);
+async function post(request: MemberOrder & { readonly dryRun?: true }): Promise<JsonObject> {
+  const result = await callMembersApi({ method: "POST", body: JSON.stringify(request) }).catch(
+    () => undefined,
+  );
+  if (result === undefined)
+    throw new OrderError("the node did not respond", request.dryRun !== true);
+  if (result.kind === "ok") return result.body;
+  const isOutcomeUnknown = result.kind === "elsewhere" && result.isUndecided === true;
+  throw new OrderError(result.message, isOutcomeUnknown);
 }
 
-type Told = Readonly<Record<string, unknown>>;
+type JsonObject = Readonly<Record<string, unknown>>;
 
 /** The request timeout. A membership change may have to wait for another change or for an election. */
-const CALL_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
-async function ask({
+async function callMembersApi({
   signal,
   ...init
-}: RequestInit): Promise<{ readonly kind: "answer"; readonly told: Told } | NoAnswer> {
+}: RequestInit): Promise<{ readonly kind: "ok"; readonly body: JsonObject } | FailedResponse> {
   const key = accessKey.get();
   const headers = {
     "content-type": "application/json",
     ...(key === undefined ? {} : { authorization: authorizationOf(key) }),
   };
-  const ends = AbortSignal.timeout(CALL_MS);
+  const ends = AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch("/members", {
     ...init,
     signal: signal ? AbortSignal.any([signal, ends]) : ends,
@@ -121,20 +124,24 @@ async function ask({
     credentials: "omit",
     cache: "no-store",
   });
-  const told = recordOf(parse(await response.text()));
-  if (response.ok) return { kind: "answer", told };
-  const { leader } = told;
+  const body = recordOf(parse(await response.text()));
+  if (response.ok) return { kind: "ok", body };
+  const { leader } = body;
   if (response.status === 421) {
     const leaderUrl = typeof leader === "string" ? leader : undefined;
-    return { kind: "elsewhere", leaderUrl, message: "Another node leads now: ask it." };
+    return {
+      kind: "elsewhere",
+      leaderUrl,
+      message: "This node is no longer the leader. Use the leader's console.",
+    };
   }
-  const message = typeof told["message"] === "string" ? told["message"] : undefined;
+  const message = typeof body["message"] === "string" ? body["message"] : undefined;
   if (response.status === 503) {
-    const isUndecided = told["code"] === "OUTCOME_UNKNOWN";
-    const why = message ?? "No node leads now.";
-    return { kind: "elsewhere", leaderUrl: undefined, message: why, isUndecided };
+    const isOutcomeUnknown = body["code"] === "OUTCOME_UNKNOWN";
+    const why = message ?? "The cluster has no leader.";
+    return { kind: "elsewhere", leaderUrl: undefined, message: why, isUndecided: isOutcomeUnknown };
   }
-  return { kind: "refused", message: message ?? "Your access key lacks the right admin." };
+  return { kind: "refused", message: message ?? "Your access key lacks the admin right." };
 }
 
 function memberOf(value: unknown): Member {
@@ -152,7 +159,7 @@ function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-function recordOf(value: unknown): Told {
+function recordOf(value: unknown): JsonObject {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 

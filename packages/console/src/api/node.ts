@@ -24,24 +24,24 @@ export const accessKey: Store<AccessKey | undefined> = createStore<AccessKey | u
 /** The state of the connection to the node, updated by every call. */
 export const access: Store<Access> = createStore<Access>("unknown");
 
-const CALL_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 /** Call options for streams, which have no deadline. */
 export const LASTING = { timeoutMs: 0 };
 
-const signed: Interceptor = (next) => async (request) => {
+const authenticate: Interceptor = (next) => async (request) => {
   const key = accessKey.get();
   if (key !== undefined) request.header.set("authorization", authorizationOf(key));
   try {
-    const answer = await next(request);
+    const response = await next(request);
     access.set("open");
-    return answer;
+    return response;
   } catch (error) {
-    if (!request.signal.aborted) note(error);
+    if (!request.signal.aborted) recordFailure(error);
     throw error;
   }
 };
 
-function note(error: unknown): void {
+function recordFailure(error: unknown): void {
   const { kind } = problemOf(error);
   if (kind === "sign-in") access.set("wants-key");
   else access.set(kind === "unreachable" ? "unreachable" : "open");
@@ -49,8 +49,8 @@ function note(error: unknown): void {
 
 const transport = createConnectTransport({
   baseUrl: globalThis.location?.origin ?? "",
-  defaultTimeoutMs: CALL_MS,
-  interceptors: [signed],
+  defaultTimeoutMs: TIMEOUT_MS,
+  interceptors: [authenticate],
   // Omitting credentials stops the browser from showing its own password dialog on a 401.
   fetch: (input, init) => fetch(input, { ...init, credentials: "omit", cache: "no-store" }),
 });

@@ -33,11 +33,19 @@ export function problemOf(error: unknown): Problem {
     return { kind: kindOf(detail.code, detail.retryable), message: sentence(detail.message) };
   }
   // Any other error comes from the browser, when the node or a proxy in front of it is unreachable.
-  return BARE.get(known.code) ?? { kind: "unreachable", message: "This node does not answer." };
+  return (
+    PROBLEM_BY_RPC_CODE.get(known.code) ?? {
+      kind: "unreachable",
+      message: "This node is unreachable.",
+    }
+  );
 }
 
 /** The error codes after which the call may or may not have taken effect. */
-const UNDECIDED: ReadonlySet<string> = new Set(["OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED"]);
+const UNKNOWN_OUTCOME_CODES: ReadonlySet<string> = new Set([
+  "OUTCOME_UNKNOWN",
+  "DEADLINE_EXCEEDED",
+]);
 
 /** The content of an error toast. */
 export interface Failure {
@@ -47,29 +55,33 @@ export interface Failure {
 }
 
 /** Builds the toast for a failed operation. It has the given title only if the operation certainly had no effect. */
-export function failureOf(error: unknown, refused: string): Failure {
+export function failureOf(error: unknown, rejectedTitle: string): Failure {
   const [detail] = ConnectError.from(error).findDetails(ErrorDetailSchema);
   const { kind, message } = problemOf(error);
   const isLost = kind === "unreachable" || kind === "retry";
-  const isUndecided = detail === undefined ? isLost : UNDECIDED.has(detail.code);
-  return failure(isUndecided, refused, message);
+  const isOutcomeUnknown = detail === undefined ? isLost : UNKNOWN_OUTCOME_CODES.has(detail.code);
+  return failure(isOutcomeUnknown, rejectedTitle, message);
 }
 
 /** Builds an error toast, whose title says so if the outcome is unknown. */
-export function failure(isUndecided: boolean, refused: string, description: string): Failure {
-  const title = isUndecided ? "Nobody knows whether it was done" : refused;
+export function failure(
+  isOutcomeUnknown: boolean,
+  rejectedTitle: string,
+  description: string,
+): Failure {
+  const title = isOutcomeUnknown ? "The outcome is unknown" : rejectedTitle;
   return { title, description, type: "refused" };
 }
 
 /** Errors without a KQueuey error detail, which come from the HTTP layer or from the RPC library. */
-const BARE: ReadonlyMap<Code, Problem> = new Map([
-  [Code.Unauthenticated, { kind: "sign-in", message: "This node asks for an access key." }],
+const PROBLEM_BY_RPC_CODE: ReadonlyMap<Code, Problem> = new Map([
+  [Code.Unauthenticated, { kind: "sign-in", message: "This node requires an access key." }],
   [Code.PermissionDenied, { kind: "denied", message: "Your access key does not allow this." }],
   [
     Code.Unimplemented,
-    { kind: "unsupported", message: "This node's version does not know this call." },
+    { kind: "unsupported", message: "This node's version does not support this call." },
   ],
-  [Code.DeadlineExceeded, { kind: "retry", message: "The cluster took too long to answer." }],
+  [Code.DeadlineExceeded, { kind: "retry", message: "The request timed out." }],
 ]);
 
 function kindOf(code: string, retryable: boolean): ProblemKind {

@@ -18,7 +18,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-test("asks again after each answer, and not at all while the page is hidden", async () => {
+test("a call repeats after each interval, and pauses while the page is hidden", async () => {
   const page = new Page();
   let calls = 0;
   const repetition = repeat(async () => void calls++, { everyMs: 2_000, page });
@@ -35,7 +35,7 @@ test("asks again after each answer, and not at all while the page is hidden", as
   expect(calls).toBe(4);
 });
 
-test("a call that lasts ends with the look at the page, and begins anew when it is asked for", async () => {
+test("a stream is aborted when the page is hidden, and restarted on refresh or when it is shown", async () => {
   const page = new Page();
   const signals: AbortSignal[] = [];
   const call = (signal: AbortSignal): Promise<void> => {

@@ -11,13 +11,13 @@ function gapsOf(queue: string, ...moments: readonly number[]): number {
   return times.filter((atMs, index) => isGap(times[index - 1] ?? atMs, atMs)).length;
 }
 
-test("a queue in which nothing happens has a line, and one that nobody watched has a gap", () => {
+test("an idle queue has a continuous history, and an unobserved one has a gap", () => {
   // A node sends an unchanged update every ten seconds, and each arrives slightly late.
   expect(gapsOf("quiet", 0, 10_012, 20_031, 32_040)).toBe(0);
   expect(gapsOf("unseen", 0, 60_000)).toBe(1);
 });
 
-test("a clock that was set back makes no line that runs backwards", () => {
+test("samples from the future are dropped after the clock is set back", () => {
   gapsOf("set-back", 7_200_000, 7_202_000, 3_600_000, 3_602_000);
   expect(historyOf("set-back").map(({ atMs }) => atMs)).toEqual([3_600_000, 3_602_000]);
 });

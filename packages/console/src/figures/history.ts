@@ -15,7 +15,7 @@ export interface Point {
 /** How long samples are kept, which is the time span of the charts. */
 export const HISTORY_MS = 300_000;
 /** A node samples every two seconds, and sends an update when something changed or after ten seconds. */
-const LOOK_MS = 2_000;
+const SAMPLE_INTERVAL_MS = 2_000;
 const SILENCE_MS = 13_000;
 /** Bounds memory use when the user scrolls through thousands of queues. */
 const QUEUES_MAX = 500;
@@ -26,28 +26,28 @@ export const ALL_QUEUES = "";
 const histories = new Map<string, readonly Point[]>();
 
 /** Adds a sample to a queue's history and drops expired ones. */
-export function remember(figures: QueueFigures, atMs: number): void {
-  const before = histories.get(figures.queue) ?? [];
+export function remember(stats: QueueFigures, atMs: number): void {
+  const before = histories.get(stats.queue) ?? [];
   // Also drop samples from the future, which remain after the clock is set back.
   const kept = before.filter((point) => point.atMs > atMs - HISTORY_MS && point.atMs < atMs);
   const last = kept.at(-1);
   const silentMs = atMs - (last?.atMs ?? atMs);
   // No update means no change. Repeat the last sample, so that the chart shows a step and not a slope.
-  if (last !== undefined && silentMs > 1.5 * LOOK_MS && silentMs <= SILENCE_MS) {
-    kept.push({ ...last, atMs: atMs - LOOK_MS });
+  if (last !== undefined && silentMs > 1.5 * SAMPLE_INTERVAL_MS && silentMs <= SILENCE_MS) {
+    kept.push({ ...last, atMs: atMs - SAMPLE_INTERVAL_MS });
   }
   // Reinsert the entry, so that the least recently updated queue is evicted first.
-  histories.delete(figures.queue);
-  histories.set(figures.queue, [
+  histories.delete(stats.queue);
+  histories.set(stats.queue, [
     ...kept,
     {
       atMs,
-      available: figures.available,
-      inFlight: figures.inFlight,
-      delayed: figures.delayed,
-      sent: figures.sentPerSecond,
-      received: figures.receivedPerSecond,
-      deleted: figures.deletedPerSecond,
+      available: stats.available,
+      inFlight: stats.inFlight,
+      delayed: stats.delayed,
+      sent: stats.sentPerSecond,
+      received: stats.receivedPerSecond,
+      deleted: stats.deletedPerSecond,
     },
   ]);
   const [oldest] = histories.keys();

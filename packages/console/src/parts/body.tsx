@@ -20,7 +20,7 @@ export function MessageBody({ message }: { readonly message: PeekedMessage }): R
   const json = asJson(body);
   const view = chosen ?? (json !== undefined ? "json" : text !== undefined ? "text" : "hex");
   const shown = { text, json, hex: view === "hex" ? asHex(body) : "" };
-  if (message.isLost) return <p className="quiet">No disk has this message’s body any more.</p>;
+  if (message.isLost) return <p className="quiet">This message’s body is lost on all replicas.</p>;
   return (
     <div className="body">
       <div className="body__head">

@@ -39,7 +39,7 @@ export function ConfirmByName({
         onCancel={close}
       >
         <Field
-          label="Type its name to go on"
+          label="Type the name to confirm"
           hint={
             <>
               The name is <code>{name}</code>

@@ -8,7 +8,7 @@ import { type Line, TimeChart } from "./time-chart.tsx";
 const RATES: readonly Line[] = [
   { label: "Sent", series: "sent", of: (point) => point.sent },
   { label: "Received", series: "received", of: (point) => point.received },
-  { label: "Done", series: "deleted", of: (point) => point.deleted },
+  { label: "Acknowledged", series: "deleted", of: (point) => point.deleted },
 ];
 
 const DEPTHS: readonly Line[] = [
@@ -17,7 +17,7 @@ const DEPTHS: readonly Line[] = [
   { label: "Delayed", series: "delayed", of: (point) => point.delayed },
 ];
 
-interface FiguresProps {
+interface StatsPanelProps {
   readonly label: string;
   readonly figures: QueueFigures | undefined;
   readonly points: readonly Point[];
@@ -26,28 +26,28 @@ interface FiguresProps {
 }
 
 /** Shows the current message counts, and charts of their history since the page was opened. */
-export function Figures({ label, figures, points, queueCount }: FiguresProps): ReactNode {
+export function Figures({ label, figures, points, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
     figures === undefined || figures.oldestMs === 0n ? "none" : duration(Number(figures.oldestMs));
   return (
     <section className="panel" aria-label={label}>
       <dl className="figures">
-        {queueCount !== undefined && <Figure name="Queues" value={count(queueCount)} />}
-        <Figure name="Available" value={numberIn(figures?.available)} />
-        <Figure name="In flight" value={numberIn(figures?.inFlight)} />
-        <Figure name="Delayed" value={numberIn(figures?.delayed)} />
-        <Figure name="Oldest message" value={figures === undefined ? "–" : oldest} />
-        <Figure name="Workers waiting" value={numberIn(figures?.receivesWaiting)} />
+        {queueCount !== undefined && <Stat name="Queues" value={count(queueCount)} />}
+        <Stat name="Available" value={numberIn(figures?.available)} />
+        <Stat name="In flight" value={numberIn(figures?.inFlight)} />
+        <Stat name="Delayed" value={numberIn(figures?.delayed)} />
+        <Stat name="Oldest message" value={figures === undefined ? "–" : oldest} />
+        <Stat name="Waiting receives" value={numberIn(figures?.receivesWaiting)} />
       </dl>
       <div className="charts">
-        <TimeChart title="Messages a second" points={points} lines={RATES} format={rate} />
+        <TimeChart title="Messages per second" points={points} lines={RATES} format={rate} />
         <TimeChart title="Messages" points={points} lines={DEPTHS} format={shortCount} />
       </div>
     </section>
   );
 }
 
-function Figure({ name, value }: { readonly name: string; readonly value: string }): ReactNode {
+function Stat({ name, value }: { readonly name: string; readonly value: string }): ReactNode {
   return (
     <div className="figure">
       <dt>{name}</dt>

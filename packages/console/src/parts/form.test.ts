@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { numberIn } from "./form.tsx";
 
-test("numbers are taken as people write them", () => {
+test("numbers are parsed with a comma as the thousands or decimal separator", () => {
   const read = (text: string): number => {
     const form = new FormData();
     form.set("number", text);

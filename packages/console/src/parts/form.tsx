@@ -24,20 +24,20 @@ interface FormProps {
 /** A form that is disabled while it submits and shows the error if submission fails. */
 export function Form(props: FormProps): ReactNode {
   const { action, isDangerous = false, isReady = true, onSubmit, onCancel, children } = props;
-  const [refusal, setRefusal] = useState<string>();
+  const [errorText, setErrorText] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const submit = async (event: FormEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     setBusy(true);
-    setRefusal(await onSubmit(form).catch((error: unknown) => problemOf(error).message));
+    setErrorText(await onSubmit(form).catch((error: unknown) => problemOf(error).message));
     setBusy(false);
   };
   return (
     <form className="form" onSubmit={(event) => void submit(event)} noValidate>
       <div className="form__fields">{children}</div>
       <p className="field__refusal" role="alert">
-        {refusal}
+        {errorText}
       </p>
       <div className="form__actions">
         {onCancel !== undefined && (
@@ -58,7 +58,7 @@ export function Form(props: FormProps): ReactNode {
 }
 
 /** The props that link an input to its label and hint. */
-interface Tied {
+interface LabelledProps {
   readonly id?: string;
   readonly "aria-describedby"?: string;
 }
@@ -66,7 +66,7 @@ interface Tied {
 interface FieldProps {
   readonly label: string;
   readonly hint?: ReactNode;
-  readonly children: ReactElement<Tied>;
+  readonly children: ReactElement<LabelledProps>;
 }
 
 /** An input with a label and an optional hint. */
@@ -91,19 +91,19 @@ const UNITS = [
   ["s", "seconds", 1_000],
 ] as const;
 
-interface DurationProps extends Tied {
+interface DurationProps extends LabelledProps {
   readonly name: string;
   readonly ms: number;
 }
 
 /** A duration input with a unit selector, for use inside a `Field`. */
-export function Duration({ name, ms: given, ...tied }: DurationProps): ReactNode {
+export function Duration({ name, ms: given, ...labelled }: DurationProps): ReactNode {
   // Freeze the initial value: a browser applies a changed default to an untouched input, but not to the unit selector.
   const [ms] = useState(given);
   const [unit, , length] = UNITS.find(([, , one]) => ms >= one && ms % one === 0) ?? UNITS[3];
   return (
     <span className="field__pair">
-      <input {...tied} name={name} inputMode="decimal" defaultValue={ms / length} />
+      <input {...labelled} name={name} inputMode="decimal" defaultValue={ms / length} />
       <select name={`${name}-unit`} defaultValue={unit} aria-label="Unit">
         {UNITS.map(([key, words]) => (
           <option key={key} value={key}>

@@ -49,7 +49,7 @@ function Entry({ queue, message, nowMs }: EntryProps): ReactNode {
           <div className="messages__all">
             <MessageFacts message={message} />
             <MessageBody message={message} />
-            <Link to={{ page: "message", queue, id: message.messageId }}>What becomes of it</Link>
+            <Link to={{ page: "message", queue, id: message.messageId }}>View timeline</Link>
           </div>
         )}
       </details>
@@ -62,13 +62,13 @@ const EXCERPT = 160;
 function excerptOf({ body, isLost }: PeekedMessage): string {
   if (isLost) return "(lost)";
   if (body.case === "text") return body.value.slice(0, EXCERPT).replace(/\s+/g, " ");
-  return "(bytes that are no text)";
+  return "(binary data)";
 }
 
 /** Returns the failure reason that the worker reported, or else the receive count. */
 function reasonOf(message: PeekedMessage): string {
-  const tries = `received ${plural(message.receiveCount, "time")}`;
-  const reason = textAttribute(message, "DeadLetterReason") ?? message.lastFailure ?? tries;
+  const receives = `received ${plural(message.receiveCount, "time")}`;
+  const reason = textAttribute(message, "DeadLetterReason") ?? message.lastFailure ?? receives;
   return `From ${sourceOf(message)}: ${reason}`;
 }
 
@@ -81,7 +81,7 @@ const STATES: Readonly<Record<string, string>> = {
 
 function stateOf({ state, remainingMs }: PeekedMessage): string {
   const name = STATES[state] ?? state;
-  return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} more`;
+  return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
 }
 
 /** Shows a message's metadata and attributes. */
@@ -95,7 +95,7 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   ];
   if (groupId !== undefined) facts.push(["Group", groupId]);
   if (deduplicationId !== undefined) facts.push(["Deduplication id", deduplicationId]);
-  if (deadLetterSource !== undefined) facts.push(["Came from", deadLetterSource]);
+  if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
   if (traceHeader !== undefined) facts.push(["Trace", traceHeader]);
   for (const { name, value } of attributes) {
     facts.push([name, value.case === "text" ? value.value : "(bytes)"]);

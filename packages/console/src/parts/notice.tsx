@@ -42,14 +42,14 @@ export function Empty({ title, children }: EmptyProps): ReactNode {
   );
 }
 
-interface AwaitedProps {
+interface LoadingProps {
   /** The text to show while loading. */
   readonly asking: string;
   readonly problem: Problem | undefined;
 }
 
 /** A placeholder for content that has not loaded: the loading text, or the error. */
-export function Awaited({ asking, problem }: AwaitedProps): ReactNode {
+export function Awaited({ asking, problem }: LoadingProps): ReactNode {
   return problem === undefined ? <Empty title={asking} /> : <Trouble problem={problem} />;
 }
 
@@ -65,9 +65,9 @@ export function Trouble({ problem }: { readonly problem: Problem }): ReactNode {
 }
 
 const TITLES: Partial<Record<Problem["kind"], string>> = {
-  retry: "One moment",
-  unreachable: "No answer yet",
-  "no-queue": "There is no such queue",
-  denied: "Not with this access key",
-  unsupported: "Not on this node",
+  retry: "Temporarily unavailable",
+  unreachable: "No response",
+  "no-queue": "Queue not found",
+  denied: "Access denied",
+  unsupported: "Not supported by this node",
 };

@@ -39,9 +39,9 @@ export function TimeChart({ title, points, lines, format }: TimeChartProps): Rea
       made.setSize({ width: box.clientWidth, height: HEIGHT }),
     );
     resized.observe(box);
-    const forget = followColours(() => made.redraw(false));
+    const unsubscribe = followColours(() => made.redraw(false));
     return () => {
-      forget();
+      unsubscribe();
       resized.disconnect();
       made.destroy();
     };
@@ -140,14 +140,14 @@ function optionsOf(
       ...lines.map((line) => ({
         stroke: () => line.color,
         width: 1.75,
-        points: { show: isAlone },
+        points: { show: hasSingleSample },
       })),
     ],
   };
 }
 
 /** Whether there is only one sample, which is drawn as a point. */
-function isAlone(chart: uPlot): boolean {
+function hasSingleSample(chart: uPlot): boolean {
   return chart.data[0].length === 1;
 }
 
@@ -163,11 +163,11 @@ function spanOf(times: ArrayLike<number>): [number, number] {
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 
 /** Half the width of a label in pixels. Labels closer to the edge would be clipped and are omitted. */
-const LABEL_ROOM = 26;
+const LABEL_MARGIN = 26;
 
 function clockTimes(chart: uPlot, splits: readonly number[]): string[] {
   const width = chart.over.clientWidth;
   return splits.map((second) =>
-    chart.valToPos(second, "x") > width - LABEL_ROOM ? "" : CLOCK.format(second * 1_000),
+    chart.valToPos(second, "x") > width - LABEL_MARGIN ? "" : CLOCK.format(second * 1_000),
   );
 }

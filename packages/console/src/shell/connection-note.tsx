@@ -9,19 +9,19 @@ import { standstillOf } from "../words/findings.ts";
 /** Warns that the page may be out of date, and links to other nodes' consoles if this node is unreachable. */
 export function ConnectionNote(): ReactNode {
   const { value: status } = useCluster();
-  const isSilent = useStore(access) === "unreachable";
-  const standstill = status && standstillOf(status);
+  const isUnreachable = useStore(access) === "unreachable";
+  const outage = status && standstillOf(status);
   return (
     <div role="status" className="connection">
-      {isSilent ? (
+      {isUnreachable ? (
         <p>
-          <strong>This node does not answer.</strong> What you see is how it was. Trying again …
-          <Elsewhere nodes={status?.nodes ?? []} />
+          <strong>This node is unreachable.</strong> The data shown may be out of date. Retrying …
+          <OtherConsoles nodes={status?.nodes ?? []} />
         </p>
       ) : (
-        standstill !== undefined && (
+        outage !== undefined && (
           <p>
-            <strong>{standstill.title}.</strong> {standstill.advice}
+            <strong>{outage.title}.</strong> {outage.advice}
           </p>
         )
       )}
@@ -30,7 +30,7 @@ export function ConnectionNote(): ReactNode {
 }
 
 /** Links to the same page on the other healthy nodes. */
-function Elsewhere({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
+function OtherConsoles({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
   const others = nodes.filter(({ clientUrl, healthy }) => healthy && /^https?:/.test(clientUrl));
   const reachable = others.filter(({ clientUrl }) => clientUrl !== location.origin);
   if (reachable.length === 0) return null;

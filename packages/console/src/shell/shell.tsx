@@ -41,7 +41,7 @@ export function Shell({ place, children }: ShellProps): ReactNode {
   return (
     <div className="shell">
       <a className="skip" href="#main">
-        Skip to the page
+        Skip to content
       </a>
       <header className="shell__bar">
         <Link to={{ page: "overview" }} className="shell__home">
@@ -71,7 +71,7 @@ export function Shell({ place, children }: ShellProps): ReactNode {
 }
 
 const THEME_NAMES: Readonly<Record<Theme, string>> = {
-  system: "As the system",
+  system: "System default",
   light: "Light",
   dark: "Dark",
 };
@@ -83,7 +83,7 @@ function Themes(): ReactNode {
     if (next !== undefined) theme.set(next);
   };
   return (
-    <ToggleGroup className="themes" aria-label="Colours" value={[now]} onValueChange={choose}>
+    <ToggleGroup className="themes" aria-label="Theme" value={[now]} onValueChange={choose}>
       {THEMES.map((name) => (
         <Toggle key={name} value={name} aria-label={THEME_NAMES[name]} title={THEME_NAMES[name]}>
           <Icon name={name} />

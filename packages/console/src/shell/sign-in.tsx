@@ -12,7 +12,7 @@ export function SignIn(): ReactNode {
     <main className="signin">
       <Mark />
       <h1>Sign in</h1>
-      <p className="quiet">This cluster asks who calls. Use one of its access keys.</p>
+      <p className="quiet">This cluster requires authentication. Sign in with an access key.</p>
       <Form action="Sign in" onSubmit={signIn}>
         <Field label="Access key id">
           <input name="id" autoComplete="username" spellCheck={false} autoCapitalize="none" />
@@ -22,7 +22,7 @@ export function SignIn(): ReactNode {
         </Field>
       </Form>
       <p className="signin__note">
-        The key stays in this page’s memory and is gone when you reload or close it.
+        The key is kept only in this page’s memory and is cleared when you reload or close it.
       </p>
     </main>
   );
@@ -40,7 +40,7 @@ async function signIn(form: FormData): Promise<string | undefined> {
     // Any other error is not about the key. The pages, which are mounted by now, report it.
     if (problemOf(error).kind !== "sign-in") return undefined;
     accessKey.set(undefined);
-    return "The node does not know this key, or its secret is another.";
+    return "Invalid access key or secret.";
   }
   return undefined;
 }

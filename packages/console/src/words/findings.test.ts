@@ -15,52 +15,52 @@ function titles(leader: number | undefined, nodes: readonly Node[]): readonly st
   return clusterFindings(status).map(({ level, title }) => `${level}: ${title}`);
 }
 
-describe("what is wrong with the cluster", () => {
-  test("nothing", () => {
+describe("clusterFindings", () => {
+  test("a healthy cluster has no findings", () => {
     expect(titles(1, [{}, {}, {}])).toEqual([]);
   });
 
-  test("a leader is being chosen", () => {
+  test("a cluster with a quorum but no leader reports an election", () => {
     expect(titles(undefined, [{ healthy: false }, {}, {}])).toEqual([
-      "warn: The nodes are choosing a new leader",
-      "warn: Node 1 does not answer",
+      "warning: Leader election in progress",
+      "warning: Node 1 is unreachable",
     ]);
   });
 
-  test("too few nodes are there, whoever they think leads", () => {
+  test("a lost quorum is reported even if the status still names a leader", () => {
     expect(titles(1, [{}, { healthy: false }, { healthy: false }])[0]).toBe(
-      "bad: Only 1 of 3 nodes answer: the queues stand still",
+      "critical: Quorum lost, queues unavailable: only 1 of 3 nodes are reachable",
     );
   });
 
-  test("a node that joins has no vote yet, and stops nothing when it is silent", () => {
+  test("learners do not count toward the quorum, and a healthy leader rules out an outage", () => {
     const learner = { role: "learner" };
     expect(titles(1, [{}, {}, { healthy: false }, learner, learner])).toEqual([
-      "warn: Node 3 does not answer",
+      "warning: Node 3 is unreachable",
     ]);
     expect(titles(1, [{ role: "leader" }, { healthy: false }])).toEqual([
-      "warn: Node 2 does not answer",
+      "warning: Node 2 is unreachable",
     ]);
   });
 
-  test("nodes that lost their data choose no leader", () => {
+  test("nodes in probation do not count toward the quorum", () => {
     const empty = { role: "probation" };
     expect(titles(undefined, [{}, empty, { healthy: false }])[0]).toBe(
-      "bad: Only 1 of 3 nodes can vote: the queues stand still",
+      "critical: Quorum lost, queues unavailable: only 1 of 3 nodes can vote",
     );
-    expect(titles(undefined, [{}, empty, empty])[0]).toContain("Only 1 of 3 nodes can vote");
+    expect(titles(undefined, [{}, empty, empty])[0]).toContain("only 1 of 3 nodes can vote");
   });
 
-  test("the worst comes first, and what this page does not know is told by its name", () => {
+  test("findings are sorted by severity, and an unknown condition is reported by name", () => {
     expect(titles(1, [{ conditions: ["clock.set", "disk.full", "moon.full"] }, {}, {}])).toEqual([
-      "bad: Node 1 has no room for its log",
-      "warn: Node 1 reports moon.full",
-      "note: Node 1 had its wall clock set",
+      "critical: Node 1 has a full disk",
+      "warning: Node 1 reports moon.full",
+      "warning: Node 1 detected a jump of its wall clock",
     ]);
   });
 });
 
-test("a queue is worth a word when messages wait and nobody comes", () => {
+test("paused queues and queues without consumers are reported when messages are waiting", () => {
   const busy = { available: 5, oldestMs: 300_000n, receivedPerSecond: 4 };
   const queues = [
     { queue: "busy", ...busy },
@@ -68,11 +68,11 @@ test("a queue is worth a word when messages wait and nobody comes", () => {
     { queue: "forgotten-dead", ...busy, receivedPerSecond: 0 },
     { queue: "new", available: 5, oldestMs: 500n },
     { queue: "held", available: 1, isPaused: true },
-  ].map((figures) => create(QueueFiguresSchema, figures));
+  ].map((stats) => create(QueueFiguresSchema, stats));
   const dead = new Set(["forgotten-dead"]);
   expect(queueFindings(queues, dead).map(({ title, advice }) => `${title}. ${advice}`)).toEqual([
-    "Nobody receives from forgotten. 5 messages wait, the oldest for 5 min. See whether its workers run.",
-    "forgotten-dead holds 5 dead letters. See why they failed, and move them back.",
-    "held is paused. 1 message waits. Resume it when its workers should go on.",
+    "forgotten has no consumers. 5 messages are waiting, the oldest for 5 min. Check that its workers are running.",
+    "forgotten-dead holds 5 dead letters. Check why they failed, then redrive them.",
+    "held is paused. 1 message is waiting. Resume the queue to continue delivery.",
   ]);
 });

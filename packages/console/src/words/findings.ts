@@ -20,13 +20,13 @@ const ORDER: readonly Level[] = ["bad", "warn", "note"];
 /** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
   const { nodes } = status;
-  const silent = nodes.filter(({ healthy }) => !healthy);
+  const unreachable = nodes.filter(({ healthy }) => !healthy);
   const voters = votersAmong(nodes);
   const spare = voters.filter(canVote).length - majorityOf(voters.length);
-  const standstill = standstillOf(status);
+  const outage = standstillOf(status);
   const findings = [
-    ...(standstill === undefined ? [] : [standstill]),
-    ...silent.map((node) => silentFinding(node, spare)),
+    ...(outage === undefined ? [] : [outage]),
+    ...unreachable.map((node) => unreachableFinding(node, spare)),
     ...nodes.flatMap(conditionFindings),
   ];
   return sorted(findings);
@@ -56,15 +56,15 @@ export function standstillOf({ leader, nodes }: StatusResponse): Finding | undef
   const able = voters.filter(canVote).length;
   const missing = majorityOf(voters.length) - able;
   if (missing > 0) {
-    const silent = voters.filter(({ healthy }) => !healthy).length;
-    const can = able + silent === voters.length ? "answer" : "can vote";
+    const unreachable = voters.filter(({ healthy }) => !healthy).length;
+    const can = able + unreachable === voters.length ? "are reachable" : "can vote";
     const next =
-      silent >= missing
-        ? `Start ${plural(missing, "more node")}. What was acknowledged is kept, and clients try again by themselves.`
-        : "Too many lost their data: kqueuey recover saves what the others have.";
+      unreachable >= missing
+        ? `Start ${plural(missing, "more node")}. Acknowledged writes are safe, and clients retry automatically.`
+        : "Too many nodes lost their data. kqueuey recover exports the data of the remaining ones.";
     return {
       level: "bad",
-      title: `Only ${able} of ${voters.length} nodes ${can}: the queues stand still`,
+      title: `Quorum lost, queues unavailable: only ${able} of ${voters.length} nodes ${can}`,
       advice: next,
       place: CLUSTER,
     };
@@ -72,23 +72,23 @@ export function standstillOf({ leader, nodes }: StatusResponse): Finding | undef
   if (leader !== undefined) return undefined;
   return {
     level: "warn",
-    title: "The nodes are choosing a new leader",
-    advice: "This takes about a second. Nothing is lost, and clients try again by themselves.",
+    title: "Leader election in progress",
+    advice: "This takes about a second. No data is lost, and clients retry automatically.",
     place: CLUSTER,
   };
 }
 
 /** The finding for an unreachable node. `spare` is the number of further failures that the cluster can tolerate. */
-function silentFinding({ id }: NodeStatus, spare: number): Finding {
+function unreachableFinding({ id }: NodeStatus, spare: number): Finding {
   const others =
     spare > 0
-      ? `The cluster works without it, and bears ${count(spare)} more.`
-      : "The cluster works without it, but not without one more.";
+      ? `The cluster is available and can tolerate ${plural(spare, "more failure")}.`
+      : "The cluster is available but cannot tolerate another failure.";
   const advice =
     spare < 0
-      ? "Start it: it catches up by itself."
-      : `${others} Start it again: it catches up by itself.`;
-  return { level: "warn", title: `Node ${id} does not answer`, advice, place: CLUSTER };
+      ? "Restart the node: it catches up automatically."
+      : `${others} Restart the node: it catches up automatically.`;
+  return { level: "warn", title: `Node ${id} is unreachable`, advice, place: CLUSTER };
 }
 
 function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
@@ -99,13 +99,13 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
 }
 
 /** A queue without consumers is reported once its oldest message has waited this long. */
-const FORGOTTEN_MS = 60_000;
+const UNCONSUMED_MS = 60_000;
 
 /** Whether a queue has old messages and no sign of a consumer. */
-export function isForgotten(figures: QueueFigures): boolean {
-  const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = figures;
-  const isAlone = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
-  return available > 0 && isAlone && Number(oldestMs) >= FORGOTTEN_MS;
+export function isForgotten(stats: QueueFigures): boolean {
+  const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = stats;
+  const hasNoConsumer = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
+  return available > 0 && hasNoConsumer && Number(oldestMs) >= UNCONSUMED_MS;
 }
 
 /**
@@ -116,23 +116,23 @@ export function queueFindings(
   queues: readonly QueueFigures[],
   deadLetterQueues: ReadonlySet<string> = new Set(),
 ): readonly Finding[] {
-  return queues.flatMap((figures) => {
-    const { queue, available, isPaused } = figures;
-    const waiting = `${plural(available, "message")} ${available === 1 ? "waits" : "wait"}`;
+  return queues.flatMap((stats) => {
+    const { queue, available, isPaused } = stats;
+    const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
     const found = (title: string, advice: string, tab: QueueTab = "now"): Finding[] => [
       { level: "note", title, advice, place: { page: "queue", queue, tab } },
     ];
     if (isPaused && available > 0) {
-      const advice = `${waiting}. Resume it when its workers should go on.`;
+      const advice = `${waiting}. Resume the queue to continue delivery.`;
       return found(`${queue} is paused`, advice);
     }
-    if (!isForgotten(figures)) return [];
+    if (!isForgotten(stats)) return [];
     if (deadLetterQueues.has(queue)) {
       const title = `${queue} holds ${plural(available, "dead letter")}`;
-      return found(title, "See why they failed, and move them back.", "dead-letters");
+      return found(title, "Check why they failed, then redrive them.", "dead-letters");
     }
-    const forSoLong = `${waiting}, the oldest for ${duration(Number(figures.oldestMs))}`;
-    return found(`Nobody receives from ${queue}`, `${forSoLong}. See whether its workers run.`);
+    const backlog = `${waiting}, the oldest for ${duration(Number(stats.oldestMs))}`;
+    return found(`${queue} has no consumers`, `${backlog}. Check that its workers are running.`);
   });
 }
 

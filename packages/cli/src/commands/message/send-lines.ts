@@ -78,7 +78,7 @@ async function sendBatch(
   call: { readonly queue: string; readonly reader: LineBatchReader },
 ): Promise<{ readonly sent: number; readonly failures: readonly LineFailure[] }> {
   const { reader } = call;
-  const messages = reader.part();
+  const messages = reader.nextBatch();
   let result: { readonly sent: number; readonly failures: readonly SendFailure[] };
   try {
     const options = { failures: "return", signal: context.signal } as const;
@@ -155,7 +155,7 @@ class LineBatchReader {
     this.#input = call.lines[Symbol.asyncIterator]();
   }
 
-  async *part(): AsyncGenerator<NewMessage> {
+  async *nextBatch(): AsyncGenerator<NewMessage> {
     const untilMs = this.#nowMs() + BATCH_MS;
     this.positions = [];
     while (this.positions.length < BATCH_LINES && this.#rejected.length < FAILURES_MAX) {

@@ -5,11 +5,11 @@ import { expect, test } from "vitest";
 import { markupOf } from "../../testing/markup.ts";
 import { ClusterFacts } from "./cluster-facts.tsx";
 
-test("a node that is down is not said to run an older program", () => {
+test("a node that blocks the next feature level is described as outdated or unreachable", () => {
   const level = { next: undefined, missing: [2] };
   const page = markupOf(ClusterFacts, {
     status: create(StatusResponseSchema, { level: 1 }),
     members: { kind: "members", members: [], level },
   });
-  expect(page).toContain("1: node 2 runs an older program, or does not answer");
+  expect(page).toContain("1: node 2 runs an older version or is unreachable");
 });

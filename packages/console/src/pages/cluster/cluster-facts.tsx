@@ -20,9 +20,9 @@ export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode 
       <dl className="facts">
         <Fact name="Cluster">{clusterId}</Fact>
         <Fact name="Leader">
-          {leader === undefined ? "none now" : `node ${leader}, in term ${count(Number(term))}`}
+          {leader === undefined ? "no leader" : `node ${leader}, in term ${count(Number(term))}`}
         </Fact>
-        <Fact name="Level of features">
+        <Fact name="Feature level">
           <Level level={level} next={next} />
         </Fact>
         <Fact name="Last backup">
@@ -44,20 +44,20 @@ function Level({ level, next }: LevelProps): ReactNode {
   if (next?.next !== undefined) {
     return (
       <>
-        {level}; <code>kqueuey cluster upgrade</code> makes it {next.next}
+        {level}; <code>kqueuey cluster upgrade</code> raises it to {next.next}
       </>
     );
   }
   const missing = next?.missing ?? [];
   if (missing.length === 0) return level;
-  return `${level}: node ${missing.join(", ")} runs an older program, or does not answer`;
+  return `${level}: node ${missing.join(", ")} runs an older version or is unreachable`;
 }
 
 function LastBackup({ backup }: { readonly backup: Backup | undefined }): ReactNode {
   if (backup === undefined) {
     return (
       <>
-        none known: <code>kqueuey backup</code> makes one
+        none recorded: <code>kqueuey backup</code> creates one
       </>
     );
   }

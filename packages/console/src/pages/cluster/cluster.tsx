@@ -23,12 +23,12 @@ export function Cluster(): ReactNode {
   if (status === undefined) {
     return (
       <Page title="Cluster">
-        <Awaited asking="Asking the cluster …" problem={problem} />
+        <Awaited asking="Loading cluster status …" problem={problem} />
       </Page>
     );
   }
   const known = members.value?.kind === "members" ? members.value.members : [];
-  const lookAgain = (): void => {
+  const refreshAll = (): void => {
     members.refresh();
     refresh();
   };
@@ -39,48 +39,48 @@ export function Cluster(): ReactNode {
       <section className="members" aria-label="Members">
         {status.nodes.map((node) => (
           <Member key={node.id} node={node} status={status}>
-            <Orders id={node.id} members={known} onChange={lookAgain} />
+            <Actions id={node.id} members={known} onChange={refreshAll} />
           </Member>
         ))}
       </section>
-      <Elsewhere answer={members.value} />
+      <ManagementHint response={members.value} />
     </Page>
   );
 }
 
-interface OrdersProps {
+interface ActionsProps {
   readonly id: number;
   readonly members: readonly MemberView[];
   readonly onChange: () => void;
 }
 
-function Orders({ id, members, onChange }: OrdersProps): ReactNode {
+function Actions({ id, members, onChange }: ActionsProps): ReactNode {
   const member = members.find((one) => one.id === id);
   if (member === undefined) return null;
   return <MemberActions member={member} members={members} onChange={onChange} />;
 }
 
 /** Explains where members are managed. Only the leader's console can change them. */
-function Elsewhere({ answer }: { readonly answer: MembersAnswer | undefined }): ReactNode {
-  if (answer === undefined) return null;
-  switch (answer.kind) {
+function ManagementHint({ response }: { readonly response: MembersAnswer | undefined }): ReactNode {
+  if (response === undefined) return null;
+  switch (response.kind) {
     case "members":
       return (
         <p className="quiet">
           <code>kqueuey cluster invite</code> adds a node, and <code>kqueuey cluster replace</code>{" "}
-          puts one in the place of another.
+          replaces one.
         </p>
       );
     case "elsewhere":
-      if (answer.leaderUrl === undefined) return null;
+      if (response.leaderUrl === undefined) return null;
       return (
         <p className="quiet">
-          Nodes are drained and removed on{" "}
-          <a href={`${answer.leaderUrl}/console/cluster`}>the leader’s page</a>.
+          Drain or remove nodes in{" "}
+          <a href={`${response.leaderUrl}/console/cluster`}>the leader’s console</a>.
         </p>
       );
     case "refused":
-      return <p className="quiet">Nodes cannot be drained or removed here: {answer.message}</p>;
+      return <p className="quiet">Nodes cannot be drained or removed here: {response.message}</p>;
   }
 }
 
@@ -91,22 +91,21 @@ interface MemberProps {
 }
 
 function Member({ node, status, children }: MemberProps): ReactNode {
-  const judgement = node.healthy ? mayStop(node, status) : undefined;
-  const leading = leadingIn(status);
+  const safety = node.healthy ? mayStop(node, status) : undefined;
+  const leader = leadingIn(status);
   return (
     <article className="panel member" aria-labelledby={`node-${node.id}`}>
       <h2 id={`node-${node.id}`}>
         <span className={`dot dot--${markOf(node)}`} aria-hidden="true" />
         Node {node.id}
-        {node === leading && <span className="tag tag--strong">leads</span>}
+        {node === leader && <span className="tag tag--strong">leader</span>}
       </h2>
-      <NodeFacts node={node} leading={leading} />
-      {judgement === undefined ? (
-        <p className="member__stop">Start it again: it catches up by itself.</p>
+      <NodeFacts node={node} leading={leader} />
+      {safety === undefined ? (
+        <p className="member__stop">Restart it: it catches up automatically.</p>
       ) : (
-        <p className={`member__stop ${judgement.isSafe ? "" : "member__stop--no"}`}>
-          <strong>{judgement.isSafe ? "May be stopped" : "Do not stop it now"}</strong>{" "}
-          {judgement.reason}
+        <p className={`member__stop ${safety.isSafe ? "" : "member__stop--no"}`}>
+          <strong>{safety.isSafe ? "Safe to stop." : "Not safe to stop."}</strong> {safety.reason}
         </p>
       )}
       {children}

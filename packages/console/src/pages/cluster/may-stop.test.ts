@@ -4,22 +4,22 @@ import { type NodeStatusSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { mayStop } from "./may-stop.ts";
 
-function judge(...nodes: MessageInitShape<typeof NodeStatusSchema>[]): readonly boolean[] {
+function safeToStop(...nodes: MessageInitShape<typeof NodeStatusSchema>[]): readonly boolean[] {
   const all = nodes.map((node, index) => ({ id: index + 1, healthy: true, ...node }));
   const status = create(StatusResponseSchema, { leader: 1, nodes: all });
   return status.nodes.map((node) => mayStop(node, status).isSafe);
 }
 
-test("a node may be stopped while a majority goes on without it", () => {
-  expect(judge({}, {}, {})).toEqual([true, true, true]);
-  expect(judge({}, {}, { healthy: false })).toEqual([false, false, true]);
-  expect(judge({}, {}, { conditions: ["node.unready"] })).toEqual([false, false, true]);
-  expect(judge({}, {}, { role: "probation" })).toEqual([false, false, true]);
-  expect(judge({})).toEqual([false]);
+test("a node is safe to stop only if the other ready voters form a quorum", () => {
+  expect(safeToStop({}, {}, {})).toEqual([true, true, true]);
+  expect(safeToStop({}, {}, { healthy: false })).toEqual([false, false, true]);
+  expect(safeToStop({}, {}, { conditions: ["node.unready"] })).toEqual([false, false, true]);
+  expect(safeToStop({}, {}, { role: "probation" })).toEqual([false, false, true]);
+  expect(safeToStop({})).toEqual([false]);
 });
 
-test("a node that joins changes nothing for the others before it has a vote", () => {
+test("a learner neither counts toward the quorum nor enlarges it", () => {
   const learner = { role: "learner", conditions: ["node.unready"] };
-  expect(judge({}, {}, {}, learner)).toEqual([true, true, true, true]);
-  expect(judge({}, learner)).toEqual([false, true]);
+  expect(safeToStop({}, {}, {}, learner)).toEqual([true, true, true, true]);
+  expect(safeToStop({}, learner)).toEqual([false, true]);
 });

@@ -10,7 +10,7 @@ export interface Judgement {
 }
 
 /** Whether a node currently counts toward the quorum. */
-function counts({ healthy, role, conditions }: NodeStatus): boolean {
+function countsTowardQuorum({ healthy, role, conditions }: NodeStatus): boolean {
   return (
     healthy && role !== "probation" && role !== "learner" && !conditions.includes("node.unready")
   );
@@ -20,16 +20,17 @@ function counts({ healthy, role, conditions }: NodeStatus): boolean {
 export function mayStop(node: NodeStatus, { nodes, leader }: StatusResponse): Judgement {
   const voters = votersAmong(nodes);
   const majority = majorityOf(voters.length);
-  const left = voters.filter((other) => other !== node && counts(other)).length;
+  const left = voters.filter((other) => other !== node && countsTowardQuorum(other)).length;
   if (voters.length === 1 && voters.includes(node)) {
-    const only = nodes.length === 1 ? "It is the only node" : "No other node has all data yet";
-    return { isSafe: false, reason: `${only}: its queues stand still until it is back.` };
+    const only = nodes.length === 1 ? "It is the only node" : "It is the only voter";
+    return { isSafe: false, reason: `${only}: the queues are unavailable until it is back.` };
   }
   if (left < majority) {
-    const why = `Only ${plural(left, "other node")} would be ready, and ${majority} are needed`;
+    const why = `Only ${plural(left, "other node")} would be ready, and a quorum needs ${majority}`;
     return { isSafe: false, reason: `${why}: wait until the others are back.` };
   }
-  const hand = node.id === leader ? "It hands its lead to another node first." : "";
-  const others = left === 1 ? "The other one goes on." : `The other ${left} go on.`;
-  return { isSafe: true, reason: `${others} ${hand}`.trim() };
+  const transferNote = node.id === leader ? "It transfers leadership first." : "";
+  const others =
+    left === 1 ? "The other node keeps serving." : `The other ${left} nodes keep serving.`;
+  return { isSafe: true, reason: `${others} ${transferNote}`.trim() };
 }

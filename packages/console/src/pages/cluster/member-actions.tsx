@@ -26,7 +26,7 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
   /** The result of the dry run. It is kept while the confirmation dialog closes. */
   const [plan, setPlan] = useState<Plan>();
   const [isBusy, setBusy] = useState(false);
-  const offers = offersFor(member, members);
+  const actions = offersFor(member, members);
   const name = `node ${member.id}`;
 
   const run = async (work: () => Promise<void>): Promise<void> => {
@@ -34,38 +34,38 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
     try {
       await work();
     } catch (error) {
-      toasts.add(failureOf(error));
+      toasts.add(toastOf(error));
     }
     setBusy(false);
   };
-  const give = ({ order, done }: Offer): Promise<void> =>
+  const perform = ({ order, done }: Offer): Promise<void> =>
     run(async () => {
       await orderMembers(order).finally(onChange);
       toasts.add({ title: done });
     });
-  const askToRemove = (): Promise<void> =>
+  const confirmRemoval = (): Promise<void> =>
     run(async () => {
       setPlan(await planRemoval(member.id));
       setRemoving(true);
     });
-  const remove = offers.find(({ order }) => order.action === "remove");
+  const remove = actions.find(({ order }) => order.action === "remove");
 
   return (
     <div className="member__actions">
       <div className="member__buttons">
-        {offers.map((offer) => (
+        {actions.map((action) => (
           <button
-            key={offer.label}
+            key={action.label}
             type="button"
             className="button button--small"
-            disabled={isBusy || offer.unsafe !== undefined}
-            onClick={() => void (offer === remove ? askToRemove() : give(offer))}
+            disabled={isBusy || action.unsafe !== undefined}
+            onClick={() => void (action === remove ? confirmRemoval() : perform(action))}
           >
-            {offer.label}
+            {action.label}
           </button>
         ))}
       </div>
-      {offers.map(({ label, unsafe }) => unsafe !== undefined && <p key={label}>{unsafe}</p>)}
+      {actions.map(({ label, unsafe }) => unsafe !== undefined && <p key={label}>{unsafe}</p>)}
       {remove !== undefined && (
         <ConfirmByName
           isOpen={isRemoving}
@@ -74,7 +74,7 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
           title={`Remove ${name}`}
           text={plan === undefined ? "" : describe(plan)}
           action="Remove node"
-          onConfirm={() => give(remove)}
+          onConfirm={() => perform(remove)}
         />
       )}
     </div>
@@ -82,13 +82,13 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
 }
 
 function describe({ does, votersAfter, mayFailAfter }: Plan): string {
-  const left = `${plural(votersAfter, "node")} ${votersAfter === 1 ? "has" : "have"} the data then`;
+  const left = `${plural(votersAfter, "voter")} will remain`;
   const spare = mayFailAfter === 0 ? "none" : count(mayFailAfter);
   return `${sentence(does)} ${left}, and ${spare} may fail without an interruption.`;
 }
 
-function failureOf(error: unknown): Failure {
-  const isUndecided = error instanceof OrderError && error.isUndecided;
+function toastOf(error: unknown): Failure {
+  const isOutcomeUnknown = error instanceof OrderError && error.isUndecided;
   const why = error instanceof Error ? error.message : String(error);
-  return failure(isUndecided, "That was not done", why);
+  return failure(isOutcomeUnknown, "The action failed", why);
 }

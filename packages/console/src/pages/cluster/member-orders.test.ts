@@ -9,30 +9,30 @@ const third: Member = { ...voter, id: 3 };
 
 /** Returns the labels of the actions, with disabled ones in parentheses. */
 function offered(member: Member, ...others: readonly Member[]): readonly string[] {
-  const offers = offersFor(member, [member, ...others]);
-  return offers.map(({ label, unsafe }) => (unsafe === undefined ? label : `(${label})`));
+  const actions = offersFor(member, [member, ...others]);
+  return actions.map(({ label, unsafe }) => (unsafe === undefined ? label : `(${label})`));
 }
 
-test("everything is offered while all nodes answer", () => {
-  expect(offered(voter, leader, third)).toEqual(["Have it lead", "Drain", "Remove …"]);
+test("all actions are enabled while all nodes are healthy", () => {
+  expect(offered(voter, leader, third)).toEqual(["Make leader", "Drain", "Remove …"]);
   expect(offered(leader, voter, third)).toEqual(["Drain", "Remove …"]);
 });
 
-test("what would stop the queues is not", () => {
-  const silent = { ...third, healthy: false };
-  expect(offered(voter, leader, silent)).toEqual(["Have it lead", "Drain", "(Remove …)"]);
-  expect(offered(silent, leader, voter)).toEqual(["(Have it lead)", "Drain", "Remove …"]);
+test("an action that would cost the quorum or needs an unreachable node is disabled", () => {
+  const unreachable = { ...third, healthy: false };
+  expect(offered(voter, leader, unreachable)).toEqual(["Make leader", "Drain", "(Remove …)"]);
+  expect(offered(unreachable, leader, voter)).toEqual(["(Make leader)", "Drain", "Remove …"]);
   expect(offered(leader)).toEqual(["(Drain)", "(Remove …)"]);
 });
 
-test("a drained node is let in again before it leads", () => {
+test("a drained node cannot be made leader until the drain is undone", () => {
   const drained = { ...voter, drained: true };
-  expect(offered(drained, leader, third)).toEqual(["(Have it lead)", "End drain", "Remove …"]);
+  expect(offered(drained, leader, third)).toEqual(["(Make leader)", "Undo drain", "Remove …"]);
 });
 
-test("the last node that is not drained stays", () => {
+test("the last node that is not drained can be neither drained nor removed", () => {
   const drained = [leader, third].map((member) => ({ ...member, drained: true }));
-  expect(offered(voter, ...drained)).toEqual(["Have it lead", "(Drain)", "(Remove …)"]);
-  const silent = { ...voter, healthy: false };
-  expect(offered(silent, ...drained)).toEqual(["(Have it lead)", "(Drain)", "Remove …"]);
+  expect(offered(voter, ...drained)).toEqual(["Make leader", "(Drain)", "(Remove …)"]);
+  const unreachable = { ...voter, healthy: false };
+  expect(offered(unreachable, ...drained)).toEqual(["(Make leader)", "(Drain)", "Remove …"]);
 });

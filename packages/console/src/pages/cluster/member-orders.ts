@@ -17,52 +17,52 @@ export function offersFor(member: Member, members: readonly Member[]): readonly 
   const { id: node, role, drained } = member;
   const name = `Node ${node}`;
   const lead: Offer = {
-    label: "Have it lead",
+    label: "Make leader",
     order: { action: "transfer", node },
-    done: `${name} leads`,
+    done: `${name} is now the leader`,
     unsafe: whyNotLead(member),
   };
   const drain: Offer = drained
     ? {
-        label: "End drain",
+        label: "Undo drain",
         order: { action: "drain", node, undo: true },
-        done: `${name} serves again`,
+        done: `${name} is back in service`,
         unsafe: undefined,
       }
     : {
         label: "Drain",
         order: { action: "drain", node, undo: false },
-        done: `${name} is drained: clients go elsewhere`,
+        done: `${name} is drained: clients are routed to other nodes`,
         unsafe: whyNotDrain(member, members),
       };
   const remove: Offer = {
     label: "Remove …",
     order: { action: "remove", node },
-    done: `${name} is removed`,
+    done: `${name} was removed`,
     unsafe: whyNotRemove(member, members),
   };
   return role === "leader" ? [drain, remove] : [lead, drain, remove];
 }
 
 function whyNotLead({ healthy, drained, role }: Member): string | undefined {
-  if (!healthy) return "It cannot lead: it does not answer.";
-  if (drained) return "It cannot lead while it is drained.";
-  return role === "voter" ? undefined : "It cannot lead before it has all data.";
+  if (!healthy) return "It cannot become the leader: it is unreachable.";
+  if (drained) return "It cannot become the leader while it is drained.";
+  return role === "voter" ? undefined : "It cannot become the leader until it has caught up.";
 }
 
 function whyNotDrain(member: Member, members: readonly Member[]): string | undefined {
   const rest = members.filter((other) => other !== member && other.healthy && !other.drained);
-  return rest.length > 0 ? undefined : "It cannot be drained: no other node could serve.";
+  return rest.length > 0 ? undefined : "It cannot be drained: no other node could serve clients.";
 }
 
 function whyNotRemove(member: Member, members: readonly Member[]): string | undefined {
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const left = voters.filter((voter) => voter !== member);
-  if (left.length === 0) return "It cannot be removed: it is the last one with the data.";
-  const answering = left.filter(({ healthy }) => healthy).length;
-  if (answering < majorityOf(left.length)) {
-    return "It cannot be removed: too few of the others answer, and the queues would stand still.";
+  if (left.length === 0) return "It cannot be removed: it is the last voter.";
+  const reachable = left.filter(({ healthy }) => healthy).length;
+  if (reachable < majorityOf(left.length)) {
+    return "It cannot be removed: the remaining reachable nodes would not form a quorum.";
   }
   const isLast = member.healthy && !member.drained && whyNotDrain(member, members) !== undefined;
-  return isLast ? "It cannot be removed: the others are drained." : undefined;
+  return isLast ? "It cannot be removed: the other nodes are drained." : undefined;
 }

@@ -28,16 +28,16 @@ export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
       {version !== "" && <Fact name="Version">{version}</Fact>}
       <Disk {...node} />
       {certificateEndsAtMs !== undefined && (
-        <Fact name="Certificate">{endOf(Number(certificateEndsAtMs))}</Fact>
+        <Fact name="Certificate">{expiryText(Number(certificateEndsAtMs))}</Fact>
       )}
-      <Fact name="Clients">
+      <Fact name="Client address">
         {clientUrl === "" ? (
           "unknown"
         ) : (
           <a href={`${clientUrl}/console/cluster`}>{hostOf(clientUrl)}</a>
         )}
       </Fact>
-      <Fact name="Other nodes">{peerAddress}</Fact>
+      <Fact name="Peer address">{peerAddress}</Fact>
     </dl>
   );
 }
@@ -54,7 +54,7 @@ function Disk({ diskBytes, diskFreeBytes }: NodeStatus): ReactNode {
   );
 }
 
-function endOf(atMs: number): string {
+function expiryText(atMs: number): string {
   const leftMs = atMs - Date.now();
-  return leftMs > 0 ? `good for ${duration(leftMs)}` : "is over";
+  return leftMs > 0 ? `expires in ${duration(leftMs)}` : "expired";
 }

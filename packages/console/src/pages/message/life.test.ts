@@ -5,20 +5,20 @@ import { expect, test } from "vitest";
 import { lifeOf } from "./life.ts";
 
 /** Returns the text of the current step for a ready message with this explanation. */
-function nowFor(reason: string, remainingMs?: bigint): string | undefined {
+function currentTextFor(reason: string, remainingMs?: bigint): string | undefined {
   const message = create(PeekedMessageSchema, { state: "ready" });
-  const told = { reason, ...(remainingMs !== undefined && { remainingMs }) };
-  const life = lifeOf(message, create(ExplainMessageResponseSchema, told), undefined);
-  return life.find(({ when }) => when === "now")?.text;
+  const explanation = { reason, ...(remainingMs !== undefined && { remainingMs }) };
+  const timeline = lifeOf(message, create(ExplainMessageResponseSchema, explanation), undefined);
+  return timeline.find(({ when }) => when === "now")?.text;
 }
 
-test("a message is said to be there for workers only when they get it", () => {
-  expect([nowFor("ready"), nowFor("behind")]).toEqual([
+test("a ready message is shown as receivable only if nothing holds it back", () => {
+  expect([currentTextFor("ready"), currentTextFor("behind")]).toEqual([
     "It can be received.",
     "It can be received.",
   ]);
-  expect(["paused", "full", "blocked"].map((reason) => nowFor(reason))).toEqual(
+  expect(["paused", "full", "blocked"].map((reason) => currentTextFor(reason))).toEqual(
     Array(3).fill("It is held back."),
   );
-  expect(nowFor("blocked", 14_000n)).toBe("Held back for 14 s more.");
+  expect(currentTextFor("blocked", 14_000n)).toBe("Held back for 14 s more.");
 });

@@ -25,37 +25,40 @@ export function lifeOf(
     steps.push({ title: "First received", text, when: "past" });
   }
   if (receiveCount > 1) {
-    const text = "Each time the work was not done before the lease was over, or it was given back.";
+    const text = "It was redelivered because its lease expired or it was released.";
     steps.push({ title: `Received ${plural(receiveCount, "time")}`, text, when: "past" });
   }
   if (message.deadLetterSource !== undefined) {
-    const title = `Set aside from ${message.deadLetterSource}`;
-    steps.push({ title, text: "It is a dead letter.", when: "past" });
+    const title = `Dead-lettered from ${message.deadLetterSource}`;
+    steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
   }
-  steps.push(nowOf(message, explained));
-  const next = nextOf(message, receivesMax);
+  steps.push(currentStep(message, explained));
+  const next = nextStep(message, receivesMax);
   return next === undefined ? steps : [...steps, next];
 }
 
 const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full"]);
 
-function nowOf({ state }: PeekedMessage, { reason, remainingMs }: ExplainMessageResponse): Step {
+function currentStep(
+  { state }: PeekedMessage,
+  { reason, remainingMs }: ExplainMessageResponse,
+): Step {
   const left = remainingMs === undefined ? "" : ` ${duration(Number(remainingMs))} more.`;
   switch (state) {
     case "delayed":
       return {
         title: "Delayed",
-        text: left === "" ? "Until its delay ends." : `For${left}`,
+        text: left === "" ? "Until its delay expires." : `For${left}`,
         when: "now",
       };
     case "in_flight":
       return {
-        title: "With a worker",
-        text: left === "" ? "It has the lease." : `Its lease lasts${left}`,
+        title: "In flight",
+        text: left === "" ? "A worker holds its lease." : `Its lease lasts${left}`,
         when: "now",
       };
     case "moving":
-      return { title: "Moving", text: "It is on its way to another queue.", when: "now" };
+      return { title: "Moving", text: "It is being moved to another queue.", when: "now" };
     default: {
       // Some reasons, such as a paused queue, have no known end time.
       const text = HELD_BACK.has(reason) ? "It is held back." : "It can be received.";
@@ -68,7 +71,7 @@ function nowOf({ state }: PeekedMessage, { reason, remainingMs }: ExplainMessage
   }
 }
 
-function nextOf(
+function nextStep(
   { state, receiveCount }: PeekedMessage,
   receivesMax: number | undefined,
 ): Step | undefined {
@@ -76,14 +79,14 @@ function nextOf(
   if (state === "in_flight") {
     const text =
       left !== undefined && left <= 0
-        ? "Or it becomes a dead letter, if its worker does not finish in time."
-        : "Or it comes again, if its worker does not finish in time.";
-    return { title: "Done", text, when: "next" };
+        ? "Or it is dead-lettered, if the lease expires first."
+        : "Or it is redelivered, if the lease expires first.";
+    return { title: "Acknowledged", text, when: "next" };
   }
   if (left === undefined || left <= 0) return undefined;
   return {
     title: "Received",
-    text: `It becomes a dead letter after ${plural(left, "more receive")}.`,
+    text: `It is dead-lettered after ${plural(left, "more receive")}.`,
     when: "next",
   };
 }

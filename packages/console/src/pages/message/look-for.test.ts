@@ -7,7 +7,7 @@ afterEach(() => {
 });
 
 /** Finds a message in a cluster that explains it as a dead letter and fails every other call with `status`. */
-function look(status: number): ReturnType<typeof lookFor> {
+function find(status: number): ReturnType<typeof lookFor> {
   const explained = { text: "it is a dead letter", sequence: "7", deadLetterQueue: "orders-dead" };
   vi.stubGlobal("fetch", async (address: string) =>
     address.endsWith("/ExplainMessage")
@@ -17,8 +17,8 @@ function look(status: number): ReturnType<typeof lookFor> {
   return lookFor("orders", "an-id", new AbortController().signal);
 }
 
-test("who may not see the dead letters learns that a message is one", async () => {
-  const { explained, message } = await look(403);
+test("a user without access to the dead-letter queue still learns that a message was dead-lettered", async () => {
+  const { explained, message } = await find(403);
   expect([explained.text, message]).toEqual(["it is a dead letter", undefined]);
-  await expect(look(503)).rejects.toThrow();
+  await expect(find(503)).rejects.toThrow();
 });

@@ -8,22 +8,22 @@ interface Found {
   readonly receivesMax: number | undefined;
 }
 
-interface Known extends Found {
+interface Lookup extends Found {
   readonly explained: ExplainMessageResponse;
 }
 
-const NOTHING: Found = { message: undefined, receivesMax: undefined };
+const NOT_FOUND: Found = { message: undefined, receivesMax: undefined };
 
 /** Returns the explanation of a message's state and, if it still exists and may be read, the message. */
 export async function lookFor(
   queue: string,
   messageId: string,
   signal: AbortSignal,
-): Promise<Known> {
+): Promise<Lookup> {
   const explained = await lookApi.explainMessage({ queue, messageId }, { signal });
   const found = await read(queue, messageId, { explained, signal }).catch((error: unknown) => {
     // A user who may not read the dead-letter queue still gets the explanation.
-    if (problemOf(error).kind === "denied") return NOTHING;
+    if (problemOf(error).kind === "denied") return NOT_FOUND;
     throw error;
   });
   return { explained, ...found };
@@ -32,10 +32,10 @@ export async function lookFor(
 async function read(
   queue: string,
   messageId: string,
-  { explained, signal }: Pick<Known, "explained"> & { readonly signal: AbortSignal },
+  { explained, signal }: Pick<Lookup, "explained"> & { readonly signal: AbortSignal },
 ): Promise<Found> {
   const { sequence, deadLetterQueue } = explained;
-  if (sequence === undefined) return NOTHING;
+  if (sequence === undefined) return NOT_FOUND;
   const where = deadLetterQueue ?? queue;
   const after = sequence - 1n;
   const request = { queue: where, state: "all", after, limit: 1, bodyBytes: 262_144 };

@@ -17,8 +17,8 @@ interface MessageProps {
 
 /** Shows why the message is not being delivered, its timeline and its content. */
 export function Message({ queue, id }: MessageProps): ReactNode {
-  const look = useCallback((signal: AbortSignal) => lookFor(queue, id, signal), [queue, id]);
-  const { value, problem } = useLive(look);
+  const load = useCallback((signal: AbortSignal) => lookFor(queue, id, signal), [queue, id]);
+  const { value, problem } = useLive(load);
   const above = (
     <>
       <Link to={{ page: "queues" }}>Queues</Link>
@@ -29,7 +29,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   if (value === undefined) {
     return (
       <Page title="Message" above={above}>
-        <Awaited asking="Looking for it …" problem={problem} />
+        <Awaited asking="Loading message …" problem={problem} />
       </Page>
     );
   }
@@ -37,13 +37,13 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   const { blockedBy } = explained;
   return (
     <Page title="Message" above={above}>
-      <section className="panel" aria-label="Now">
+      <section className="panel" aria-label="Status">
         <p className="sentence" role="status">
           {sentence(explained.text)}
         </p>
         {blockedBy !== undefined && (
           <Link to={{ page: "message", queue, id: blockedBy }}>
-            See the message that it waits for
+            View the message that blocks it
           </Link>
         )}
         {message !== undefined && (

@@ -61,8 +61,8 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
       <p className="node__name">
         <span className={`dot dot--${markOf(node)}`} aria-hidden="true" />
         Node {id}
-        {node === leading && <span className="tag tag--strong">leads</span>}
-        {isHere && <span className="tag">this page</span>}
+        {node === leading && <span className="tag tag--strong">leader</span>}
+        {isHere && <span className="tag">this node</span>}
       </p>
       <p className="node__state">{zone === "" ? state : `${state}, in zone ${zone}`}</p>
       <p className="node__place">
@@ -95,15 +95,15 @@ export function markOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "
 }
 
 /** A lag up to this many entries is normal under load and counts as caught up. */
-const IN_STEP = 2_000;
+const CAUGHT_UP_LAG_MAX = 2_000;
 
 /** Describes a node's state in a few words that stay stable under load. */
 export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): string {
-  if (!node.healthy) return "does not answer";
-  if (node === leading) return `log at entry ${count(Number(node.appliedIndex))}`;
-  if (node.role === "probation") return "came back without its data, and is being admitted";
-  if (node.role === "candidate") return "stands for election";
-  if (leading === undefined) return "waits for a leader";
+  if (!node.healthy) return "unreachable";
+  if (node === leading) return `applied index ${count(Number(node.appliedIndex))}`;
+  if (node.role === "probation") return "lost its data; waiting to be readmitted";
+  if (node.role === "candidate") return "candidate in an election";
+  if (leading === undefined) return "waiting for a leader";
   const behind = Number(leading.appliedIndex - node.appliedIndex);
-  return behind > IN_STEP ? `${count(behind)} entries behind` : "in step";
+  return behind > CAUGHT_UP_LAG_MAX ? `${count(behind)} entries behind` : "caught up";
 }

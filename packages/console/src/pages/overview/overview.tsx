@@ -25,27 +25,30 @@ const OLDEST_SHOWN = 6;
 /** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
 export function Overview(): ReactNode {
   const { value: status, problem } = useCluster();
-  const { value: seen } = useWatched(watch, read);
+  const { value: stats } = useWatched(watch, read);
   if (status === undefined) {
     return (
       <Page title="Overview">
-        <Awaited asking="Asking the cluster …" problem={problem} />
+        <Awaited asking="Loading cluster status …" problem={problem} />
       </Page>
     );
   }
   return (
     <Page title="Overview">
-      <Verdict status={status} notes={queueFindings(seen?.queues ?? [], seen?.deadLetterQueues)} />
+      <HealthSummary
+        status={status}
+        notes={queueFindings(stats?.queues ?? [], stats?.deadLetterQueues)}
+      />
       <section className="panel" aria-label="Cluster">
         <ClusterPicture status={status} />
       </section>
       <Figures
-        label="All queues together"
-        figures={seen?.total}
+        label="Totals of all queues"
+        figures={stats?.total}
         points={historyOf(ALL_QUEUES)}
-        queueCount={seen?.queueCount}
+        queueCount={stats?.queueCount}
       />
-      {seen !== undefined && <Longest queues={seen.queues} />}
+      {stats !== undefined && <OldestMessages queues={stats.queues} />}
     </Page>
   );
 }
@@ -60,25 +63,26 @@ async function read({ queues, queueCount, total }: ListQueueFiguresResponse, sig
   return { queues, queueCount, total, deadLetterQueues: await deadLetterQueuesOf(queues, signal) };
 }
 
-interface VerdictProps {
+interface HealthSummaryProps {
   readonly status: StatusResponse;
   /** Informational findings, which do not make the cluster unhealthy. */
   readonly notes: readonly Finding[];
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function Verdict({ status, notes }: VerdictProps): ReactNode {
-  const wrong = clusterFindings(status);
+function HealthSummary({ status, notes }: HealthSummaryProps): ReactNode {
+  const problems = clusterFindings(status);
   return (
     <>
-      {wrong.length === 0 && <AllIsWell {...status} />}
-      <Notices findings={[...wrong, ...notes]} />
+      {problems.length === 0 && <Healthy {...status} />}
+      <Notices findings={[...problems, ...notes]} />
     </>
   );
 }
 
-function AllIsWell({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
-  const all = nodes.length === 1 ? "The node answers" : `All ${count(nodes.length)} nodes answer`;
+function Healthy({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
+  const all =
+    nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
   const voters = votersAmong(nodes).length;
   const spare = voters - majorityOf(voters);
   const any = spare === 1 ? "any one" : `any ${spare}`;
@@ -86,15 +90,15 @@ function AllIsWell({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
     <p className="verdict">
       <span className="dot dot--good" aria-hidden="true" />
       <span>
-        <strong>All is well.</strong> {all}.
-        {spare > 0 && ` The cluster would go on without ${any} of them.`}
+        <strong>The cluster is healthy.</strong> {all}.
+        {spare > 0 && ` It can tolerate the failure of ${any} of them.`}
       </span>
     </p>
   );
 }
 
 /** Lists the queues with the oldest messages, where a backlog shows first. */
-function Longest({ queues }: { readonly queues: readonly QueueFigures[] }): ReactNode {
+function OldestMessages({ queues }: { readonly queues: readonly QueueFigures[] }): ReactNode {
   const waiting = queues.filter(({ oldestMs }) => oldestMs > 0n);
   return (
     <section className="panel" aria-labelledby="longest">
@@ -103,7 +107,7 @@ function Longest({ queues }: { readonly queues: readonly QueueFigures[] }): Reac
         <Link to={{ page: "queues" }}>All queues</Link>
       </div>
       {waiting.length === 0 ? (
-        <p className="quiet">No queue holds a message.</p>
+        <p className="quiet">All queues are empty.</p>
       ) : (
         <ul className="longest">
           {waiting.map(({ queue, oldestMs, available, inFlight }) => (

@@ -29,11 +29,11 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
     try {
       await (isPaused ? queueApi.resumeQueue({ queue }) : queueApi.pauseQueue({ queue }));
       const description = isPaused
-        ? "Workers get its messages again."
-        : "It takes messages and gives out none.";
-      toasts.add({ title: `${queue} is ${isPaused ? "resumed" : "paused"}`, description });
+        ? "Its messages are delivered again."
+        : "It accepts messages but delivers none.";
+      toasts.add({ title: `${queue} ${isPaused ? "resumed" : "paused"}`, description });
     } catch (error) {
-      toasts.add(failureOf(error, "That did not work"));
+      toasts.add(failureOf(error, "The action failed"));
     }
     onChange();
   };
@@ -45,7 +45,7 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         Send message
       </button>
       <Menu.Root>
-        <Menu.Trigger className="button button--square" aria-label={`More for ${queue}`}>
+        <Menu.Trigger className="button button--square" aria-label={`More actions for ${queue}`}>
           <Icon name="more" />
         </Menu.Trigger>
         <Menu.Portal>
@@ -79,11 +79,11 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         onClose={close}
         name={queue}
         title={`Purge ${queue}`}
-        text="Deletes every message that is in the queue now, also those that workers have. The queue stays."
+        text="Deletes every message in the queue, including those in flight. The queue itself is kept."
         action="Purge queue"
         onConfirm={async () => {
           await queueApi.purgeQueue({ queue });
-          toasts.add({ title: `${queue} is empty` });
+          toasts.add({ title: `${queue} purged` });
           onChange();
         }}
       />
@@ -92,11 +92,11 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         onClose={close}
         name={queue}
         title={`Delete ${queue}`}
-        text="Deletes the queue with all its messages. Senders and workers get an error from then on."
+        text="Deletes the queue and all its messages. Producers and workers then get errors."
         action="Delete queue"
         onConfirm={async () => {
           await queueApi.deleteQueue({ queue });
-          toasts.add({ title: `${queue} is deleted` });
+          toasts.add({ title: `${queue} deleted` });
           goTo({ page: "queues" });
         }}
       />

@@ -26,7 +26,7 @@ export function DeadLetters({
   const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters");
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
-  if (peek === undefined) return <Awaited asking="Looking …" problem={problem} />;
+  if (peek === undefined) return <Awaited asking="Loading messages …" problem={problem} />;
   const letters =
     target === undefined
       ? peek.messages.filter((one) => sourceOf(one) !== undefined)
@@ -35,8 +35,8 @@ export function DeadLetters({
     return (
       <Empty title="This queue has no dead-letter queue">
         <p>
-          Messages that fail are tried until their retention ends. Name a queue for them to have
-          them set aside.
+          Failed messages are redelivered until their retention expires. Set a dead-letter queue to
+          collect them instead.
         </p>
         <button
           type="button"
@@ -49,7 +49,7 @@ export function DeadLetters({
     );
   }
   return (
-    <Letters
+    <DeadLetterList
       peeking={peeking}
       peek={{ ...peek, messages: letters }}
       tasks={tasks}
@@ -59,7 +59,7 @@ export function DeadLetters({
   );
 }
 
-interface LettersProps {
+interface DeadLetterListProps {
   readonly peeking: Peeking;
   /** The peeked messages that are dead letters. */
   readonly peek: Peek;
@@ -68,7 +68,7 @@ interface LettersProps {
   readonly isHere: boolean;
 }
 
-function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNode {
+function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListProps): ReactNode {
   const toasts = Toast.useToastManager();
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
@@ -76,17 +76,17 @@ function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNo
   const redrive = async (): Promise<void> => {
     try {
       if (destination !== undefined && !(await areAllFor(destination, where))) {
-        const description = `Not all came from ${destination}. kqueuey queue redrive ${where} --to ${destination} moves them all the same.`;
-        toasts.add({ title: "They stay where they are", description, type: "refused" });
+        const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey queue redrive ${where} --to ${destination}.`;
+        toasts.add({ title: "Redrive not started", description, type: "refused" });
         return;
       }
       await queueApi.startMoveTask({
         queue: where,
         ...(destination === undefined ? {} : { destination }),
       });
-      toasts.add({ title: "The dead letters are on their way back" });
+      toasts.add({ title: "Redrive started" });
     } catch (error) {
-      toasts.add(failureOf(error, "They stay where they are"));
+      toasts.add(failureOf(error, "Redrive not started"));
     }
     tasks.refresh();
   };
@@ -94,7 +94,7 @@ function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNo
     <section className="panel" aria-label="Dead letters">
       <div className="panel__head">
         <p>
-          {isHere ? "Other queues’ dead letters are here." : "They are in "}
+          {isHere ? "This queue holds dead letters of other queues." : "Dead-letter queue: "}
           {!isHere && <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>}
         </p>
         <button
@@ -103,12 +103,12 @@ function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNo
           disabled={isMoving || peek.messages.length === 0}
           title={
             destination === undefined
-              ? "Each goes back to the queue that it came from"
-              : `All go to ${destination}`
+              ? "Moves each message back to its source queue"
+              : `Moves all messages to ${destination}`
           }
           onClick={() => void redrive()}
         >
-          {destination === undefined ? "Move all back" : `Move all to ${destination}`}
+          {destination === undefined ? "Redrive all" : `Redrive all to ${destination}`}
         </button>
       </div>
       <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />
@@ -124,23 +124,23 @@ function Letters({ peeking, peek, tasks, where, isHere }: LettersProps): ReactNo
 
 /** Polls the queue's move tasks, newest first, and calls `onMoved` when they have made progress. */
 function useMoveTasks(queue: string, onMoved: () => void): Live<readonly MoveTask[]> {
-  const known = useRef<string>(undefined);
-  const look = useCallback(
+  const lastProgress = useRef<string>(undefined);
+  const load = useCallback(
     async (signal: AbortSignal) => {
       const { tasks } = await queueApi.listMoveTasks({ queue }, { signal });
       const moved = tasks.map(({ taskId, moved }) => `${taskId} ${moved}`).join();
-      if (known.current !== undefined && known.current !== moved) onMoved();
-      known.current = moved;
+      if (lastProgress.current !== undefined && lastProgress.current !== moved) onMoved();
+      lastProgress.current = moved;
       return tasks;
     },
     [queue, onMoved],
   );
-  return useLive(look);
+  return useLive(load);
 }
 
 const FAILURES: Readonly<Record<string, string>> = {
-  "no-source": "a message came from no queue",
-  "queue-gone": "a queue is gone",
+  "no-source": "a message has no source queue",
+  "queue-gone": "a queue was deleted",
   "too-long": "it took longer than 36 hours",
 };
 
@@ -162,26 +162,27 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
     try {
       await queueApi.cancelMoveTask({ queue: where, taskId });
     } catch (error) {
-      toasts.add(failureOf(error, "That was not stopped"));
+      toasts.add(failureOf(error, "Redrive not cancelled"));
     }
     onChange();
   };
-  const words: Readonly<Record<string, string>> = {
-    running: `Moving back: ${count(moved)} of ${count(toMove)}`,
-    completed: `Moved ${count(moved)} back`,
-    cancelled: `Stopped after ${count(moved)} of ${count(toMove)}`,
-    failed: `Ended after ${count(moved)} of ${count(toMove)}: ${FAILURES[failure] ?? failure}`,
+  const statusTexts: Readonly<Record<string, string>> = {
+    running: `Redriving: ${count(moved)} of ${count(toMove)}`,
+    completed: `Redrive completed: ${count(moved)} moved`,
+    cancelled: `Redrive cancelled after ${count(moved)} of ${count(toMove)}`,
+    failed: `Redrive failed after ${count(moved)} of ${count(toMove)}: ${FAILURES[failure] ?? failure}`,
   };
   return (
     <div className="task">
       <p>
-        {words[status] ?? status} <span className="quiet">begun {moment(Number(startedAtMs))}</span>
+        {statusTexts[status] ?? status}{" "}
+        <span className="quiet">started {moment(Number(startedAtMs))}</span>
       </p>
       {status === "running" && (
         <>
-          <progress max={Math.max(1, toMove)} value={moved} aria-label="Messages moved back" />
+          <progress max={Math.max(1, toMove)} value={moved} aria-label="Messages moved" />
           <button type="button" className="button" onClick={() => void cancel()}>
-            Stop
+            Cancel
           </button>
         </>
       )}

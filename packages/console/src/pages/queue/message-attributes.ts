@@ -13,7 +13,7 @@ export function attributesOf(text: string): TextAttribute[] | string {
     if (line.trim() === "") continue;
     const [, name, value] = /^\s*([^:\s]+)\s*:\s*(.*?)\s*$/.exec(line) ?? [];
     if (name === undefined || value === undefined || value === "") {
-      return `"${line.trim()}" is no attribute: write a name, a colon and a value.`;
+      return `"${line.trim()}" is not a valid attribute: use name: value.`;
     }
     attributes.push({ name, value: { case: "text", value } });
   }

@@ -9,8 +9,8 @@ import { type Peeking, type PeekState, usePeek } from "./peek.ts";
 
 const STATES: readonly (readonly [PeekState, string, string])[] = [
   ["next", "Next", "No message can be received now"],
-  ["in_flight", "In flight", "No worker has a message"],
-  ["delayed", "Delayed", "No message is delayed"],
+  ["in_flight", "In flight", "No messages are in flight"],
+  ["delayed", "Delayed", "No messages are delayed"],
   ["all", "All", "The queue is empty"],
 ];
 
@@ -19,13 +19,13 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
   const [state, setState] = useState<PeekState>("next");
   const peeking = usePeek(queue, state);
   const { peek, problem, isBusy, again } = peeking;
-  const nothing = STATES.find(([name]) => name === state)?.[2] ?? "";
+  const emptyText = STATES.find(([name]) => name === state)?.[2] ?? "";
   return (
     <section className="panel" aria-label="Messages">
       <div className="panel__head">
         <ToggleGroup
           className="segments"
-          aria-label="Which messages"
+          aria-label="Message state"
           value={[state]}
           onValueChange={([next]) => next !== undefined && setState(next)}
         >
@@ -37,15 +37,17 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
         </ToggleGroup>
         <button type="button" className="button" onClick={again} disabled={isBusy}>
           <Icon name="refresh" />
-          Look again
+          Refresh
         </button>
       </div>
       {problem !== undefined && <Trouble problem={problem} />}
       {peek !== undefined && peek.messages.length === 0 && peek.nextAfter === undefined && (
-        <Empty title={nothing} />
+        <Empty title={emptyText} />
       )}
       <Peeked {...peeking} />
-      <p className="quiet panel__foot">Looking takes no message, and counts no receive.</p>
+      <p className="quiet panel__foot">
+        Viewing messages does not consume them or change their receive count.
+      </p>
     </section>
   );
 }
@@ -58,7 +60,7 @@ export function Peeked({ peek, isBusy, more }: Peeking): ReactNode {
       <MessageList queue={peek.queue} messages={peek.messages} nowMs={peek.atMs} />
       {peek.nextAfter !== undefined && (
         <button type="button" className="button" onClick={more} disabled={isBusy}>
-          More messages
+          Load more
         </button>
       )}
     </>

@@ -15,7 +15,7 @@ interface NewMessage {
 /** Submits the form and returns the message id, or an error message. */
 export type SendForm = (
   form: FormData,
-) => Promise<{ readonly messageId: string } | { readonly refusal: string }>;
+) => Promise<{ readonly messageId: string } | { readonly error: string }>;
 
 /**
  * Returns the submit function for one message. All attempts share a request id, so a retry after a lost response is not
@@ -26,18 +26,18 @@ export function beginSending(queue: string): SendForm {
   const requestId = `console-${random.join("-")}`;
   return async (form) => {
     const message = messageIn(form, isFifoQueueName(queue));
-    if (typeof message === "string") return { refusal: message };
+    if (typeof message === "string") return { error: message };
     const { results } = await queueApi.send({ queue, messages: [message], requestId });
     const [result] = results;
     if (result?.messageId !== undefined) return { messageId: result.messageId };
-    return { refusal: sentence(result?.error?.message ?? "the message was not taken") };
+    return { error: sentence(result?.error?.message ?? "the message was rejected") };
   };
 }
 
 /** Returns the message that the form describes, or an error message. */
 function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
   const text = textIn(form, "body");
-  if (text === "") return "A message has at least one character.";
+  if (text === "") return "The body must not be empty.";
   const attributes = attributesOf(textIn(form, "attributes"));
   if (typeof attributes === "string") return attributes;
   const message = { body: { case: "text", value: text }, attributes } as const;

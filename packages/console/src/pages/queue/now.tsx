@@ -7,7 +7,7 @@ import { Figures } from "../../parts/figures.tsx";
 import { Notices } from "../../parts/notice.tsx";
 import { queueFindings } from "../../words/findings.ts";
 
-interface NowProps {
+interface StatsTabProps {
   readonly description: DescribeQueueResponse;
   /** This queue's statistics as a list of one, or empty if the node did not list it. */
   readonly figures: readonly QueueFigures[];
@@ -15,16 +15,17 @@ interface NowProps {
 }
 
 /** Shows a queue's findings, statistics and noisy groups. */
-export function Now({ description, figures, deadLetterQueues }: NowProps): ReactNode {
+export function Now({ description, figures, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
   return (
     <>
       <Notices findings={queueFindings(figures, deadLetterQueues)} />
-      <Figures label="Figures" figures={figures[0]} points={historyOf(queue)} />
+      <Figures label="Statistics" figures={figures[0]} points={historyOf(queue)} />
       {noisyGroups > 0 && (
         <p className="quiet">
           {plural(noisyGroups, "message group")} {noisyGroups === 1 ? "holds" : "hold"} more than a
-          fair share of the workers: {plural(availableQuiet, "message")} of others come first.
+          fair share of the in-flight messages: {plural(availableQuiet, "message")} of other groups
+          will be delivered first.
         </p>
       )}
     </>

@@ -36,24 +36,24 @@ export interface Peeking extends Seen {
   readonly more: () => void;
 }
 
-const PAGE = 20;
+const PAGE_SIZE = 20;
 /** A page may be empty although more messages follow. After this many empty pages the user must ask for more. */
 const EMPTY_PAGES_MAX = 20;
 
-const NOTHING_YET: Seen = { peek: undefined, problem: undefined, isBusy: true };
+const LOADING: Seen = { peek: undefined, problem: undefined, isBusy: true };
 
 /** Loads the messages of `queue` that are in `state`. */
 export function usePeek(queue: string, state: PeekState): Peeking {
-  const [seen, setSeen] = useState(NOTHING_YET);
-  const looking = useRef<Looking>(undefined);
+  const [result, setResult] = useState(LOADING);
+  const loader = useRef<Looking>(undefined);
   useEffect(() => {
-    const begun = beginLooking({ queue, state }, setSeen);
-    looking.current = begun;
-    return () => begun.stop();
+    const started = beginLooking({ queue, state }, setResult);
+    loader.current = started;
+    return () => started.stop();
   }, [queue, state]);
-  const again = useCallback(() => looking.current?.again(), []);
-  const more = useCallback(() => looking.current?.more(), []);
-  return { ...seen, again, more };
+  const again = useCallback(() => loader.current?.again(), []);
+  const more = useCallback(() => loader.current?.more(), []);
+  return { ...result, again, more };
 }
 
 /** Controls the loading of one message list. */
@@ -65,21 +65,21 @@ export interface Looking {
 
 /** Loads the first page, and further pages on request. `onChange` receives every new state of this list. */
 export function beginLooking(
-  asked: Pick<Wanted, "queue" | "state">,
-  tell: (seen: Seen) => void,
+  query: Pick<PeekQuery, "queue" | "state">,
+  onChange: (result: Seen) => void,
 ): Looking {
-  let seen = NOTHING_YET;
+  let result = LOADING;
   let running: Repetition | undefined;
   const change = (next: Partial<Seen>): void => {
-    seen = { ...seen, ...next };
-    tell(seen);
+    result = { ...result, ...next };
+    onChange(result);
   };
   const load = (before?: Peek): void => {
     running?.stop();
     change({ isBusy: true });
     const once = async (signal: AbortSignal): Promise<void> => {
       try {
-        const next = await look({ ...asked, after: before?.nextAfter ?? 0n }, signal);
+        const next = await fetchPage({ ...query, after: before?.nextAfter ?? 0n }, signal);
         if (signal.aborted) return;
         running?.stop();
         const peek = { ...next, messages: [...(before?.messages ?? []), ...next.messages] };
@@ -87,27 +87,27 @@ export function beginLooking(
       } catch (error) {
         if (signal.aborted) return;
         const problem = problemOf(error);
-        change({ peek: keptAfter(problem, seen.peek), problem, isBusy: false });
+        change({ peek: keptAfter(problem, result.peek), problem, isBusy: false });
       }
     };
     running = repeat(once, { everyMs: REFRESH_MS });
   };
   load();
-  return { again: () => load(), more: () => load(seen.peek), stop: () => running?.stop() };
+  return { again: () => load(), more: () => load(result.peek), stop: () => running?.stop() };
 }
 
-interface Wanted {
+interface PeekQuery {
   readonly queue: string;
   readonly state: PeekState;
   readonly after: bigint;
 }
 
-async function look(wanted: Wanted, signal: AbortSignal): Promise<Peek> {
-  let { after } = wanted;
-  for (let tries = 1; ; tries++) {
-    const request = { ...wanted, after, limit: PAGE, bodyBytes: 65_536 };
+async function fetchPage(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
+  let { after } = query;
+  for (let attempt = 1; ; attempt++) {
+    const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: 65_536 };
     const { messages, nextAfter, queue } = await lookApi.peekMessages(request, { signal });
-    if (messages.length > 0 || nextAfter === undefined || tries === EMPTY_PAGES_MAX) {
+    if (messages.length > 0 || nextAfter === undefined || attempt === EMPTY_PAGES_MAX) {
       return { messages, nextAfter, queue, atMs: Date.now() };
     }
     after = nextAfter;

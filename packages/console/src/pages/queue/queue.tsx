@@ -21,7 +21,7 @@ import { Now } from "./now.tsx";
 import { Settings } from "./settings.tsx";
 
 const TAB_NAMES: Readonly<Record<QueueTab, string>> = {
-  now: "Now",
+  now: "Statistics",
   messages: "Messages",
   "dead-letters": "Dead letters",
   settings: "Settings",
@@ -39,7 +39,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     [queue],
   );
   const read = useCallback(
-    ({ queues }: ListQueueFiguresResponse, signal: AbortSignal) => lookAt(queue, queues, signal),
+    ({ queues }: ListQueueFiguresResponse, signal: AbortSignal) => loadQueue(queue, queues, signal),
     [queue],
   );
   const { value, problem, refresh } = useWatched(watch, read);
@@ -47,7 +47,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   if (value === undefined) {
     return (
       <Page title={queue} above={above}>
-        <Awaited asking="Asking for the queue …" problem={problem} />
+        <Awaited asking="Loading queue …" problem={problem} />
       </Page>
     );
   }
@@ -90,7 +90,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   );
 }
 
-async function lookAt(queue: string, figures: readonly QueueFigures[], signal: AbortSignal) {
+async function loadQueue(queue: string, figures: readonly QueueFigures[], signal: AbortSignal) {
   const description = await queueApi.describeQueue({ queue }, { signal });
   for (const found of figures) remember(found, Date.now());
   return { description, figures, deadLetterQueues: await deadLetterQueuesOf(figures, signal) };

@@ -22,7 +22,7 @@ export function SendMessage({ isOpen, ...rest }: SendMessageProps): ReactNode {
       isOpen={isOpen}
       onClose={onClose}
       title={`Send to ${description.queue}`}
-      text="Its workers get it like any other."
+      text="Workers receive it like any other message."
     >
       <MessageForm {...rest} />
     </Dialog>
@@ -38,12 +38,12 @@ function MessageForm({
   const [sendForm] = useState(() => beginSending(queue));
   const send = async (form: FormData): Promise<string | undefined> => {
     const result = await sendForm(form);
-    if ("refusal" in result) return result.refusal;
+    if ("error" in result) return result.error;
     const id = result.messageId;
     toasts.add({
-      title: "The message is stored",
-      description: "A majority of the nodes has it on disk.",
-      actionProps: { children: "See it", onClick: () => goTo({ page: "message", queue, id }) },
+      title: "Message sent",
+      description: "A quorum of nodes has written it to disk.",
+      actionProps: { children: "View", onClick: () => goTo({ page: "message", queue, id }) },
     });
     onClose();
     onSent();
@@ -55,7 +55,7 @@ function MessageForm({
         <textarea name="body" rows={6} spellCheck={false} className="code" />
       </Field>
       {isFifoQueueName(queue) ? (
-        <Field label="Message group" hint="Messages of one group come in order.">
+        <Field label="Message group" hint="Messages of one group are delivered in order.">
           <input name="group" defaultValue="test" spellCheck={false} autoComplete="off" />
         </Field>
       ) : (
@@ -63,7 +63,7 @@ function MessageForm({
           <Duration name="delay" ms={attributes?.delayMs ?? 0} />
         </Field>
       )}
-      <Field label="Attributes" hint="One a line, such as source: console">
+      <Field label="Attributes" hint="One per line, such as source: console">
         <textarea name="attributes" rows={2} spellCheck={false} className="code" />
       </Field>
     </Form>

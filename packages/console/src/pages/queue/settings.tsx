@@ -51,7 +51,7 @@ function factsOf({
   const { deadLetter, fifo } = attributes ?? {};
   const letters =
     deadLetter === undefined ? (
-      "nowhere: messages are tried until their retention ends"
+      "none: messages are redelivered until their retention expires"
     ) : (
       <>
         <Link to={{ page: "queue", queue: deadLetter.queue, tab: "now" }}>{deadLetter.queue}</Link>,
@@ -63,14 +63,14 @@ function factsOf({
     ["Delay", exactDuration(attributes?.delayMs ?? 0)],
     ["Retention", exactDuration(attributes?.retentionMs ?? 0)],
     ["Receive wait", exactDuration(attributes?.receiveWaitMs ?? 0)],
-    ["Largest message", bytes(attributes?.maximumMessageBytes ?? 0)],
-    ["Dead letters go", letters],
+    ["Maximum message size", bytes(attributes?.maximumMessageBytes ?? 0)],
+    ["Dead-letter queue", letters],
   ];
   if (fifo !== undefined) {
     const by = fifo.contentBasedDeduplication
-      ? "their content, if they have no id"
-      : "their ids alone";
-    facts.push(["Repeated messages are known by", by]);
+      ? "deduplication id, or the body if there is none"
+      : "deduplication id only";
+    facts.push(["Deduplicate by", by]);
   }
   for (const [name, value] of Object.entries(tags)) facts.push([`Tag ${name}`, value]);
   facts.push(["Created", moment(Number(createdAtMs))], ["Changed", moment(Number(modifiedAtMs))]);
@@ -102,7 +102,7 @@ function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">)
     const removeDeadLetter = before?.deadLetter !== undefined && deadLetterQueueIn(form) === "";
     if (removeDeadLetter || Object.keys(attributes).length > 0) {
       await queueApi.setQueueAttributes({ queue, attributes, removeDeadLetter });
-      toasts.add({ title: `The settings of ${queue} are changed` });
+      toasts.add({ title: `Settings of ${queue} saved` });
       onChange();
     }
     onClose();

@@ -16,7 +16,7 @@ function letters(...pages: readonly (readonly string[])[]): void {
   });
 }
 
-test("a letter far behind the first ones is not moved to a queue that it did not come from", async () => {
+test("a dead letter from another queue is detected even on a later page", async () => {
   letters(["orders"], [], ["orders"]);
   expect(await areAllFor("orders", "dead")).toBe(true);
   letters(["orders"], [], ["orders", "bills"]);

@@ -5,7 +5,7 @@
 import { lookApi } from "../../api/node.ts";
 import { sourceOf } from "../../parts/dead-letter.ts";
 
-const PAGE = 100;
+const PAGE_SIZE = 100;
 /** Limits the check to 10,000 messages, because more would take too long. */
 const PAGES_MAX = 100;
 
@@ -15,7 +15,7 @@ const PAGES_MAX = 100;
 export async function areAllFor(destination: string, queue: string): Promise<boolean> {
   let after = 0n;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const request = { queue, state: "all", after, limit: PAGE, bodyBytes: 0 };
+    const request = { queue, state: "all", after, limit: PAGE_SIZE, bodyBytes: 0 };
     const { messages, nextAfter } = await lookApi.peekMessages(request);
     if (messages.some((letter) => (sourceOf(letter) ?? destination) !== destination)) return false;
     if (nextAfter === undefined) return true;

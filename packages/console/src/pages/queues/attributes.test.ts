@@ -34,14 +34,14 @@ function partOf(tag: string, name: string): string {
   return new RegExp(`${name}="([^"]*)"`).exec(tag)?.[1] ?? "";
 }
 
-test("a form in which nothing is typed changes nothing, however odd the times are", () => {
+test("an untouched form changes no attribute, even for durations that are not whole seconds", () => {
   const now = attributes();
   expect(attributesIn(formOf(now), now)).toEqual({});
   const longer = attributes({ delayMs: 1_000_000, visibilityTimeoutMs: 90_500 });
   expect(attributesIn(formOf(longer), longer)).toEqual({});
 });
 
-test("only what is typed is changed", () => {
+test("only the edited attributes are changed", () => {
   const now = attributes();
   expect(attributesIn(formOf(now, { delayMs: "1.5" }), now)).toEqual({ delayMs: 1_500 });
   expect(attributesIn(formOf(now, { "dead-after": "7" }), now)).toEqual({
@@ -49,19 +49,19 @@ test("only what is typed is changed", () => {
   });
 });
 
-test("a new queue gets all that the form says", () => {
+test("a new queue gets every attribute of the form", () => {
   expect(attributesIn(formOf(attributes()))).toMatchObject({ delayMs: 0, receiveWaitMs: 1 });
 });
 
-test("a time that cannot be is refused with those that can", () => {
+test("an invalid duration is rejected with the valid range", () => {
   const now = attributes();
-  const refusal = (typed: Readonly<Record<string, string>>) =>
+  const errorFor = (typed: Readonly<Record<string, string>>) =>
     attributesIn(formOf(now, typed), now);
-  expect(refusal({ delayMs: "soon" })).toBe("Delay must be a number, such as 30.");
-  expect(refusal({ retentionMs: "60", "retentionMs-unit": "d" })).toBe(
+  expect(errorFor({ delayMs: "soon" })).toBe("Delay must be a number, such as 30.");
+  expect(errorFor({ retentionMs: "60", "retentionMs-unit": "d" })).toBe(
     "Retention must be from 1 min to 49 d 17 h.",
   );
-  expect(refusal({ visibilityTimeoutMs: "-1" })).toBe(
+  expect(errorFor({ visibilityTimeoutMs: "-1" })).toBe(
     "Visibility timeout must be from 0 s to 12 h.",
   );
 });

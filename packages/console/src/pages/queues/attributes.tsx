@@ -15,11 +15,11 @@ const TIMES: readonly (readonly [Time, string, string])[] = [
   [
     "visibilityTimeoutMs",
     "Visibility timeout",
-    "How long a worker has a message before it comes again.",
+    "How long a received message is hidden before it is redelivered.",
   ],
-  ["delayMs", "Delay", "Before a new message can be received."],
-  ["retentionMs", "Retention", "A message that nobody took goes then."],
-  ["receiveWaitMs", "Receive wait", "How long a receive waits for a first message."],
+  ["delayMs", "Delay", "How long a new message waits before it can be received."],
+  ["retentionMs", "Retention", "Messages are deleted after this period."],
+  ["receiveWaitMs", "Receive wait", "How long a receive waits for the first message."],
 ];
 
 const RECEIVES_DEFAULT = 5;
@@ -38,8 +38,8 @@ export function AttributeFields({
         </Field>
       ))}
       <Field
-        label="Dead letters go to"
-        hint="A queue that exists. Empty: messages are tried until their retention ends."
+        label="Dead-letter queue"
+        hint="An existing queue. If empty, messages are redelivered until their retention expires."
       >
         <input
           name="dead-queue"
@@ -48,7 +48,7 @@ export function AttributeFields({
           autoComplete="off"
         />
       </Field>
-      <Field label="After so many receives" hint="1 to 1,000, without the work being done.">
+      <Field label="Max receives" hint="Receives before a message is dead-lettered: 1 to 1,000.">
         <input
           name="dead-after"
           inputMode="numeric"
@@ -79,7 +79,7 @@ export function attributesIn(form: FormData, now?: QueueAttributes): NewAttribut
   if (queue === "") return times;
   const maximumReceives = numberIn(form, "dead-after");
   if (!Number.isInteger(maximumReceives) || maximumReceives < 1) {
-    return "After so many receives: a whole number from 1 to 1,000.";
+    return "Max receives must be a whole number from 1 to 1,000.";
   }
   const before = now?.deadLetter;
   const isSame = before?.queue === queue && before.maximumReceives === maximumReceives;

@@ -18,7 +18,7 @@ export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
   const toasts = Toast.useToastManager();
   const create = async (form: FormData): Promise<string | undefined> => {
     const name = textIn(form, "name").trim();
-    if (name === "") return "Give the queue a name.";
+    if (name === "") return "Enter a queue name.";
     const attributes = attributesIn(form);
     if (typeof attributes === "string") return attributes;
     const isFifo = form.get("fifo") !== null;
@@ -28,7 +28,7 @@ export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
       queue,
       attributes: isFifoQueueName(queue) ? { ...attributes, ...fifo } : attributes,
     });
-    toasts.add({ title: created ? `${queue} is there` : `${queue} was there already` });
+    toasts.add({ title: created ? `Queue ${queue} created` : `Queue ${queue} already exists` });
     onClose();
     goTo({ page: "queue", queue, tab: "now" });
     return undefined;
@@ -38,7 +38,7 @@ export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
       <Form action="Create queue" onSubmit={create} onCancel={onClose}>
         <Name />
         <details className="more">
-          <summary>Times and dead letters</summary>
+          <summary>Timeouts and dead-letter queue</summary>
           <div className="form__fields">
             <AttributeFields />
           </div>
@@ -67,9 +67,7 @@ function Name(): ReactNode {
         />
         <span>
           FIFO
-          <small>
-            Messages of one group come in order, and one that repeats another is dropped.
-          </small>
+          <small>Messages of one group are delivered in order, and duplicates are dropped.</small>
         </span>
       </label>
     </>

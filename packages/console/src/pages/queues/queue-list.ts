@@ -31,7 +31,7 @@ export interface QueueList {
 
 /** Subscribes to the rows in the given window. */
 export function useQueueList(order: View, { first, count }: RowWindow): Live<QueueList> {
-  const known = useRef({ order, rows: new Map<number, QueueFigures>() });
+  const cache = useRef({ order, rows: new Map<number, QueueFigures>() });
   const watch = useCallback(
     (signal: AbortSignal): AsyncIterable<ListQueueFiguresResponse> => {
       const request = { ...order, offset: first, limit: count };
@@ -42,8 +42,8 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   const read = useCallback(
     ({ queues, found, queueCount }: ListQueueFiguresResponse): QueueList => {
       // Cached rows are dropped when the search or sort order changes, because their indexes no longer apply.
-      const rows = new Map(known.current.order === order ? known.current.rows : []);
-      known.current = { order, rows };
+      const rows = new Map(cache.current.order === order ? cache.current.rows : []);
+      cache.current = { order, rows };
       const atMs = Date.now();
       for (const [index, queue] of queues.entries()) {
         rows.set(first + index, queue);

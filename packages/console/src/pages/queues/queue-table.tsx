@@ -49,7 +49,7 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
   const { found, rows } = list;
   const first = Math.min(drawn.first, Math.max(0, found - drawn.count));
   const last = Math.min(found, first + drawn.count);
-  const places = Array.from({ length: last - first }, (_, index) => first + index);
+  const indexes = Array.from({ length: last - first }, (_, index) => first + index);
   return (
     <table className="table" aria-rowcount={found + 1}>
       <thead>
@@ -58,13 +58,13 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
           {COLUMNS.map((column) => (
             <Head key={column.sort} {...column} />
           ))}
-          <th className="extra table__spark">Last minutes</th>
+          <th className="extra table__spark">Trend</th>
         </tr>
       </thead>
       <tbody>
         <Gap rows={first} />
-        {places.map((place) => (
-          <Row key={place} place={place} queue={rows.get(place)} />
+        {indexes.map((rowIndex) => (
+          <Row key={rowIndex} rowIndex={rowIndex} queue={rows.get(rowIndex)} />
         ))}
         <Gap rows={found - last} />
       </tbody>
@@ -99,21 +99,21 @@ function Head({ sort, name, isExtra }: Pick<Column, "sort" | "name" | "isExtra">
 }
 
 function Row({
-  place,
+  rowIndex,
   queue,
 }: {
-  readonly place: number;
+  readonly rowIndex: number;
   readonly queue: QueueFigures | undefined;
 }): ReactNode {
   if (queue === undefined) {
     return (
-      <tr aria-rowindex={place + 2}>
+      <tr aria-rowindex={rowIndex + 2}>
         <td className="table__name quiet">…</td>
       </tr>
     );
   }
   return (
-    <tr aria-rowindex={place + 2}>
+    <tr aria-rowindex={rowIndex + 2}>
       <td className="table__name">
         <Link to={{ page: "queue", queue: queue.queue, tab: "now" }} title={queue.queue}>
           {queue.queue}

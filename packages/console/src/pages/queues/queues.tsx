@@ -35,7 +35,7 @@ export function Queues(): ReactNode {
       </div>
       <div ref={body}>
         {list === undefined ? (
-          <Awaited asking="Asking for queues …" problem={problem} />
+          <Awaited asking="Loading queues …" problem={problem} />
         ) : list.found === 0 ? (
           <NoQueues isSearch={shown.search !== ""} create={create} />
         ) : (
@@ -56,7 +56,7 @@ function NoQueues({
 }): ReactNode {
   if (isSearch) {
     return (
-      <Empty title="No queue has that in its name">
+      <Empty title="No queue matches the search">
         <button type="button" className="button" onClick={() => change({ search: "" })}>
           Show all queues
         </button>

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { windowAt } from "./window.ts";
 
-test("the window covers the screen wherever one scrolls to", () => {
+test("the row window covers the viewport at every scroll position", () => {
   for (let above = -500; above < 400_000; above += 7_777) {
     const { first, count } = windowAt(above, 900, 41);
     expect(first * 41).toBeLessThanOrEqual(Math.max(0, above));

@@ -12,7 +12,7 @@ const STEP = 20;
 /** Extra rows rendered above and below the viewport. */
 const MARGIN = 20;
 /** Rows are fetched once the window has not changed for this long. */
-const SETTLED_MS = 80;
+const DEBOUNCE_MS = 80;
 
 /**
  * Returns the rows to render and, debounced, the rows to fetch. Rows have equal height and start at the top of `body`.
@@ -24,21 +24,21 @@ export function useRowWindow(
   const [drawn, setDrawn] = useState(() => windowAt(0, innerHeight, rowHeight));
   const [asked, setAsked] = useState(drawn);
   useEffect(() => {
-    const look = (): void => {
+    const update = (): void => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
       const next = windowAt(-top, innerHeight, rowHeight);
       setDrawn((now) => (now.first === next.first && now.count === next.count ? now : next));
     };
-    look();
-    addEventListener("scroll", look, { passive: true });
-    addEventListener("resize", look);
+    update();
+    addEventListener("scroll", update, { passive: true });
+    addEventListener("resize", update);
     return () => {
-      removeEventListener("scroll", look);
-      removeEventListener("resize", look);
+      removeEventListener("scroll", update);
+      removeEventListener("resize", update);
     };
   }, [body, rowHeight]);
   useEffect(() => {
-    const timer = setTimeout(() => setAsked(drawn), SETTLED_MS);
+    const timer = setTimeout(() => setAsked(drawn), DEBOUNCE_MS);
     return () => clearTimeout(timer);
   }, [drawn]);
   return { drawn, asked };
