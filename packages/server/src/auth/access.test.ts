@@ -1,3 +1,4 @@
+/** Tests how `AccessControl` identifies callers and how it behaves before the node has caught up. */
 import { expect, test } from "vitest";
 import { createLogger } from "../observe/log.ts";
 import { Access } from "./access.ts";

@@ -1,6 +1,7 @@
 /**
- * Who may use the node, and for what. Every door asks here who calls: SQS by a request's signature, everything else by
- * the key that it shows; and every call of the broker is held here to the rights of its caller.
+ * Authentication and authorization for a node. Every endpoint identifies its caller here: the SQS API by the request's
+ * signature, all others by the access key in the `Authorization` header. Every broker call is then checked here against
+ * the caller's rights, the queue's policy and the key's limits.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
@@ -19,36 +20,38 @@ import type { Room } from "./queue-room.ts";
 import { type Action, EVERY_RIGHT, type Rights } from "./rights.ts";
 import { Throttle } from "./throttle.ts";
 
+/** The dependencies of `AccessControl`. */
 export interface AccessOptions {
-  /** What the node's configuration says. */
+  /** The authentication mode in the node's configuration. */
   readonly auth: AuthMode;
-  /** The cluster asks everybody for a key, whatever the configuration says. */
+  /** Whether the cluster has been secured, which requires a key from every caller regardless of the configuration. */
   readonly isClosed: () => boolean;
   readonly keys: KeyBook;
-  /** The access policy of a queue; undefined for none. */
+  /** Returns a queue's access policy, or undefined if it has none. */
   readonly policyOf: (queue: string) => PolicyJudge | undefined;
   readonly audit: Audit;
   readonly hearing: Hearing;
-  /** Wall clock, ms. */
+  /** The wall clock. */
   readonly wallMs: () => number;
 }
 
 interface JudgedKey {
   readonly id: string;
-  /** Undefined when there is none of that id. */
+  /** Undefined if no key has this id. */
   readonly key: HeldKey | undefined;
 }
 
-/** Whoever was not asked who he is. */
+/** The principal of a caller that was not authenticated. */
 export const ANONYMOUS = "anonymous";
 
+/** Identifies callers and decides what they may do. */
 export class Access implements Judge {
   readonly #options: AccessOptions;
   readonly audit: Audit;
   readonly #throttle = new Throttle(() => performance.now());
   readonly #connections = new KeyConnections();
   #authenticate: Promise<Authenticate> | undefined;
-  /** The key of the last call that was judged: `throttled` follows at once, and need not look for it again. */
+  /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
   #judged: JudgedKey | undefined;
 
   constructor(options: AccessOptions) {
@@ -56,13 +59,13 @@ export class Access implements Judge {
     this.audit = options.audit;
   }
 
-  /** Who has to show a key now. */
+  /** The effective authentication mode. */
   get auth(): AuthMode {
     const { auth, isClosed } = this.#options;
     return auth === "all" || isClosed() ? "all" : auth;
   }
 
-  /** Whether the node knows by now who has to. */
+  /** Whether the node has caught up with its cluster and therefore knows the effective mode. */
   get knows(): boolean {
     return this.#options.hearing.isOver;
   }
@@ -71,7 +74,10 @@ export class Access implements Judge {
     return this.#options.hearing.pending;
   }
 
-  /** Verifies signatures of SQS requests. Undefined while nobody asks: then the library for it is not even loaded. */
+  /**
+   * The verifier for SQS signatures. Undefined while authentication is off, so that the signing library is never
+   * loaded.
+   */
   get authenticate(): Authenticate | undefined {
     return this.auth === "off" && this.#options.hearing.isOver ? undefined : this.#verify;
   }
@@ -92,8 +98,9 @@ export class Access implements Judge {
   };
 
   /**
-   * Who shows this `authorization` header; throws UNAUTHENTICATED when that is asked and not shown. A key
-   * that is shown without need counts all the same, so that its connection lives on when the cluster begins to ask.
+   * Returns the principal for a request's credentials. Throws UNAUTHENTICATED if a key is required and no valid one is
+   * presented. A valid key is recognized even when none is required, so that its connection keeps working once the
+   * cluster is secured.
    */
   readonly identify = (knock: Knock): string => {
     const { authorization } = knock;
@@ -112,7 +119,10 @@ export class Access implements Judge {
     throw new KQueueyError("UNAUTHENTICATED", `${what}: this node asks for one, ${how}`);
   };
 
-  /** Who opens a connection. Asked for at each of its calls: the secret that he showed may end before it does. */
+  /**
+   * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
+   * that opened the connection may expire while it is open.
+   */
   openerOf(knock: Knock): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
     const { from, isEncrypted } = knock;
     const id = this.identify(knock);
@@ -126,13 +136,13 @@ export class Access implements Judge {
         const key = keys.get(id);
         const isGood =
           key === undefined || goodSecrets(key, wallMs()).some(({ text }) => text === secret);
-        if (!isGood) return `${id} (old secret)`; // No key has such an id.
+        if (!isGood) return `${id} (old secret)`; // No key can have this id, so authorization fails.
         return id;
       },
     };
   }
 
-  /** Lets through whoever shows a key that may do what needs `need`. */
+  /** Creates a guard that admits only callers whose key has the permission `required`. */
   guardOf(need: Action | "key" | "nothing"): Guard {
     if (need === "nothing") return () => undefined;
     return (knock) => {
@@ -150,7 +160,7 @@ export class Access implements Judge {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
     const need = CALL_NEEDS[call];
-    // Who may do everything owns the queues.
+    // A key with the right `all` owns every queue, so no queue policy applies to it.
     if (queue === undefined || rights === undefined || rights.isAll) {
       return refusalTo(principal, rights, { need, queue });
     }
@@ -162,7 +172,7 @@ export class Access implements Judge {
     }
     const refusal = refusalTo(principal, rights, { need, queue });
     if (refusal === undefined || policy === undefined) return refusal;
-    // Who may do anything with a queue may see it.
+    // A policy that allows any action on a queue also makes the queue visible.
     const granted = need === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
     return policy.allows(context, granted) ? undefined : refusal;
   }
@@ -197,7 +207,7 @@ export class Access implements Judge {
     return { id: principal, most, manages: (queue) => key.rights.allows("manage", queue) };
   }
 
-  /** Throws THROTTLED when the key has as many other connections as it may have. */
+  /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */
   #enter(id: string, connection: Connection | undefined): void {
     if (connection === undefined || this.auth === "off") return;
     const most = this.#options.keys.get(id)?.limits?.connections;
@@ -205,11 +215,11 @@ export class Access implements Judge {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Undefined for who has to show a key and has none that is good. */
+  /** The principal's rights, or undefined if a key is required and the principal has no valid one. */
   #rightsOf(principal: string): Rights | undefined {
     const { auth } = this;
     if (auth === "off") return EVERY_RIGHT;
-    // The native API is not covered by `keys`.
+    // The `keys` mode covers only the SQS API, so anonymous native API calls are allowed.
     if (principal === ANONYMOUS) return auth === "keys" ? EVERY_RIGHT : undefined;
     return this.#keyOf(principal).key?.rights;
   }
@@ -235,7 +245,7 @@ export class Access implements Judge {
   }
 }
 
-/** What an `authorization` header shows: by HTTP Basic, or as a bearer token `ID:SECRET`, encoded so or as it is. */
+/** Parses an `Authorization` header: HTTP Basic, or a bearer token `ID:SECRET`, either plain or base64-encoded. */
 function readShown(authorization: string): { readonly id: string; readonly secret: string } {
   const [, scheme = "", text = ""] = /^(basic|bearer) +([!-~]+)$/i.exec(authorization.trim()) ?? [];
   const isPlain = scheme.toLowerCase() === "bearer" && text.includes(":");

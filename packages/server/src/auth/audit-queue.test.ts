@@ -1,3 +1,4 @@
+/** Tests how audit records are forwarded to a queue when sends fail. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import type { Broker } from "../broker/broker.ts";
@@ -9,7 +10,7 @@ import { AuditQueue } from "./audit-queue.ts";
 const CALLER = { principal: "tester", signal: new CallAborter() };
 const RECORD = { at: "", node: 1, who: "shop", from: undefined, what: "purge", answer: "done" };
 
-/** An audit queue of messages up to 1 KiB; `after` is told of each send that was carried out. */
+/** Sets up an audit queue with a message size limit of 1 KiB. `after` is called after each completed send. */
 async function setUp(after: () => void = () => undefined) {
   const { broker } = new MemoryCluster();
   const options = { attributes: { maximumMessageBytes: 1_024 }, extra: {}, tags: {} };

@@ -1,4 +1,4 @@
-/** Sends what was done and refused to a queue, so that it can be read, kept and searched elsewhere. */
+/** Forwards audit records to a queue, so that other systems can consume, archive and search them. */
 import { randomUUID } from "node:crypto";
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -7,11 +7,12 @@ import { CallAborter } from "../broker/call-signal.ts";
 import type { Logger } from "../observe/log.ts";
 import type { AuditRecord } from "./audit.ts";
 
-/** Records that wait while nobody takes them; the log has them all. */
+/** The maximum number of unsent records. Further ones are dropped, but they are still in the log output. */
 const WAITING_MAX = 10_000;
 const AT_ONCE_MAX = 100;
 const AGAIN_MS = 1_000;
 
+/** Buffers audit records and sends them in batches, retrying while the cluster is unavailable. */
 export class AuditQueue {
   readonly #queue: string;
   readonly #broker: Pick<Broker, "send" | "createQueue">;
@@ -49,7 +50,8 @@ export class AuditQueue {
       }
       this.#tellLost();
     }
-    // At once: a record that comes a moment later has to begin anew.
+    // Cleared synchronously with the last check of the loop, so that a record arriving right after it starts a new
+    // loop.
     this.#isSending = false;
   }
 
@@ -60,9 +62,9 @@ export class AuditQueue {
     this.#lost = 0;
   }
 
-  /** Tries for as long as that may help. Gives a reason for each record that was not stored. */
+  /** Sends a batch, retrying while the error is retryable. Returns one error for each record that was not stored. */
   async #store(messages: readonly NewMessage[]): Promise<readonly KQueueyError[]> {
-    // One id for all tries: a call whose answer was lost may have stored them.
+    // All attempts share one request id, because an attempt whose response was lost may have stored the records.
     const context = { principal: "cluster", signal: new CallAborter(), requestId: randomUUID() };
     for (;;) {
       try {
@@ -73,13 +75,13 @@ export class AuditQueue {
         if (!why.retryable) return messages.map(() => why);
       }
       await new Promise<void>((resolve) => {
-        // A node that stops does not wait for it.
+        // The timer must not keep a stopping node alive.
         setTimeout(resolve, AGAIN_MS).unref();
       });
     }
   }
 
-  /** Makes the queue when it is not there. */
+  /** Sends a batch, creating the queue first if it does not exist. */
   async #send(context: CallContext, messages: readonly NewMessage[]): ReturnType<Broker["send"]> {
     try {
       return await this.#broker.send(context, this.#queue, messages);

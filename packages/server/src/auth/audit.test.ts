@@ -1,4 +1,4 @@
-/** What is noted of acts and refusals, by a node and in the queue that its operator names. */
+/** Tests which actions and rejections a node records, in its log output and in the audit queue. */
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";

@@ -1,29 +1,32 @@
 /**
- * Who did what: every administrative act and every refusal, as a line of the log and, where the configuration names a
- * queue, as a message of it. Never a body, never a secret. Whoever is refused again and again is one line in ten
- * seconds, so that no stranger fills the disk.
+ * The audit log. Every administrative action and every rejected call is written to the log output and, if an audit
+ * queue is configured, sent to that queue. Records never contain message bodies or secrets. Repeats of the same
+ * rejection are aggregated into one line per ten seconds, so that an unauthenticated client cannot fill the disk.
  */
 import type { LogFields, Logger } from "../observe/log.ts";
 
+/** An audited call. The property names are fields of the log output and must stay stable. */
 export interface Act {
-  /** An access key, or "anonymous". */
+  /** The access key id, or "anonymous". */
   readonly who: string;
-  /** The address that the call came from. */
+  /** The caller's remote address. */
   readonly from: string | undefined;
-  /** The call, such as `purgeQueue` or `POST /members`. */
+  /** The operation, such as `purgeQueue` or `POST /members`. */
   readonly what: string;
-  /** The queue or the access key that it was about. */
+  /** The queue or access key that the operation targeted. */
   readonly on?: string | undefined;
-  /** "done", or the code of the error. */
+  /** The outcome: "done", or an error code. */
   readonly answer: string;
 }
 
+/** An event with its timestamp and node. `times` counts the aggregated repeats of a rejection. */
 export type AuditRecord = Act & {
   readonly at: string;
   readonly node: number;
   readonly times?: number;
 };
 
+/** The dependencies of `AuditLog`. */
 export interface AuditOptions {
   readonly node: number;
   readonly logger: Logger;
@@ -31,13 +34,14 @@ export interface AuditOptions {
 }
 
 const QUIET_MS = 10_000;
-/** Different refusals remembered; further ones wait for room. */
+/** The maximum number of distinct rejections tracked at once. Further ones are not logged until a slot is free. */
 const REFUSALS_MAX = 1_000;
-/** Characters kept of what a stranger asked for: paths and headers are his to make up. */
+/** The maximum logged length of an operation, which contains paths and headers that the client controls. */
 const WHAT_MAX = 200;
 
+/** Writes audit events and aggregates repeated rejections. */
 export class Audit {
-  /** Keeps the records elsewhere, too. */
+  /** An additional destination for the records. */
   keep: ((record: AuditRecord) => void) | undefined;
   readonly #options: AuditOptions;
   readonly #refusals = new Map<
@@ -49,11 +53,12 @@ export class Audit {
     this.#options = options;
   }
 
-  /** Something was done, or tried by somebody who may. */
+  /** Records an action by an authorized caller, whether or not it succeeded. */
   acted(act: Act): void {
     this.#write("info", act);
   }
 
+  /** Records a rejected call, or counts it if the same rejection was logged within the window. */
   refused(refusal: Act): void {
     const act = { ...refusal, what: refusal.what.slice(0, WHAT_MAX) };
     const nowMs = this.#options.wallMs();
@@ -69,7 +74,7 @@ export class Audit {
     this.#write("warn", act);
   }
 
-  /** Tells what was repeated. To be called about once a second. */
+  /** Logs the repeat counts of rejections whose aggregation window has ended. Call it about once a second. */
   tick(): void {
     const nowMs = this.#options.wallMs();
     for (const [name, refusal] of this.#refusals) {
@@ -89,7 +94,10 @@ export class Audit {
   }
 }
 
-/** Whether it was told a moment ago; not when the clock was set back to before that, perhaps by years. */
+/**
+ * Whether the aggregation window is still open. It counts as closed if the clock was set back to before its start,
+ * which could otherwise keep it open for years.
+ */
 function isQuiet({ untilMs }: { readonly untilMs: number }, nowMs: number): boolean {
   return nowMs < untilMs && nowMs >= untilMs - QUIET_MS;
 }

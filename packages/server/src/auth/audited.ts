@@ -1,14 +1,15 @@
-/** Notes what administrators do over plain HTTP. */
+/** Wrappers that record administrative HTTP requests in the audit log. */
 import type { PlainHandler, PlainResponse } from "../http/exchange.ts";
 import type { Guard, Knock } from "../http/guard.ts";
 import type { Audit } from "./audit.ts";
 
+/** What the wrappers need: the audit log and a way to identify the caller. */
 export interface Auditor {
   readonly audit: Audit;
   identify(knock: Knock): string;
 }
 
-/** What changes something; a look is no act. */
+/** Wraps a handler so that its mutating requests are audited. GET and HEAD requests are not. */
 export function auditPlain(handler: PlainHandler, { audit, identify }: Auditor): PlainHandler {
   return {
     ...handler,
@@ -25,7 +26,7 @@ export function auditPlain(handler: PlainHandler, { audit, identify }: Auditor):
   };
 }
 
-/** Of the access key that was made. */
+/** The id of the access key in a response, if there is one. */
 function idIn({ body }: PlainResponse): string | undefined {
   if (typeof body !== "string") return undefined;
   const answer: unknown = JSON.parse(body);
@@ -33,7 +34,10 @@ function idIn({ body }: PlainResponse): string | undefined {
   return isNamed && typeof answer.id === "string" ? answer.id : undefined;
 }
 
-/** The guard, which also notes whom it lets through: whoever copies the cluster has all that is in it. */
+/**
+ * Wraps a guard so that it also audits the requests that it admits. It is used for backups, which expose all of the
+ * cluster's data.
+ */
 export function auditPassing(guard: Guard, { audit, identify }: Auditor): Guard {
   return (knock) => {
     guard(knock);

@@ -1,4 +1,4 @@
-/** Signatures: which are taken, and what is said of the others. */
+/** Tests which SigV4 signatures are accepted, and the errors for those that are not. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import {
@@ -52,7 +52,7 @@ function jsonRequest(changes: Partial<ToSign> = {}): ToSign {
   };
 }
 
-/** Sends `request` under `authorization`, which may have been made for another. */
+/** Sends `request` with the header `authorization`, which may have been computed for a different request. */
 async function send(
   request: ToSign,
   authorization: string | undefined,

@@ -1,7 +1,7 @@
 /**
- * Who sent a request: verifies its signature (AWS Signature Version 4) against the configured access keys.
- * The canonical form is the library's that AWS's own SDK signs with; the rules around it are here: which
- * headers must be signed, how far clocks may differ, that the body is the one that was signed.
+ * Verifies the AWS Signature Version 4 of a request against the access keys. The canonical request is built by the same
+ * library that the AWS SDK signs with. The surrounding rules are implemented here: which headers must be signed, how
+ * much clock skew is tolerated, and that the body is the one that was signed.
  */
 import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import {
@@ -16,23 +16,24 @@ import type { PlainRequest } from "../http/exchange.ts";
 import { dateOf, millisOf, readSignature, type Signature } from "./signature.ts";
 
 /**
- * Throws `SqsError` unless the request is signed by one of the keys; gives the access key id. Undefined: nobody asks for a
- * signature.
+ * Returns the id of the access key that signed the request, or undefined if no signature is required. Throws
+ * `SignatureError` if the request is not validly signed.
  */
 export type Authenticate = (request: PlainRequest) => Promise<string | undefined>;
 
+/** The dependencies of `createAuthenticator`. */
 export interface AuthenticatorOptions {
-  /** The secrets that are good for an access key id; none for one that nobody has. */
+  /** The currently valid secrets of an access key. Empty for an unknown id. */
   readonly secretsOf: (id: string) => readonly string[];
-  /** Wall clock, ms. */
+  /** The wall clock. */
   readonly wallMs: () => number;
 }
 
 const SERVICE = "sqs";
-/** How far the client's clock may be from ours, either way. */
+/** The tolerated clock skew between client and server, in either direction. */
 const SKEW_MINUTES = 15;
 const SKEW_MS = SKEW_MINUTES * 60_000;
-/** Headers that say what the request does: one that is there must be signed. */
+/** Headers that affect what a request does, and therefore must be signed if they are present. */
 const GUARDED_HEADERS = [
   "x-amz-content-sha256",
   "x-amz-date",
@@ -40,6 +41,7 @@ const GUARDED_HEADERS = [
   "x-amz-target",
 ] as const;
 
+/** Creates a signature verifier that caches derived signing keys. */
 export function createAuthenticator(options: AuthenticatorOptions): Authenticate {
   const signingKeys = new Map<string, Buffer>();
   return async (request) => {
@@ -67,7 +69,7 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticate
       const key = signingKeys.get(keyName) ?? signingKeyOf(secret, scopeDate, region);
       const expected = createHmac("sha256", key).update(toSign).digest("hex");
       if (!isEqual(expected, signature.signature)) continue;
-      // Kept only now: others could fill the memory, or empty it, with scopes that they make up.
+      // Cache the key only after a match. Otherwise an attacker could fill or flush the cache with invented scopes.
       if (signingKeys.size >= SIGNING_KEYS_MAX) signingKeys.clear();
       signingKeys.set(keyName, key);
       return accessKeyId;
@@ -76,10 +78,10 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticate
   };
 }
 
-/** Signing keys remembered: one does for all requests of a client to a region in a day. */
+/** The size of the signing key cache. One key serves all of a client's requests for one region and day. */
 const SIGNING_KEYS_MAX = 1_000;
 
-/** The key that a client signs with: the secret, mixed with day, region and service one after another. */
+/** Derives the SigV4 signing key from the secret, the date, the region and the service. */
 function signingKeyOf(secret: string, scopeDate: string, region: string): Buffer {
   let key: Buffer = Buffer.from(`AWS4${secret}`);
   for (const part of [scopeDate, region, SERVICE, KEY_TYPE_IDENTIFIER]) {
@@ -98,7 +100,7 @@ function mismatch(): SqsError {
   );
 }
 
-/** Any region will do: a cluster is in none. */
+/** Validates the credential scope. Any region is accepted, because a cluster does not belong to one. */
 function checkScope(signature: Signature): void {
   const { service, terminator, scopeDate, date } = signature;
   if (service !== SERVICE) {
@@ -148,7 +150,7 @@ function checkSignedHeaders(request: PlainRequest, signature: Signature): void {
   }
 }
 
-/** Hex SHA-256 of the body; throws when the request says that it is another. */
+/** The hex SHA-256 of the body. Throws if `x-amz-content-sha256` states a different value. */
 function hashOfBody(request: PlainRequest): string {
   const found = hash("sha256", request.body, "hex");
   const said = request.header("x-amz-content-sha256");
@@ -162,7 +164,7 @@ function isEqual(expected: string, given: string): boolean {
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
-/** As the client wrote them: a proxy in between may ask under another name, and for a shorter path. */
+/** The host and path as the client signed them. A proxy may have changed the host and stripped a path prefix. */
 function addressOf({ origin, path }: PlainRequest): {
   readonly host: string;
   readonly path: string;
@@ -173,10 +175,10 @@ function addressOf({ origin, path }: PlainRequest): {
   return { host: host.slice(0, slash), path: host.slice(slash) + path };
 }
 
-/** The library's canonical form of a request that somebody else signed. */
+/** Exposes the signing library's canonical request builder for verifying a client's signature. */
 class CanonicalForm extends SignatureV4Base {
   constructor() {
-    // The credentials and the region are each request's own; the form needs neither, nor any hash of its own.
+    // The canonical request needs no credentials, region or hash function, so these are placeholders.
     super({
       service: SERVICE,
       region: "",
@@ -223,7 +225,7 @@ function queryOf(query: string): Record<string, string | string[]> {
   return Object.fromEntries(values);
 }
 
-/** The library asks for a hash; the parts of it that use one are not used here. */
+/** A placeholder for the hash that the library's constructor requires. The methods used here never call it. */
 class NoHash {
   update(): void {
     throw new Error("the canonical form hashes nothing");

@@ -1,6 +1,7 @@
 /**
- * The access keys that the cluster keeps for all its nodes. Each lookup reads this node's copy of the settings, so a
- * key is good, and no longer good, as soon as the node hears of it.
+ * The access keys that are stored in the cluster's replicated settings. Lookups read this node's replica, so a new or
+ * revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted with a sealing key (see
+ * sealing-key.ts).
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
@@ -9,30 +10,34 @@ import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { Rights } from "./rights.ts";
 import { SealingKey } from "./sealing.ts";
 
-/** The sealing key that the cluster made itself, for want of the operator's. */
+/** The setting that holds the sealing key which the cluster generates if the operator provides none. */
 const OWN_SEALING_KEY = "access/sealing";
-/** Read keys remembered. */
+/** The size of the cache of decrypted keys. */
 const REMEMBERED_MAX = 20_000;
 
 interface Remembered {
-  /** What `changes` gave when it was looked at last. */
+  /** The value of `changes` when this entry was last validated. */
   at: number | undefined;
-  /** What the key was read from: another text is another key. */
+  /** The stored record that the key was decrypted from. The entry is stale if the record differs. */
   readonly text: string;
   readonly sealingKeys: readonly SealingKey[];
   readonly key: HeldKey | undefined;
 }
 
+/** The dependencies of `ClusterKeys`. */
 export interface ClusterKeysOptions {
   readonly settings: ClusterSettings;
-  /** The operator's, the one that seals first; none: the cluster's own. */
+  /** The operator's sealing keys; the first one encrypts. If empty, the cluster generates its own. */
   readonly sealingKeys: readonly SealingKey[];
-  /** This node has no sealing key that opens the secret of the key `id`. */
+  /** Called when none of this node's sealing keys can decrypt the secret of the access key `id`. */
   readonly onSealed: (id: string) => void;
-  /** Gives another number once a setting may have changed. Absent: each lookup looks. */
+  /**
+   * Returns a counter that changes whenever a setting may have changed. Without it, every lookup reads the settings.
+   */
   readonly changes?: () => number;
 }
 
+/** Looks up, decrypts and caches the cluster's access keys. */
 export class ClusterKeys implements KeyBook {
   readonly #settings: ClusterSettings;
   readonly #onSealed: (id: string) => void;
@@ -48,7 +53,7 @@ export class ClusterKeys implements KeyBook {
     this.#changes = options.changes;
   }
 
-  /** Takes other sealing keys of the operator. */
+  /** Replaces the operator's sealing keys and clears the cache. */
   renew(sealingKeys: readonly SealingKey[]): void {
     this.#sealingKeys = sealingKeys;
     this.#own = undefined;
@@ -83,12 +88,12 @@ export class ClusterKeys implements KeyBook {
     return found;
   }
 
-  /** Whether the operator's sealing key seals, and not one that lies beside the secrets. */
+  /** Whether secrets are encrypted with the operator's sealing key rather than one stored next to them. */
   get isSealedByOperator(): boolean {
     return this.#sealingKeys.length > 0;
   }
 
-  /** What seals new secrets. */
+  /** The sealing key that encrypts new secrets. Generates the cluster's own key if necessary. */
   async sealer(): Promise<SealingKey> {
     const [first] = this.#sealingKeys;
     if (first !== undefined) return first;
@@ -99,12 +104,12 @@ export class ClusterKeys implements KeyBook {
     throw new KQueueyError("UNAVAILABLE", "this node is behind the others: try again");
   }
 
-  /** The secret in clear; undefined when no sealing key here opens it. */
+  /** Decrypts a secret. Returns undefined if none of this node's sealing keys can decrypt it. */
   open(id: string, sealed: string): string | undefined {
     return openWith(this.#openers(), sealed, id);
   }
 
-  /** The same list until something changed. */
+  /** All sealing keys that can decrypt. The array keeps its identity until a key changes, which the cache relies on. */
   #openers(): readonly SealingKey[] {
     const text = this.#settings.get(OWN_SEALING_KEY);
     if (text === undefined) return this.#sealingKeys;
@@ -115,7 +120,7 @@ export class ClusterKeys implements KeyBook {
   }
 }
 
-/** Undefined when none of the sealing keys opens its secret. */
+/** Decrypts a stored key. Returns undefined if none of the sealing keys can decrypt its secret. */
 function holdRecord(
   id: string,
   { secret: sealed, before, allow, limits }: KeyRecord,

@@ -1,6 +1,7 @@
 /**
- * Each call, by each door, with each kind of credential: what it is told. A call of SQS or of the native API without a
- * row in the table fails; so does a check that is taken out of the code (`holes.test.ts`).
+ * Makes every call, through every API, with every kind of credential, and checks the outcome. An SQS action or native
+ * method without a row in the permission table fails the test. `mutants.test.ts` verifies that the shared checks notice
+ * when a guard is removed from the code.
  */
 import type { JsonObject } from "@bufbuild/protobuf";
 import { METHOD, type MethodName } from "@kqueuey/contract";
@@ -67,7 +68,7 @@ describe.each([
   ["the stream", stream],
 ])("%s", (_door, open) => {
   beforeAll(() => doors.prepare());
-  // Deleting comes last: it leaves nothing for the others.
+  // deleteQueue runs last, because the other calls need the queue.
   const last = METHODS.filter((name) => name === "deleteQueue");
   test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])("%s", async (name) => {
     const [needs, body = {}] = NATIVE[name];
@@ -90,7 +91,7 @@ test("an answer that goes on ends with the secret of who gets it", async () => {
 });
 
 test.each(listed(PATHS))("GET $call needs $needs", async ({ call, needs }) => {
-  // A wrong question: no copy is made for it.
+  // The parameter is invalid on purpose, so that /backup does not create a backup.
   await doors.check(path(`${call}?from=-1`), needs);
 });
 

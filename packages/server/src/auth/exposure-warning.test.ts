@@ -1,3 +1,4 @@
+/** Tests which combinations of authentication mode and listen address produce an exposure warning. */
 import { describe, expect, it } from "vitest";
 import { adviceOnOpenDoors } from "./exposure-warning.ts";
 

@@ -1,11 +1,12 @@
-/** What a node has to say about who may use it. */
+/** Warns the operator when a node's client port is reachable without authentication or encryption. */
 
 import { isLoopback } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 
 /**
- * Advice for the node's owner; undefined where there is nothing to say. On loopback whoever reaches the node could read
- * its disk as well. But who asks for signatures there, perhaps behind a proxy, must not believe that all is signed.
+ * Returns the warning for this configuration, or undefined if there is none. A loopback address is considered safe,
+ * because anyone who can reach it could also read the node's disk. The `keys` mode is warned about even on loopback,
+ * where a proxy may expose it, because the operator may believe that it protects every API.
  */
 export function adviceOnOpenDoors({
   auth,

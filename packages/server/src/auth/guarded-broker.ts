@@ -1,23 +1,26 @@
-/** The one place where calls are held to the rights of who makes them. */
+/**
+ * Wraps the broker with authorization, rate limits, queue quotas and auditing. All APIs call the broker through this
+ * wrapper, so it is the only place where broker calls are checked against the caller's rights.
+ */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
 import { CALL_NEEDS } from "./needs.ts";
 import { checkRoom, QueueTurns, type Room } from "./queue-room.ts";
 import { listSeenFigures } from "./seen-figures.ts";
 
-/** Knows who may do what. */
+/** The access control decisions that the wrapper needs. */
 export interface Judge {
-  /** While nobody knows yet who may do what: settles when that is over. */
+  /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
-  /** Why the caller may not make the call; undefined when he may. */
+  /** Returns the error if the caller may not make the call, and undefined if it may. */
   refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
-  /** Takes a call, with so many bytes of messages, from what its caller may have; why he has to wait, if he has. */
+  /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
   throttled(context: CallContext, bytes: number): KQueueyError | undefined;
-  /** What came of an administrative call, or that a call was refused. */
+  /** Records the outcome of an administrative call, or a rejection, in the audit log. */
   told(context: CallContext, what: keyof Broker, on: string | undefined, error?: unknown): void;
-  /** Undefined when he sees every queue. */
+  /** Returns a predicate for the queues that the caller may see, or undefined if it may see all. */
   sight(context: CallContext): ((queue: string) => boolean) | undefined;
-  /** Undefined when he may make as many queues as he likes. */
+  /** The caller's queue quota, or undefined if it has none. */
   roomOf(context: CallContext): Room | undefined;
 }
 
@@ -29,12 +32,15 @@ type Call<Rest extends unknown[], T> = (
   ...rest: Rest
 ) => Promise<T>;
 
-/** The same call for callers whom `judge` lets through. `fed`: queues that messages will go to because of it. */
+/**
+ * Wraps one broker method with the checks. `targetsOf` returns the other queues that the call causes messages to be
+ * sent to.
+ */
 type Hold = <Rest extends unknown[], T>(
   name: QueueCall,
   call: Call<Rest, T>,
   fed?: ((...rest: Rest) => Others) | undefined,
-  /** Bytes of messages that the call brings. */
+  /** The message bytes that the call counts against the rate limit. */
   weigh?: (...rest: Rest) => number,
 ) => Call<Rest, T>;
 
@@ -73,7 +79,7 @@ function holderFor(judge: Judge): Hold {
   };
 }
 
-/** The same broker for callers whom `judge` lets through. */
+/** Returns a broker that checks every call with `authorizer`. */
 export function guardBroker(broker: Broker, judge: Judge): Broker {
   const held = holderFor(judge);
   return {
@@ -97,7 +103,7 @@ export function guardBroker(broker: Broker, judge: Judge): Broker {
     pauseQueue: held("pauseQueue", (...args) => broker.pauseQueue(...args)),
     peekMessages: held("peekMessages", async (context, queue, query) => {
       const page = await broker.peekMessages(context, queue, query);
-      // Dead letters are in another queue, which is known only now.
+      // Dead-lettered messages are in another queue, whose name is known only now.
       const refusal = judge.refusal(context, "peekMessages", page.queue);
       if (refusal === undefined) return page;
       judge.told(context, "peekMessages", page.queue, refusal);
@@ -139,7 +145,7 @@ export function guardBroker(broker: Broker, judge: Judge): Broker {
   };
 }
 
-/** Makes a queue for a key that has room for it. */
+/** Wraps `createQueue` with the caller's queue quota. */
 function makeWithRoom(broker: Broker, judge: Judge): Broker["createQueue"] {
   const turns = new QueueTurns();
   return (context, queue, options) => {
@@ -162,7 +168,7 @@ async function sightOf(
   return judge.sight(context);
 }
 
-/** For calls about no queue in particular: throws what their caller is told who may not make them. */
+/** Authorizes a call that is not about one queue. Audits and throws the rejection. */
 function admit(judge: Judge, context: CallContext, name: Exclude<keyof Broker, QueueCall>): void {
   const refusal = judge.refusal(context, name);
   if (refusal === undefined) return;
@@ -176,7 +182,10 @@ function bytesOf(messages: readonly NewMessage[]): number {
 
 type Others = readonly (string | undefined)[];
 
-/** Who manages a queue says what comes into it, so `manage` does as well as `send`. */
+/**
+ * Authorizes routing messages into `queue`. The right `manage` suffices as well as `send`, because a queue's manager
+ * decides what goes into it.
+ */
 function refusalToFeed(
   judge: Judge,
   context: CallContext,
@@ -189,10 +198,10 @@ function refusalToFeed(
   return refusal;
 }
 
-/** Names looked at in one go for a key that sees few of them. */
+/** The number of names fetched per step while filtering the queue list. */
 const LOOK_AT = 1_000;
 
-/** As `listQueues`, without the names that the caller does not see: full pages all the same. */
+/** Like `listQueues`, but omits the queues that the caller may not see and still fills the page. */
 async function listSeen(
   broker: Broker,
   context: CallContext,

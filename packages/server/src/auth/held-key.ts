@@ -1,38 +1,44 @@
-/** An access key as a node checks it, wherever it is kept. */
+/**
+ * The in-memory form of an access key, whether it comes from a key file or from the cluster, and the constant-time
+ * check of its secret.
+ */
 import { hash, timingSafeEqual } from "node:crypto";
 import { EVERY_RIGHT, Rights } from "./rights.ts";
 import type { KeyLimits } from "./throttle.ts";
 
+/** A secret of an access key, with its SHA-256 digest. */
 export interface HeldSecret {
   readonly text: string;
   readonly digest: Buffer;
-  /** Wall clock, ms: no longer good then. Of the one before, after a key was given a new one. */
+  /** The wall-clock time at which this secret expires. Set only for the previous secret of a rotated key. */
   readonly untilMs: number | undefined;
 }
 
+/** An access key with its plaintext secrets and parsed rights. */
 export interface HeldKey {
   readonly id: string;
-  /** The newest first. */
+  /** Newest first. */
   readonly secrets: readonly HeldSecret[];
   readonly rights: Rights;
   readonly limits?: KeyLimits | undefined;
 }
 
-/** Keys by their ids. */
+/** Looks up access keys by id. */
 export interface KeyBook {
   get(id: string): HeldKey | undefined;
 }
 
+/** Prepares a secret for comparison. */
 export function holdSecret(text: string, untilMs?: number): HeldSecret {
   return { text, digest: digestOf(text), untilMs };
 }
 
-/** Digests have one length, so comparing them says nothing of how much was right. */
+/** Digests all have the same length, so comparing them reveals nothing about the length of the secret. */
 function digestOf(text: string): Buffer {
   return hash("sha256", text, "buffer");
 }
 
-/** Those of a key's secrets that are good now; none for no key. */
+/** The secrets of `key` that have not expired. Empty if there is no key. */
 export function goodSecrets(key: HeldKey | undefined, nowMs: number): readonly HeldSecret[] {
   if (key === undefined) return [];
   const { secrets } = key;
@@ -43,7 +49,9 @@ export function goodSecrets(key: HeldKey | undefined, nowMs: number): readonly H
 
 const NOBODYS = holdSecret("");
 
-/** Whether `text` is one of the secrets. Takes as long for a key that is not there. */
+/**
+ * Whether `text` is one of the secrets. It takes the same time for an unknown key, so that key ids cannot be probed.
+ */
 export function hasSecret(secrets: readonly HeldSecret[], text: string): boolean {
   const shown = digestOf(text);
   let isSame = false;
@@ -53,7 +61,7 @@ export function hasSecret(secrets: readonly HeldSecret[], text: string): boolean
   return isSame && secrets.length > 0;
 }
 
-/** A key of one secret that may do `allow`; everything without. */
+/** Creates a key with a single secret and the rights `allow`, or with all rights if `allow` is omitted. */
 export function holdKey(id: string, secret: string, allow?: readonly string[]): HeldKey {
   const rights = allow === undefined ? EVERY_RIGHT : new Rights(allow);
   return { id, secrets: [holdSecret(secret)], rights };

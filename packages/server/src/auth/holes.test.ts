@@ -1,8 +1,10 @@
-/** Takes one guard after another out of the server: the checks at its doors must miss each. */
+/**
+ * Mutation test of access control: removes one guard at a time from the server and expects a specific check to fail.
+ */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleHoles, type Hole, type HoledChecks } from "../testing/holed-checks.ts";
 
-/** With the check of `door-checks.ts` that misses it. */
+/** A mutant, with the check in `access-checks.ts` that must detect it. */
 interface Planted extends Hole {
   readonly name: string;
   readonly missedBy: string;
@@ -125,7 +127,7 @@ const HOLES: readonly Planted[] = [
   },
 ];
 
-/** For what hangs; a busy machine is no failure. */
+/** Generous, because it must catch only a hang and not a slow machine. */
 const BUNDLE_TIMEOUT_MS = 120_000;
 
 let holed: HoledChecks;

@@ -1,4 +1,4 @@
-/** Access keys that the cluster keeps: their lives, and where their secrets are. */
+/** Tests the lifecycle of the cluster's access keys and the encryption of their secrets. */
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
@@ -142,7 +142,7 @@ test("every sealing key can be changed for another", async () => {
   keys.renew([NEXT]);
   expect([opens("shop", secret), opens("shop", old)]).toEqual([true, true]);
   const without = setUp([OPERATORS], settings);
-  // Told each time: what is not met any more is taken to be over.
+  // Reported on every lookup, because the node condition clears when it is no longer reported.
   expect([without.opens("shop", secret), without.opens("shop", secret)]).toEqual([false, false]);
   expect(without.unopened).toEqual(["shop", "shop"]);
   await expect(without.admin.reseal()).rejects.toThrow("no sealing key of this node opens");

@@ -1,4 +1,7 @@
-/** Makes, changes and takes away the access keys that the cluster keeps. Their secrets are told once, then. */
+/**
+ * Creates, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the call
+ * that generates it.
+ */
 import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
@@ -8,10 +11,13 @@ import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { ALL, checkRights } from "./rights.ts";
 import { checkLimits, type KeyLimits } from "./throttle.ts";
 
-/** There when the cluster asks everybody for a key, whatever the configurations of its nodes say. */
+/**
+ * The setting that exists once the cluster has been secured. All nodes then require a key, regardless of their
+ * configuration.
+ */
 export const CLOSED = "access/closed";
 
-/** What is shown of a key. */
+/** The public description of an access key. */
 export interface KeyFacts {
   readonly id: string;
   readonly allow: readonly string[];
@@ -19,35 +25,40 @@ export interface KeyFacts {
   readonly createdAt: string;
   readonly createdBy: string;
   readonly rotatedAt?: string;
-  /** Until then the secret of before works, too. */
+  /** The time until which the previous secret also works. */
   readonly oldSecretUntil?: string;
 }
 
-/** With its secret, which nobody is shown again. */
+/** A key description with its new secret, which cannot be retrieved again. */
 export interface NewKey extends KeyFacts {
   readonly secret: string;
-  /** Whether the operator's sealing key keeps it, and not one that lies beside it. */
+  /** Whether the secret is encrypted with the operator's sealing key rather than one stored next to it. */
   readonly sealed: boolean;
 }
 
-/** The longest time that an old secret goes on working. */
+/** The longest grace period for an old secret. */
 const KEEP_MS_MAX = 90 * 86_400_000;
-/** A secret that is replaced within this time never got to anybody: its answer was lost, and the call repeated. */
+/**
+ * A second rotation within this time is assumed to be a retry after a lost response, so no client has the secret of the
+ * first.
+ */
 const LOST_MS = 60_000;
-/** As long as those that are made here. */
+/** The format of a secret that the caller supplies. It must be at least as long as a generated one. */
 const OWN_SECRET = /^[\w-]{40,128}$/;
-/** Others' changes of the same key that one goes after. */
+/** The maximum number of compare-and-set attempts when concurrent changes conflict. */
 const TRIES_MAX = 10;
 
+/** The dependencies of `KeyAdmin`. */
 export interface KeyAdminOptions {
   readonly settings: ClusterSettings;
   readonly keys: ClusterKeys;
-  /** Keys of this node's configuration: no other may have the id of one. */
+  /** The keys in this node's key file. A cluster key may not reuse one of their ids. */
   readonly fileKeys: KeyBook;
-  /** Wall clock, ms. */
+  /** The wall clock. */
   readonly wallMs: () => number;
 }
 
+/** The administrative operations on the cluster's access keys. */
 export class KeyAdmin {
   readonly #options: KeyAdminOptions;
 
@@ -93,7 +104,7 @@ export class KeyAdmin {
     return { ...this.#factsOf(id, record), secret, sealed };
   }
 
-  /** Gives a key a new secret; the old one works for `keepMs` more. */
+  /** Gives a key a new secret. The old one keeps working for `keepMs`. */
   async rotate(id: string, keepMs: number): Promise<NewKey> {
     if (!(Number.isSafeInteger(keepMs) && keepMs >= 0 && keepMs <= KEEP_MS_MAX)) {
       throw new KQueueyError("INVALID_ARGUMENT", "an old secret may be kept for 0 to 90 days");
@@ -103,7 +114,7 @@ export class KeyAdmin {
     const record = await this.#change(id, ({ before: former, ...old }) => {
       const nowMs = this.#options.wallMs();
       const isLost = Math.abs(nowMs - (old.rotatedAtMs ?? Number.NEGATIVE_INFINITY)) < LOST_MS;
-      // Programs have the one before that, then.
+      // If the last rotation's response was lost, clients still use the secret from before it.
       const used = isLost && former !== undefined && former.untilMs > nowMs ? former : old;
       const before = { secret: used.secret, untilMs: nowMs + keepMs };
       const rotated = { ...old, secret: text, rotatedAtMs: nowMs };
@@ -119,8 +130,9 @@ export class KeyAdmin {
   }
 
   /**
-   * Has the log take down that an administrator's key is about to go, unless it is the last. Of those who revoke at
-   * once, by way of other nodes too, the later ones count it as gone: nothing has to be put back, whatever fails.
+   * Records in the replicated settings that an administrator key is about to be revoked, or throws if it is the last
+   * one. Concurrent revocations, also on other nodes, then count this key as gone, so one administrator always remains
+   * and no failure needs a rollback.
    */
   async #announce(id: string): Promise<void> {
     const { settings } = this.#options;
@@ -138,7 +150,7 @@ export class KeyAdmin {
     throw new KQueueyError("UNAVAILABLE", "others revoke access keys, too: try again");
   }
 
-  /** Seals every secret anew with the sealing key that is the first now; gives how many. */
+  /** Re-encrypts every secret with the current first sealing key, and returns the number of access keys. */
   async reseal(): Promise<number> {
     const { settings, keys } = this.#options;
     const sealer = await keys.sealer();
@@ -165,8 +177,8 @@ export class KeyAdmin {
   }
 
   /**
-   * Makes the administrator's key, and lets nobody in without one from now on, on any node. Who brings the secret
-   * himself can come in though the answer was lost, and is answered alike when he asks again.
+   * Creates the administrator's key and makes every node require a key from now on. A caller that supplies its own
+   * secret is not locked out if the response is lost, and can repeat the call with the same result.
    */
   async secure(id: string, by: string, own?: string): Promise<NewKey> {
     const { settings, wallMs } = this.#options;
@@ -180,12 +192,12 @@ export class KeyAdmin {
     }
     const about = { allow: [ALL], createdBy: by };
     const key = former ?? (await this.#create(id, about, own ?? newSecret()));
-    // Another may have done it meanwhile, and noted there since which keys are going.
+    // Write only if absent: a concurrent call may have set it, and revocations may have been recorded in it since.
     await settings.put(CLOSED, JSON.stringify({ sinceMs: wallMs(), by }), { from: undefined });
     return key;
   }
 
-  /** The key that an earlier try made with this secret. */
+  /** The administrator key that an earlier attempt created with this secret, if any. */
   #administratorWith(id: string, secret: string): NewKey | undefined {
     const { settings, keys, wallMs } = this.#options;
     const record = readKeyRecord(settings.get(KEY_PREFIX + id));
@@ -249,7 +261,7 @@ function newSecret(): string {
   return randomBytes(30).toString("base64url");
 }
 
-/** `going`: administrators' keys that somebody began to revoke. */
+/** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation has started. */
 function readClosed(text: string): { readonly going: readonly unknown[] } {
   const value: unknown = JSON.parse(text);
   if (typeof value !== "object" || value === null) return { going: [] };
@@ -257,7 +269,7 @@ function readClosed(text: string): { readonly going: readonly unknown[] } {
   return { ...value, going };
 }
 
-/** Another key may have the same id later. */
+/** Identifies one incarnation of a key, because its id can be reused after a revocation. */
 function nameOnce({ id, createdAt }: KeyFacts): string {
   return `${id} ${createdAt}`;
 }

@@ -1,20 +1,21 @@
 /**
- * Connections that each access key has open on this node. One is a key's from the first call that shows the key on it,
- * until it closes; a proxy's is that of all keys whose calls it brings.
+ * Enforces the limit on open connections per access key on this node. A connection counts for a key from the first call
+ * that presents the key until it closes. A proxy's connection counts for every key whose calls it carries.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Connection } from "../http/exchange.ts";
 
-/** How long a connection that was one too many stays open: its refusal has to reach the client. */
+/** How long a connection over the limit stays open, so that the rejection can reach the client. */
 const LINGER_MS = 1_000;
 
+/** Counts the open connections of each access key. */
 export class KeyConnections {
   readonly #open = new Map<string, number>();
   readonly #users = new WeakMap<Connection, Set<string>>();
 
-  /** Counts the connection as the key's; why it can't have it, when it has `most` others. */
+  /** Counts the connection for the key. Returns THROTTLED if the key already has `max` other connections. */
   enter(id: string, most: number, connection: Connection): KQueueyError | undefined {
-    // Its client hung up while it was found out who he is.
+    // The client disconnected while it was being authenticated.
     if (connection.destroyed) return undefined;
     const users = this.#users.get(connection) ?? this.#meet(connection);
     if (users.has(id)) return undefined;
@@ -42,7 +43,7 @@ export class KeyConnections {
     return users;
   }
 
-  /** Unless a key was let in by then. */
+  /** Closes the connection after a delay, unless another key has been admitted on it by then. */
   #endSoon(connection: Connection, users: ReadonlySet<string>): void {
     setTimeout(() => {
       if (users.size === 0) connection.destroy();

@@ -1,17 +1,18 @@
 /**
- * The access keys of a configuration file, read at the start and again when the node is told to (SIGHUP). A file that
- * can't be read then changes nothing.
+ * The access keys in a node's key file. The file is read at startup and again on SIGHUP. If a reload fails, the
+ * previous keys remain in use.
  */
 import { type AccessKeys, readAccessKeys } from "../config/access-keys.ts";
 import type { Logger } from "../observe/log.ts";
 import { type HeldKey, holdKey, type KeyBook } from "./held-key.ts";
 
+/** Looks up the access keys of the key file. */
 export class KeyFile implements KeyBook {
   readonly #path: string | undefined;
   readonly #logger: Logger;
   #keys: ReadonlyMap<string, HeldKey>;
 
-  /** Without a path there are none. */
+  /** Without a path there are no keys. */
   constructor(path: string | undefined, logger: Logger) {
     this.#path = path;
     this.#logger = logger;
@@ -22,7 +23,7 @@ export class KeyFile implements KeyBook {
     return this.#keys.get(id);
   }
 
-  /** Takes the keys that the file has now. */
+  /** Reloads the keys from the file. */
   reload(): void {
     const path = this.#path;
     if (path === undefined) return;

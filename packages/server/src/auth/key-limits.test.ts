@@ -1,4 +1,4 @@
-/** How many connections and queues a key may have. */
+/** Tests the per-key limits on connections and queues. */
 import { EventEmitter } from "node:events";
 import { Agent, request } from "node:http";
 import { authorizationOf } from "@kqueuey/contract";
@@ -52,7 +52,7 @@ test("a connection that closed before its key was known takes no place from late
   expect(codes).toEqual([undefined, undefined, "THROTTLED"]);
 });
 
-/** Asks by a connection of its own; gives the status, and whether the connection was closed afterwards. */
+/** Makes a request through `agent`. Returns the status and a promise that resolves when the connection closes. */
 async function ask(
   url: string,
   key: Shown,
@@ -117,7 +117,7 @@ test("a key that makes many queues at once gets no more than it may have", async
   const list = broker.listQueues;
   vi.spyOn(broker, "listQueues").mockImplementation(async (...asked) => {
     const names = await list(...asked);
-    // Time for others to ask, too.
+    // Give the concurrent calls time to list the queues as well.
     await new Promise((resolve) => setImmediate(resolve));
     return names;
   });

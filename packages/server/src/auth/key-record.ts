@@ -1,23 +1,24 @@
+/** The stored form of an access key in the cluster's replicated settings. */
 import type { KeyLimits } from "./throttle.ts";
 
-/** An access key as the cluster's settings have it. Members that a newer version added are kept. */
+/** An access key as it is stored in JSON. Properties that a newer version added are preserved. */
 export interface KeyRecord {
   readonly allow: readonly string[];
-  /** Sealed. */
+  /** The secret, encrypted with a sealing key. */
   readonly secret: string;
-  /** The one before, while it goes on working. */
+  /** The previous secret, also encrypted, during its grace period. */
   readonly before?: { readonly secret: string; readonly untilMs: number };
   readonly limits?: KeyLimits;
   readonly createdAtMs: number;
-  /** Who made it. */
+  /** The principal that created the key. */
   readonly createdBy: string;
   readonly rotatedAtMs?: number;
 }
 
-/** Settings whose names begin with this are access keys. */
+/** The prefix of the settings that hold access keys. */
 export const KEY_PREFIX = "access/key/";
 
-/** Undefined for what is none. */
+/** Parses a stored key. Returns undefined if `text` is absent or is not a key record. */
 export function readKeyRecord(text: string | undefined): KeyRecord | undefined {
   if (text === undefined) return undefined;
   const value: unknown = JSON.parse(text);

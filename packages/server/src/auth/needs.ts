@@ -1,18 +1,18 @@
 /**
- * The table of rights: what each call needs, whichever door it comes by. SQS over JSON and Query, Connect, gRPC and
- * the stream all end in a call of the broker, so a new call of any of them does not build without a row here; nor does
- * a new path of a node.
+ * The permission that each broker call and each HTTP path requires. SQS (JSON and Query), Connect, gRPC and the stream
+ * all end in a broker call, so a new call in any API does not compile without a row here. Neither does a new HTTP path.
  */
 import type { Broker } from "../broker/broker.ts";
 import type { Action } from "./rights.ts";
 
-/** An action; `see`: any right on the queue; `key`: any key at all. */
+/** A required permission: an action, `see` (any right on the queue) or `key` (any valid key). */
 export type Need = Action | "see" | "key";
 
+/** The permission that each broker method requires. */
 export const CALL_NEEDS: Readonly<Record<keyof Broker, Need>> = {
   createQueue: "manage",
   describeQueue: "see",
-  /** Names of queues that the key may not see are left out. */
+  /** The result omits the queues that the key may not see. */
   listQueues: "key",
   setQueueAttributes: "manage",
   replaceText: "manage",
@@ -29,15 +29,15 @@ export const CALL_NEEDS: Readonly<Record<keyof Broker, Need>> = {
   tombstoneRuns: "receive",
   extend: "receive",
   release: "receive",
-  /** It shows bodies. */
+  /** Peeking reveals message bodies. */
   peekMessages: "receive",
   explainMessage: "see",
-  /** Queues that the key may not see are left out, of sums, too. */
+  /** The result, including its totals, omits the queues that the key may not see. */
   listQueueFigures: "key",
   clusterStatus: "key",
 };
 
-/** What looks at a queue and not at its messages: a policy that denies one of them denies all. */
+/** The SQS actions that read a queue's metadata but not its messages. A policy that denies one of them denies all. */
 const LOOKS = [
   "GetQueueAttributes",
   "GetQueueUrl",
@@ -46,7 +46,7 @@ const LOOKS = [
   "ListQueueTags",
 ];
 
-/** What the calls are called in queues' policies. */
+/** The SQS action names by which queue policies refer to each broker method. */
 export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   createQueue: ["CreateQueue"],
   describeQueue: LOOKS,
@@ -72,7 +72,7 @@ export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   clusterStatus: [],
 };
 
-/** What a policy can allow, as in AWS; the rest takes the right `manage`. */
+/** The actions that a queue policy can allow, as in AWS. All others require the right `manage`. */
 export const GRANTABLE: readonly string[] = [
   "SendMessage",
   "ReceiveMessage",
@@ -84,7 +84,7 @@ export const GRANTABLE: readonly string[] = [
   ...LOOKS,
 ];
 
-/** What a node answers besides its APIs. */
+/** The HTTP paths that a node serves besides its APIs. */
 export type GuardedPath =
   | "/healthz"
   | "/readyz"
@@ -94,10 +94,12 @@ export type GuardedPath =
   | "/backup"
   | "/members"
   | "/join"
-  /** And all paths that begin so. */
+  /** Stands for all paths with this prefix. */
   | "/access/";
 
-/** `nothing`: whoever starts nodes, or sends requests to them, asks without a key. */
+/**
+ * The permission that each path requires. `nothing` is for orchestrators and load balancers, which probe without a key.
+ */
 export const PATH_NEEDS: Readonly<Record<GuardedPath, Action | "key" | "nothing">> = {
   "/healthz": "nothing",
   "/readyz": "nothing",
@@ -106,7 +108,7 @@ export const PATH_NEEDS: Readonly<Record<GuardedPath, Action | "key" | "nothing"
   "/lostz": "admin",
   "/backup": "admin",
   "/members": "admin",
-  /** Whoever joins shows a token, and has no key yet. */
+  /** A joining node presents a join token and has no access key yet. */
   "/join": "nothing",
   "/access/": "admin",
 };

@@ -1,4 +1,4 @@
-/** What a node knows of access keys, put together: those of its configuration and those that its cluster keeps. */
+/** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { formatAddress } from "../config/parse.ts";
@@ -18,6 +18,7 @@ import { KeyFile } from "./key-file.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import { changesOf, untilChanged } from "./setting-changes.ts";
 
+/** The dependencies of `NodeAccess`. */
 export interface NodeAccessParts {
   readonly engine: Pick<NodeEngine, "replica" | "reports">;
   readonly settings: ClusterSettings;
@@ -25,6 +26,7 @@ export interface NodeAccessParts {
   readonly logger: Logger;
 }
 
+/** Owns a node's `AccessControl` and `KeyAdmin`, and reloads their key files. */
 export class NodeAccess {
   readonly access: Access;
   readonly keys: KeyAdmin;
@@ -34,7 +36,7 @@ export class NodeAccess {
   readonly #fileKeys: KeyFile;
   readonly #clusterKeys: ClusterKeys;
 
-  /** Throws CONFIG_INVALID when a file that the configuration names can't be used. */
+  /** Throws CONFIG_INVALID if the access key file or the sealing key file is unusable. */
   constructor(config: ServerConfig, parts: NodeAccessParts) {
     const { settings, conditions, logger } = parts;
     const wallMs = (): number => nodeClock.nowMs();
@@ -57,7 +59,7 @@ export class NodeAccess {
       audit,
       auth: config.auth,
       isClosed: untilChanged(changes, () => settings.get(CLOSED) !== undefined),
-      // Those of the configuration come first: who locked himself out comes in by them.
+      // Keys from the file take precedence, so that an operator who is locked out can regain access with one.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
       policyOf: new QueuePolicies(parts.engine, {
         account: config.sqsAccount,
@@ -68,7 +70,7 @@ export class NodeAccess {
     });
   }
 
-  /** To be called about once a second. */
+  /** Flushes the audit log and updates the exposure warning. Call it about once a second. */
   tick(): void {
     this.access.audit.tick();
     if (!this.access.knows) return;
@@ -78,7 +80,7 @@ export class NodeAccess {
     this.#conditions.set("auth.open", advice !== undefined, { address, auth, advice });
   }
 
-  /** Reads anew what the configuration's files say now. */
+  /** Reloads the access key file and the sealing key file. */
   reload(): void {
     this.#fileKeys.reload();
     try {

@@ -1,4 +1,4 @@
-/** What queues' policies mean for access keys. */
+/** Tests how queue policies are evaluated for access keys. */
 import { expect, test } from "vitest";
 import { type Asker, PolicyJudge } from "./policy-judge.ts";
 
@@ -14,7 +14,7 @@ function judge(statement: object | string): PolicyJudge {
   return new PolicyJudge(typeof statement === "string" ? statement : JSON.stringify(policy), PLACE);
 }
 
-/** Whether it allows, and, written as a Deny, whether it denies. */
+/** Returns whether the statement allows as an Allow, and whether it denies as a Deny. */
 function verdicts(statement: object, asker: Partial<Asker> = {}): [boolean, boolean] {
   const who = { ...SHOP, ...asker };
   return [
@@ -25,7 +25,7 @@ function verdicts(statement: object, asker: Partial<Asker> = {}): [boolean, bool
 
 const MEANT = [true, true];
 const OTHER = [false, false];
-/** It never allows, and denies. */
+/** The result for a statement that is not understood: it never allows, but it denies. */
 const UNKNOWN = [false, true];
 
 test.each<[object, readonly boolean[]]>([
@@ -39,7 +39,7 @@ test.each<[object, readonly boolean[]]>([
   [{ Principal: { AWS: "arn:aws:iam::000000000000:role/shop" } }, OTHER],
   [{ Principal: { AWS: "111111111111" } }, OTHER],
   [{ Principal: { Service: "sns.amazonaws.com" } }, OTHER],
-  // The whole account is denied something; what it is allowed, each key needs a right to.
+  // A Deny for the whole account applies to every key, but an Allow for it grants nothing to a key.
   [{ Principal: { AWS: ROOT } }, UNKNOWN],
   [{ Principal: { AWS: "000000000000" } }, UNKNOWN],
   [{ Principal: { AWS: "AIDACKCEVSQ6C2EXAMPLE" } }, UNKNOWN],

@@ -1,6 +1,7 @@
 /**
- * What a queue's access policy says of our access keys, by AWS's rules: a Deny that holds beats every right, an Allow
- * adds to them. What is not understood never allows, and denies where it stands in a Deny.
+ * Evaluates a queue's IAM policy for an access key, by the AWS rules: a matching Deny overrides the key's rights, and
+ * an Allow adds to them. Evaluation fails closed: an element that is not understood never allows, and it denies if it
+ * is part of a Deny.
  */
 import { BlockList, isIP, isIPv6 } from "node:net";
 import { queueNameOfArn } from "../api/sqs/queue-url.ts";
@@ -9,15 +10,15 @@ import { parseRanges } from "../config/parse.ts";
 import { parsePolicy } from "./policy.ts";
 import { isStatement } from "./policy-statements.ts";
 
-/** Who asks. */
+/** The caller that a policy is evaluated for. */
 export interface Asker {
-  /** Of an access key. */
+  /** The access key id. */
   readonly principal: string;
   readonly from?: string | undefined;
   readonly isEncrypted?: boolean | undefined;
 }
 
-/** Undefined: it can't be told. */
+/** A three-valued result. Undefined means that the match cannot be determined. */
 type Verdict = boolean | undefined;
 type Test = (asker: Asker, action: string) => Verdict;
 
@@ -26,12 +27,14 @@ interface Statement {
   readonly tests: readonly Test[];
 }
 
+/** The queue that a policy belongs to, as the parts of its ARN. */
 export interface PolicyPlace {
   readonly account: string;
   readonly region: string;
   readonly queue: string;
 }
 
+/** A compiled queue policy. */
 export class PolicyJudge {
   readonly #statements: readonly Statement[];
 
@@ -40,7 +43,7 @@ export class PolicyJudge {
     this.#statements = statements.map((statement) => readStatement(statement, place));
   }
 
-  /** Whether it denies one of the actions, named as `SendMessage`. */
+  /** Whether the policy denies any of `actions`, which are names such as `SendMessage`. */
   denies(asker: Asker, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
@@ -48,6 +51,7 @@ export class PolicyJudge {
     );
   }
 
+  /** Whether the policy allows any of `actions`. */
   allows(asker: Asker, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
@@ -98,7 +102,7 @@ function textsOf(value: unknown): readonly string[] {
 function readActions(statement: Members): Test {
   const isOpposite = "NotAction" in statement;
   const patterns = textsOf(statement[isOpposite ? "NotAction" : "Action"]).map((text) =>
-    // A batch needs the right to its single call.
+    // A batch action is equivalent to its single-message action.
     globOf(text.replace(/^sqs:/i, "").replace(/Batch$/i, "")),
   );
   return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isOpposite;
@@ -108,14 +112,14 @@ function readResources(statement: Members, { account, region, queue }: PolicyPla
   const isOpposite = "NotResource" in statement;
   const resources = textsOf(statement[isOpposite ? "NotResource" : "Resource"] ?? "*");
   const arn = `arn:aws:sqs:${region}:${account}:${queue}`;
-  // As everywhere, another region or account in an ARN means the queue of that name.
+  // As elsewhere, an ARN with another region or account still refers to the queue of that name.
   const isThis = resources.some((text) => globOf(text)(arn) || queueNameOfArn(text) === queue);
   return () => isThis !== isOpposite;
 }
 
 /**
- * `*` and `?` as in IAM, whatever the case. No regular expression: one with many asterisks tries for hours, and whoever
- * manages a queue writes its policy.
+ * Compiles a case-insensitive IAM pattern with `*` and `?`. It avoids regular expressions, because any queue manager
+ * can write a policy, and a pattern with many asterisks would backtrack for hours.
  */
 function globOf(pattern: string): (text: string) => boolean {
   const wanted = pattern.toLowerCase();
@@ -125,7 +129,8 @@ function globOf(pattern: string): (text: string) => boolean {
 function isLike(text: string, pattern: string): boolean {
   let at = 0;
   let next = 0;
-  // The last asterisk, and where what follows it was tried last: those before it need not be tried again.
+  // The last asterisk, and the position where the rest of the pattern was last tried. Earlier asterisks never need
+  // backtracking.
   let asterisk = -1;
   let tried = 0;
   while (at < text.length) {
@@ -155,11 +160,11 @@ interface Account {
 
 function readPrincipals(statement: Members, of: Account): Test {
   const isOpposite = "NotPrincipal" in statement;
-  // Whom an Allow leaves out is no list of whom it means.
+  // An Allow with NotPrincipal does not say which principals it is meant for, so it allows nothing.
   if (isOpposite && of.isAllow) return UNKNOWN;
   const principal = statement[isOpposite ? "NotPrincipal" : "Principal"];
   const texts = isMembers(principal) ? textsOf(principal["AWS"] ?? []) : textsOf(principal);
-  // As in AWS, all keys of the account are denied what it is denied, and each needs its own right, or exemption.
+  // As in AWS, a Deny for the account applies to all its keys, whereas an Allow or an exemption must name the key.
   const whole = !of.isAllow && !isOpposite;
   return ({ principal: id }) => {
     const isMeant = any(texts.map((text) => names(text, id, { ...of, whole })));
@@ -169,13 +174,13 @@ function readPrincipals(statement: Members, of: Account): Test {
 
 const IDENTITY = /^arn:[\w-]+:(?:iam|sts)::(\d{12}):(?:(root)$|user\/(?:.*\/)?([^/]+)$|.)/;
 
-/** Whether the principal `text` is the access key `id`. Undefined for a text that says nothing here. */
+/** Whether the principal `text` refers to the access key `id`. Undefined for a form that is not supported. */
 function names(text: string, id: string, of: Account & { readonly whole: boolean }): Verdict {
   if (text === "*") return true;
   const [, account = text, root, user] = IDENTITY.exec(text) ?? [];
   if (!/^\d{12}$/.test(account)) return undefined;
   const isAccount = root !== undefined || account === text;
-  // Another account is the key that is named by its number.
+  // A foreign account matches the access key whose id is that account number.
   if (account !== of.account) return isAccount && id === account;
   return isAccount ? of.whole : user === id;
 }
@@ -189,7 +194,7 @@ function readConditions(condition: unknown): readonly Test[] {
   );
 }
 
-/** Numbers and booleans may stand without quotes. */
+/** Converts condition values to strings, because numbers and booleans may be unquoted. */
 function valuesOf(value: unknown): readonly string[] {
   return (Array.isArray(value) ? value : [value]).map(String);
 }

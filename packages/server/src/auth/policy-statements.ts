@@ -1,4 +1,4 @@
-/** What an access policy must be for the service to take it, and when two of them say the same. */
+/** Validates the structure of a queue's access policy as Amazon SQS does, and normalizes policies for comparison. */
 import { isMembers, type Members } from "../api/sqs/validation/input.ts";
 import type { Policy } from "./policy.ts";
 
@@ -17,7 +17,7 @@ const STATEMENT: readonly string[] = [
   "Condition",
 ];
 
-/** Whether each statement allows or denies somebody something of SQS. */
+/** Whether the policy has at least one statement and all its statements are valid. */
 export function isAccessPolicy({ document, statements }: Policy): boolean {
   return (
     hasOnly(document, DOCUMENT) &&
@@ -27,7 +27,7 @@ export function isAccessPolicy({ document, statements }: Policy): boolean {
   );
 }
 
-/** Whether it says to whom, of what and whether it is allowed or denied. */
+/** Whether a statement has a valid effect, principal and SQS action, and no unknown or malformed element. */
 export function isStatement(statement: Members): boolean {
   const { Effect: effect, Sid: sid, Condition: condition } = statement;
   const principal = oneOf(statement, "Principal", "NotPrincipal");
@@ -44,7 +44,7 @@ export function isStatement(statement: Members): boolean {
   );
 }
 
-/** The member that is there; undefined when both are, or none. */
+/** The value of whichever of the two members is present. Undefined if both or neither are. */
 function oneOf(statement: Members, name: string, opposite: string): unknown {
   return name in statement && opposite in statement
     ? undefined
@@ -67,7 +67,7 @@ function hasOnly(members: Members, names: readonly string[]): boolean {
   return Object.keys(members).every((name) => names.includes(name));
 }
 
-/** Equal for policies that differ in nothing but the order of their members and the names of their statements. */
+/** Normalizes a policy, so that two policies compare equal if they differ only in member order and statement ids. */
 export function policyMeaning(text: string): string {
   try {
     return JSON.stringify(JSON.parse(text), (key, value: unknown) => {

@@ -1,6 +1,7 @@
 /**
- * The access policy of a queue: an IAM document, kept as the text that it was set as. AddPermission and
- * RemovePermission edit its statements. What it means for access keys is in access/policy-judge.ts.
+ * Enforces the Amazon SQS limits on a queue's access policy, and edits the policy for AddPermission and
+ * RemovePermission. The policy is an IAM document that is stored as the string it was set as.
+ * auth/policy/policy-evaluator.ts evaluates it.
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import type { SqsCall } from "../api/sqs/call.ts";
@@ -9,9 +10,9 @@ import { isMembers, type Members } from "../api/sqs/validation/input.ts";
 
 const BYTES_MAX = 8_192;
 export const STATEMENTS_MAX = 20;
-/** Of one statement. */
+/** The maximum number of actions in one statement. */
 export const ACTIONS_MAX = 7;
-/** Of all statements together, as are conditions. */
+/** The limits on principals and conditions apply to all statements together. */
 const PRINCIPALS_MAX = 50;
 const CONDITIONS_MAX = 10;
 
@@ -37,7 +38,7 @@ export function parsePolicy(text: string): Policy | undefined {
   return statements.length > STATEMENTS_MAX ? undefined : { document, statements };
 }
 
-/** Throws OverLimit for more of something than the service takes. */
+/** Throws OverLimit if the policy has too many actions, principals or conditions. */
 export function checkPolicyCounts({ statements }: Policy): void {
   let principals = 0;
   let conditions = 0;
@@ -48,7 +49,7 @@ export function checkPolicyCounts({ statements }: Policy): void {
     for (const kind of isMembers(principal) ? Object.values(principal) : [principal]) {
       principals += countOf(kind);
     }
-    // {"StringEquals": {"aws:SourceAccount": …, …}, …}: each key under an operator is a condition.
+    // Each key under an operator counts as one condition: {"StringEquals": {"aws:SourceAccount": …, …}, …}.
     for (const keys of isMembers(condition) ? Object.values(condition) : []) {
       conditions += isMembers(keys) ? Object.keys(keys).length : 1;
     }
@@ -62,23 +63,26 @@ function countOf(value: unknown): number {
   return Array.isArray(value) ? value.length : 1;
 }
 
-/** Throws OverLimit, in the service's words, for more than `most`. */
+/** Throws OverLimit, with the message of Amazon SQS, if `found` exceeds `max`. */
 export function checkCount(what: string, found: number, most: number): void {
   if (found <= most) return;
   throw new SqsError("OverLimit", `${found} ${what} were found, maximum allowed is ${most}.`);
 }
 
-/** The text of a policy; throws OverLimit when it is too long to be kept. */
+/** Serializes a policy. Throws OverLimit if it is too long to store. */
 export function policyText(policy: Policy): string {
   const text = JSON.stringify({ ...policy.document, Statement: policy.statements });
   if (encodeUtf8(text).length <= BYTES_MAX) return text;
   throw new SqsError("OverLimit", "The queue's policy is too long.");
 }
 
-/** Edits made anew because of others' at most: each of those ended one of theirs. */
+/** The maximum number of compare-and-set attempts. Each failed attempt means that a concurrent edit succeeded. */
 const EDITS_MAX = 100;
 
-/** Replaces the queue's policy by what `edit` makes of it ("": none), so that no edit of others is lost. */
+/**
+ * Replaces the queue's policy by the result of `edit` ("" means no policy), using compare-and-set so that no concurrent
+ * edit is lost.
+ */
 export async function editPolicy(
   call: SqsCall,
   queue: string,
@@ -93,12 +97,12 @@ export async function editPolicy(
   throw new SqsError("ServiceUnavailable", "Too many change the queue's policy. Try again.");
 }
 
-/** Whether the call may have been made before, and its answer lost: then its edit may be there already. */
+/** Whether the call may be a retry after a lost response, in which case its edit may already have been applied. */
 export function mayBeRetry({ context: { requestId, isFirstTry } }: SqsCall): boolean {
   return requestId !== undefined && isFirstTry !== true;
 }
 
-/** The policy of a queue that has none, as the service begins it. */
+/** The empty policy that Amazon SQS starts from for a queue without one. */
 export function emptyPolicy(arn: string): Policy {
   return { document: { Version: "2008-10-17", Id: `${arn}/SQSDefaultPolicy` }, statements: [] };
 }

@@ -1,4 +1,4 @@
-/** Queues' policies at the doors of a node. */
+/** Tests that a node enforces queue policies on all its APIs. */
 import type { JsonObject } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {

@@ -1,10 +1,13 @@
-/** The access policies of queues, as this node knows them: read once for each change. */
+/**
+ * Caches the compiled access policies of queues from this node's replica. A policy is parsed again only when it
+ * changes.
+ */
 import type { GroupId } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { PolicyJudge, type PolicyPlace } from "./policy-judge.ts";
 
-/** Queues remembered. */
+/** The maximum number of cached queues. */
 const REMEMBERED_MAX = 20_000;
 
 interface Remembered {
@@ -15,6 +18,7 @@ interface Remembered {
   readonly judge: PolicyJudge | undefined;
 }
 
+/** Looks up the compiled policy of a queue. */
 export class QueuePolicies {
   readonly #engine: Pick<NodeEngine, "replica">;
   readonly #identity: Omit<PolicyPlace, "queue">;
@@ -25,12 +29,12 @@ export class QueuePolicies {
     this.#identity = identity;
   }
 
-  /** Undefined for a queue that has none, or is not there. */
+  /** The policy of `queue`, or undefined if the queue has none or does not exist. */
   readonly of = (queue: string): PolicyJudge | undefined => {
     const known = this.#remembered.get(queue);
     const machine = known === undefined ? undefined : this.#engine.replica(known.group)?.machine;
     if (known === undefined || machine === undefined) return this.#look(queue, known);
-    // A copy that came from another node is another machine, which counts anew.
+    // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
     const isSame = machine === known.machine && machine.queueChanges === known.changes;
     return isSame ? known.judge : this.#look(queue, known);
   };

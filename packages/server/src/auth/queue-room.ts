@@ -1,19 +1,23 @@
-/** How many queues an access key may make. */
+/** Enforces the limit on the number of queues per access key. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 
+/** The queue quota of one access key. */
 export interface Room {
-  /** Of the access key. */
+  /** The access key id. */
   readonly id: string;
   readonly most: number;
-  /** Whether the queue is one that the key may manage, whoever made it. */
+  /**
+   * Whether the key may manage the queue. Every such queue counts against the quota, regardless of which key created
+   * it.
+   */
   manages(queue: string): boolean;
 }
 
-/** Names looked at in one go. */
+/** The number of names fetched per step while counting. */
 const LOOK_AT = 1_000;
 
-/** Throws LIMIT_REACHED when there are as many as there may be, and `queue` is none of them. */
+/** Throws LIMIT_REACHED if the quota is used up and `queue` does not exist yet. */
 export async function checkRoom(
   broker: Pick<Broker, "listQueues">,
   context: CallContext,
@@ -24,7 +28,7 @@ export async function checkRoom(
   let after = "";
   for (;;) {
     const names = await broker.listQueues(context, { prefix: "", after, limit: LOOK_AT });
-    // Making a queue that is there gives its URL, as SDKs' users expect.
+    // Creating an existing queue must succeed and return its URL, as SQS clients expect.
     if (names.includes(queue)) return;
     for (const name of names) if (manages(name)) count += 1;
     const last = names.at(-1);
@@ -36,10 +40,13 @@ export async function checkRoom(
   throw new KQueueyError("LIMIT_REACHED", text, { details: { queues: count, queuesMax: most } });
 }
 
-/** Whoever waited longer for his turn is told to try again: the cluster may not answer at all. */
+/** A call that has waited longer than this fails as retryable, because the cluster may be unavailable. */
 const WAIT_MS_MAX = 5_000;
 
-/** Has each access key make one queue after the other: of several at once none would count the others. */
+/**
+ * Runs each access key's CreateQueue calls one at a time. Concurrent calls would not count each other against the
+ * quota.
+ */
 export class QueueTurns {
   readonly #last = new Map<string, Promise<void>>();
 

@@ -1,3 +1,4 @@
+/** Tests the syntax of access key rights and how their queue patterns match. */
 import { describe, expect, test } from "vitest";
 import { checkRights, describeWrongRight, EVERY_RIGHT, RIGHTS_MAX, Rights } from "./rights.ts";
 

@@ -5,25 +5,31 @@
 import { KQueueyError } from "@kqueuey/contract";
 
 /**
- * send: put messages into a queue. receive: take them out, delete them, keep them longer. manage: create, change,
- * purge, redrive and delete queues. watch: see queues and metrics, and no message. admin: access keys, copies of the
- * cluster, messages that were lost; it stands for the cluster and takes no pattern.
+ * The actions that a right can allow.
+ *
+ * - send: send messages to a queue.
+ * - receive: receive messages, delete them and extend their leases.
+ * - manage: create, change, purge, redrive and delete queues.
+ * - watch: see queues and metrics, but no messages.
+ * - admin: manage access keys, backups and lost messages. It applies to the whole cluster and takes no pattern.
  */
 export const ACTIONS = ["send", "receive", "manage", "watch", "admin"] as const;
+/** An action that a right can allow. */
 export type Action = (typeof ACTIONS)[number];
 
-/** Every action on every queue, also those that later versions have. */
+/** The right to every action on every queue, including actions that later versions add. */
 export const ALL = "all";
 
+/** The maximum number of rights of one key. */
 export const RIGHTS_MAX = 100;
 
-/** What a right looks like, for people. */
+/** A description of the syntax of a right, for help and error messages. */
 export const RIGHT_FORM =
   "an action (send, receive, manage, watch), alone or with a queue's name or pattern, such as send:orders-*; or admin; or all";
 
 const PATTERN = /^[\w.*-]{1,80}$/;
 
-/** What is wrong with `text` as a right; undefined when nothing is. */
+/** Returns why `text` is not a valid right, or undefined if it is valid. */
 export function describeWrongRight(text: string): string | undefined {
   if (text === ALL) return undefined;
   const [action, pattern] = split(text);
@@ -34,7 +40,7 @@ export function describeWrongRight(text: string): string | undefined {
   return `"${text}" is no right: "${pattern}" is neither a queue's name nor a pattern such as orders-*`;
 }
 
-/** Throws INVALID_ARGUMENT, with what would be right, unless all are rights. */
+/** Throws INVALID_ARGUMENT unless there are 1 to `RIGHTS_MAX` rights and all are valid. */
 export function checkRights(rights: readonly string[]): void {
   const problem =
     rights.length === 0
@@ -54,13 +60,13 @@ function isAction(text: string): text is Action {
   return ACTIONS.some((action) => action === text);
 }
 
-/** The rights of one key, ready to be asked. */
+/** The parsed rights of one access key. */
 export class Rights {
   readonly #queues: Readonly<Record<Action, Names>>;
-  /** Everything: of the owner of all queues, whom no queue's policy holds. */
+  /** Whether the key has the right `all`. It then owns every queue, and no queue policy applies to it. */
   readonly isAll: boolean;
 
-  /** `texts` have been checked; what a newer version wrote, and this one does not know, allows nothing. */
+  /** `texts` must have been validated. An unknown right, written by a newer version, allows nothing. */
   constructor(texts: readonly string[]) {
     this.isAll = texts.includes(ALL);
     const patterns: Record<Action, string[]> = {
@@ -83,20 +89,20 @@ export class Rights {
     };
   }
 
-  /** Whether `action` is allowed on a queue; without one, on the cluster as a whole. */
+  /** Whether `action` is allowed on `queue`, or on the whole cluster if `queue` is omitted. */
   allows(action: Action, queue?: string): boolean {
     if (this.isAll) return true;
     const names = this.#queues[action];
     return names.hasAll || (queue !== undefined && names.has(queue));
   }
 
-  /** Whether there is a right on every queue. */
+  /** Whether the key may see every queue. */
   get seesAll(): boolean {
     const { send, receive, manage, watch } = this.#queues;
     return this.isAll || send.hasAll || receive.hasAll || manage.hasAll || watch.hasAll;
   }
 
-  /** Whether there is any right on the queue: then it may be seen. */
+  /** Whether the key has any right on the queue, which makes the queue visible to it. */
   sees(queue: string): boolean {
     const { send, receive, manage, watch } = this.#queues;
     return (
@@ -105,7 +111,7 @@ export class Rights {
   }
 }
 
-/** Names of queues: some as they are, some by what they begin with, some by harder patterns. */
+/** Matches queue names against exact names, prefixes and general wildcard patterns. */
 class Names {
   readonly hasAll: boolean;
   readonly #exact = new Set<string>();
@@ -131,7 +137,10 @@ class Names {
   }
 }
 
-/** Whether the parts between a pattern's asterisks are in `name`, in order, the first and last at its ends. */
+/**
+ * Whether `name` contains the parts between a pattern's asterisks in order, starting with the first and ending with the
+ * last.
+ */
 function hasParts(name: string, parts: readonly string[]): boolean {
   const first = parts[0] ?? "";
   const last = parts.at(-1) ?? "";
@@ -139,7 +148,7 @@ function hasParts(name: string, parts: readonly string[]): boolean {
   if (!name.startsWith(first) || !name.endsWith(last)) return false;
   const end = name.length - last.length;
   let at = first.length;
-  // The earliest place for each leaves the most room for the next, so nothing has to be tried again.
+  // Taking the earliest match of each part leaves the most space for the next, so no backtracking is needed.
   for (const part of parts.slice(1, -1)) {
     const found = name.indexOf(part, at);
     if (found < 0 || found + part.length > end) return false;
@@ -148,5 +157,5 @@ function hasParts(name: string, parts: readonly string[]): boolean {
   return true;
 }
 
-/** Of whoever is not held to any. */
+/** The rights of an unrestricted caller. */
 export const EVERY_RIGHT: Rights = new Rights([ALL]);

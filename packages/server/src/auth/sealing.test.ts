@@ -1,3 +1,4 @@
+/** Tests the encryption of access key secrets and the parsing of the sealing key file. */
 import { describe, expect, test } from "vitest";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import { parseSealingKeys, SealingKey } from "./sealing.ts";

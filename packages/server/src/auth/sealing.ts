@@ -6,14 +6,14 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 
-/** Fewer characters can be guessed. */
+/** A shorter key could be guessed. */
 const TEXT_MIN = 32;
 const FORM = `${TEXT_MIN} characters or more, such as \`openssl rand -base64 32\` makes`;
 const IV_BYTES = 12;
 const TAG_BYTES = 16;
 
 export class SealingKey {
-  /** Which key it is, and nothing of what it is. */
+  /** A short fingerprint that identifies the key without revealing it. */
   readonly name: string;
   readonly #key: Buffer;
 
@@ -22,7 +22,7 @@ export class SealingKey {
     this.name = derive(text, "name").toString("hex", 0, 4);
   }
 
-  /** `about`: what the secret belongs to; it opens for that alone. */
+  /** Encrypts a secret. `keyId` is authenticated with it, so the result decrypts only for that access key. */
   seal(secret: string, about: string): string {
     const iv = randomBytes(IV_BYTES);
     const cipher = createCipheriv("aes-256-gcm", this.#key, iv).setAAD(Buffer.from(about));
@@ -30,7 +30,10 @@ export class SealingKey {
     return `${this.name}.${Buffer.concat(sealed).toString("base64")}`;
   }
 
-  /** Undefined when another key sealed it, for something else, or it was changed since. */
+  /**
+   * Decrypts a secret. Returns undefined if it was encrypted with another sealing key or for another access key, or has
+   * been modified.
+   */
   open(sealed: string, about: string): string | undefined {
     const [name, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");

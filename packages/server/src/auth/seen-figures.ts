@@ -1,4 +1,4 @@
-/** Figures of the queues that a key may see: pages and sums are of these alone. */
+/** Queue statistics restricted to the queues that a key may see. Pages and totals cover only those queues. */
 import type { CallContext } from "../broker/broker.ts";
 import type {
   InspectApi,
@@ -7,9 +7,10 @@ import type {
   QueueStatsQuery,
 } from "../broker/inspect-api.ts";
 
-/** Queues asked for in one go. */
+/** The number of queues fetched per step. */
 const LOOK_AT = 1_000;
 
+/** Lists the statistics of the queues for which `query.sees` is true. */
 export async function listSeenFigures(
   broker: Pick<InspectApi, "listQueueFigures">,
   context: CallContext,

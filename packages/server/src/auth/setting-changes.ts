@@ -1,15 +1,18 @@
-/** Whether a look into the cluster's settings, which each call would need, can be spared. */
+/**
+ * Detects changes to the cluster's settings, so that values derived from them can be cached instead of read on every
+ * call.
+ */
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
-/** Gives another number once a setting may have changed on this node. */
+/** Returns a function whose result changes whenever a setting may have changed on this node. */
 export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {
   let seen: { readonly machine: unknown; readonly changes: number } | undefined;
   let count = 0;
   return () => {
     const machine = engine.replica(CATALOGUE)?.machine;
     const changes = machine?.queueChanges ?? 0;
-    // A copy that came from another node is another machine, which counts anew.
+    // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
     if (seen?.machine !== machine || seen?.changes !== changes) {
       seen = { machine, changes };
       count += 1;
@@ -18,7 +21,7 @@ export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {
   };
 }
 
-/** What `look` gives, asked again once `changes` gives another number. */
+/** Memoizes `read` until `changes` returns a different number. */
 export function untilChanged<T>(changes: () => number, look: () => T): () => T {
   let known: { readonly at: number; readonly value: T } | undefined;
   return () => {

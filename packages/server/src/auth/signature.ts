@@ -1,6 +1,6 @@
 /**
- * What a request says of its signature (AWS Signature Version 4): in the Authorization header, or, in a
- * presigned URL, in the query string. Only read here; authenticator.ts verifies it.
+ * Parses the AWS Signature Version 4 of a request from its Authorization header or, for a presigned URL, from its query
+ * string. authenticator.ts verifies it.
  */
 
 import { echo, SqsError } from "../api/sqs/errors.ts";
@@ -9,25 +9,26 @@ import type { RequestHead } from "../http/exchange.ts";
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
+/** The parsed signature of a request. */
 export interface Signature {
   readonly place: "header" | "query";
   readonly accessKeyId: string;
-  /** "20261124": of the credential scope. */
+  /** The date of the credential scope, such as "20261124". */
   readonly scopeDate: string;
   readonly region: string;
   readonly service: string;
   readonly terminator: string;
-  /** Lower case. */
+  /** In lower case. */
   readonly signedHeaders: readonly string[];
-  /** Hex. */
+  /** In hex. */
   readonly signature: string;
-  /** "20261124T120000Z": when it was made. */
+  /** The signing time, such as "20261124T120000Z". */
   readonly date: string;
-  /** How long after `date` it is good; undefined in a header. */
+  /** How long after `date` a presigned URL is valid. Undefined for a signature in a header. */
   readonly expiresSeconds: number | undefined;
 }
 
-/** Undefined when the request is not signed at all; throws IncompleteSignature when it is badly. */
+/** Returns undefined if the request is unsigned. Throws IncompleteSignature if the signature is malformed. */
 export function readSignature(head: RequestHead): Signature | undefined {
   const authorization = head.header("authorization");
   if (authorization !== undefined) return readHeader(head, authorization);
@@ -95,7 +96,7 @@ function readQuery(query: ReadonlyMap<string, string>): Signature {
   return { place: "query", ...credential, ...rest, expiresSeconds };
 }
 
-/** A presigned URL is good for a week at most. */
+/** A presigned URL is valid for at most a week. */
 const EXPIRES_SECONDS_MAX = 604_800;
 
 function readCredential(
@@ -122,7 +123,7 @@ function readRest(
   return { signedHeaders: signedHeaders.toLowerCase().split(";"), signature, date };
 }
 
-/** "20261124T120000Z" as ms of the epoch; undefined when it is none. */
+/** Parses a time such as "20261124T120000Z" into epoch milliseconds. Returns undefined if it is invalid. */
 export function millisOf(date: string): number | undefined {
   const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(date);
   if (match === null) return undefined;
@@ -131,12 +132,12 @@ export function millisOf(date: string): number | undefined {
   return Number.isNaN(millis) ? undefined : millis;
 }
 
-/** Ms of the epoch as "20261124T120000Z". */
+/** Formats epoch milliseconds like "20261124T120000Z". */
 export function dateOf(millis: number): string {
   return new Date(millis).toISOString().replace(/[-:]|\.\d{3}/g, "");
 }
 
-/** A Date header, as HTTP has it or already in the basic format. */
+/** Converts a Date header to the ISO 8601 basic format, unless it already has that format. */
 function basicDate(date: string | undefined): string | undefined {
   if (date === undefined || millisOf(date) !== undefined) return date;
   const millis = Date.parse(date);

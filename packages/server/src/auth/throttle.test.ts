@@ -1,3 +1,4 @@
+/** Tests the per-key rate limits. */
 import { expect, test } from "vitest";
 import { checkLimits, type KeyLimits, Throttle } from "./throttle.ts";
 

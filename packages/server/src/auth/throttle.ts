@@ -1,24 +1,26 @@
 /**
- * How much one access key may ask of this node: calls and bytes of messages a second. What was not used is kept for a
- * second, so a burst passes and a steady flood does not.
+ * Per-key rate limits on this node, in calls and message bytes per second. Each is a token bucket that holds one
+ * second's worth, so a short burst passes and a sustained overload is throttled.
  */
 import { KQueueyError } from "@kqueuey/contract";
 
-/** Absent ones are no limits. */
+/** The limits of an access key. An absent property means no limit. */
 export interface KeyLimits {
   readonly callsPerSecond?: number;
   readonly bytesPerSecond?: number;
-  /** Open at once, on each node. */
+  /** The maximum number of open connections per node. */
   readonly connections?: number;
-  /** In the cluster: it makes no more while there are as many that it may manage. */
+  /** The key cannot create a queue while the cluster has this many queues that it may manage. */
   readonly queues?: number;
 }
 
+/** The properties of `KeyLimits`. */
 export const LIMIT_NAMES = ["callsPerSecond", "bytesPerSecond", "connections", "queues"] as const;
 
+/** The largest value of any limit. */
 export const LIMIT_MAX = 1_000_000_000_000;
 
-/** Throws INVALID_ARGUMENT unless all that are given are whole numbers from 1. */
+/** Throws INVALID_ARGUMENT unless every given limit is an integer from 1 to `LIMIT_MAX`. */
 export function checkLimits(limits: KeyLimits): void {
   for (const name of LIMIT_NAMES) {
     const { [name]: value = 1 } = limits;
@@ -28,7 +30,10 @@ export function checkLimits(limits: KeyLimits): void {
   }
 }
 
-/** What is left of a second's worth. May go below nothing: one large message passes, and the next ones wait for it. */
+/**
+ * A token bucket. Its balance may become negative, so one large message passes and later calls wait until it is paid
+ * for.
+ */
 class Bucket {
   #left: number;
   #atMs: number;
@@ -38,7 +43,7 @@ class Bucket {
     this.#atMs = nowMs;
   }
 
-  /** How long until there is something again, ms; 0: now. */
+  /** Refills the bucket and returns the time until it has tokens again, or 0 if it has some now. */
   waitMs(perSecond: number, nowMs: number): number {
     this.#left = Math.min(perSecond, this.#left + ((nowMs - this.#atMs) * perSecond) / 1_000);
     this.#atMs = nowMs;
@@ -50,9 +55,10 @@ class Bucket {
   }
 }
 
-/** Keys whose use is remembered: about those that call within a second. */
+/** The maximum number of tracked keys. Only keys that were active within about a second need tracking. */
 const REMEMBERED_MAX = 10_000;
 
+/** Enforces the call and byte rates of each access key. */
 export class Throttle {
   readonly #monotonicMs: () => number;
   readonly #uses = new Map<string, { readonly calls: Bucket; readonly bytes: Bucket }>();
@@ -61,7 +67,7 @@ export class Throttle {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Takes one call with so many bytes; why it has to wait, if it has. */
+  /** Charges one call and `bytes` to the key. Returns THROTTLED if a limit is exceeded. */
   take(id: string, limits: KeyLimits, bytes: number): KQueueyError | undefined {
     const { callsPerSecond = Infinity, bytesPerSecond = Infinity } = limits;
     const nowMs = this.#monotonicMs();
@@ -77,7 +83,7 @@ export class Throttle {
     ];
     const retryAfterMs = Math.max(...waits);
     if (retryAfterMs === 0) {
-      // What has no limit now is owed to none that the key has later.
+      // Charge only the limited dimensions, so that a limit that is added later does not start in debt.
       if (callsPerSecond !== Infinity) use.calls.take(1);
       if (bytesPerSecond !== Infinity) use.bytes.take(bytes);
       return undefined;

@@ -1,4 +1,4 @@
-/** Whatever a request's members are, the answer is one that SQS has: no fault of ours, nothing half done. */
+/** Property tests: whatever a request contains, the response is a valid SQS response and no internal error occurs. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { SqsCaller } from "../../testing/sqs-caller.ts";

@@ -1,6 +1,7 @@
 /**
- * The Amazon SQS API on a broker: reads a request, finds its action, and answers in its protocol. Without an
- * authenticator signatures are not checked; the access key id that a request names is its sender all the same.
+ * The entry point of the Amazon SQS API: parses a request, runs its action on the broker and responds in the request's
+ * protocol. Without an authenticator, signatures are not verified, but the access key id in a request is still recorded
+ * as the sender.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Authenticate } from "../../auth/authenticator.ts";
@@ -29,18 +30,22 @@ import { type Members, optionalString } from "./validation/input.ts";
 import { usableTraceHeader } from "./validation/outgoing-message.ts";
 import { findQueue } from "./validation/queue-attributes.ts";
 
-/** Everything outside that this API uses. */
+/** The dependencies of the SQS API. */
 export interface SqsPorts {
   readonly broker: Broker;
   readonly digests: Digests;
-  /** A fresh UUID. */
+  /** Generates a UUID. */
   readonly newRequestId: () => string;
-  /** Verifies signatures and gives the sender; undefined while authentication is off. Asked for each request. */
+  /**
+   * Verifies the signature and returns the sender. Undefined while authentication is off, so it is read for each
+   * request.
+   */
   readonly authenticate?: Authenticate | undefined;
-  /** A fault of ours, answered InternalFailure. Wants a line in the log. */
+  /** Called for an internal error, which the client sees as InternalFailure. The callback should log it. */
   readonly onFault?: (error: KQueueyError, requestId: string) => void;
 }
 
+/** The default settings. */
 export const SQS_SETTINGS: SqsSettings = {
   account: "000000000000",
   region: "us-east-1",
@@ -49,12 +54,12 @@ export const SQS_SETTINGS: SqsSettings = {
   createsQueuesOnUse: false,
 };
 
-/** Whether a request is for this API: for the router. */
+/** Whether the router should pass a request to this API. */
 export function isSqsRequest(head: RequestHead): boolean {
   return isJsonProtocol(head) || isQueryProtocol(head);
 }
 
-/** The handler of SQS requests. */
+/** Creates the handler for SQS requests. */
 export function createSqsApi(ports: SqsPorts, given: Partial<SqsSettings> = {}): PlainHandler {
   const settings = { ...SQS_SETTINGS, ...given };
   return {
@@ -114,7 +119,7 @@ async function answer(
     if (asked.creates && (await createsMissing(call, read.action, { input, error }))) {
       return writeAnswer(protocol, to, await action(call, input));
     }
-    // Whether the queue exists comes before what is wrong with the request; asked only when something is.
+    // A missing queue takes precedence over a validation error. The lookup happens only after validation has failed.
     if (error instanceof SqsError && (await namesMissingQueue(call, input))) {
       throw new KQueueyError("QUEUE_NOT_FOUND", "the queue does not exist", { cause: error });
     }
@@ -122,7 +127,7 @@ async function answer(
   }
 }
 
-/** The answer, with its handover when it carries leases. */
+/** Serializes an action's result. A result with leased messages also gets hooks that track its delivery. */
 function writeAnswer(protocol: Protocol, to: ResponseTarget, answer: SqsResult): PlainResponse {
   const { output, json, delivery } = answer;
   const response =
@@ -139,7 +144,7 @@ function writeAnswer(protocol: Protocol, to: ResponseTarget, answer: SqsResult):
   };
 }
 
-/** Actions that a queue's users begin with. The others say that it is not there. */
+/** The actions that can create a missing queue automatically. All others fail with QueueDoesNotExist. */
 const FIRST_USES: readonly string[] = [
   "GetQueueUrl",
   "ReceiveMessage",
@@ -147,7 +152,7 @@ const FIRST_USES: readonly string[] = [
   "SendMessageBatch",
 ];
 
-/** Whether the action failed for want of a queue, which is there now with default attributes. */
+/** If the action failed because its queue is missing, creates the queue with default attributes and returns true. */
 async function createsMissing(
   call: SqsCall,
   action: string,
@@ -178,14 +183,14 @@ function contextOf(request: PlainRequest, principal: string, callId: string): Ca
     principal,
     from: request.from,
     isEncrypted: request.origin.startsWith("https:"),
-    // One UUID for a call and its retries: what makes them one call here too.
+    // The SDK uses one invocation id for a call and all its retries, so it serves as the request id for deduplication.
     ...(isUsable ? { requestId: invocation } : {}),
     isFirstTry: /\battempt=1\b/.test(request.header("amz-sdk-request") ?? ""),
     signal: new IdentifiedSignal(request.signal, callId),
   };
 }
 
-/** The access key id in the credential scope of a signature, wherever that is, or "anonymous". */
+/** The access key id in the signature's credential scope (header or query string), or "anonymous". */
 function senderOf(request: PlainRequest): string {
   const authorization = request.header("authorization");
   const credential =

@@ -1,3 +1,4 @@
+/** The SQS StartMessageMoveTask action. */
 import {
   checkDestination,
   checkIsDeadLetterQueue,
@@ -9,7 +10,7 @@ import type { SqsAction } from "./call.ts";
 import { queueArn } from "./queue-url.ts";
 import { optionalString, requiredString } from "./validation/input.ts";
 
-/** StartMessageMoveTask: moves the messages that are in a dead-letter queue now, in the background. */
+/** Starts a background task that moves the messages currently in a dead-letter queue. */
 export const startMessageMoveTask: SqsAction = async (call, input) => {
   requiredString(input, "SourceArn");
   const messagesPerSecond = readMessagesPerSecond(input);

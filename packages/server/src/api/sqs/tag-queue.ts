@@ -1,10 +1,11 @@
+/** The SQS TagQueue action. */
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter } from "./errors.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { checkAllTags, checkTags } from "./tags.ts";
 import { stringMap } from "./validation/input.ts";
 
-/** TagQueue: adds tags, and overwrites those of the same keys. */
+/** Adds tags to a queue, overwriting existing tags with the same keys. */
 export const tagQueue: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const added = stringMap(input, "Tags");

@@ -1,4 +1,4 @@
-/** TagQueue, UntagQueue, ListQueueTags, and the tags of CreateQueue. */
+/** Tests TagQueue, UntagQueue, ListQueueTags and the tags of CreateQueue. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { errorOutput, SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
 
@@ -75,7 +75,7 @@ describe("tags", () => {
   });
 
   test("all of them have 24 KiB at most", async () => {
-    // Each has 1 + 3 * 256 bytes and 7 around it: 31 of them are 24,056 bytes.
+    // Each tag has 1 + 3 * 256 bytes plus 7 of overhead, so 31 tags have 24,056 bytes.
     const long = (count: number): Record<string, string> =>
       Object.fromEntries(
         Array.from({ length: count }, (_, at) => [String.fromCharCode(65 + at), "€".repeat(256)]),

@@ -1,18 +1,20 @@
-/** The rules of tags: keys and values of a queue's owner, for its own use. */
+/** Validates queue tags, the key-value pairs that a queue's owner attaches for its own use. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { SqsError } from "./errors.ts";
 import { hasAllowedCharacters } from "./validation/characters.ts";
 
-/** The most that one queue may have, and the most of one tag. */
+/** The limits per queue and per tag. */
 export const TAG_LIMITS = {
   count: 50,
   keyCharacters: 128,
   valueCharacters: 256,
-  /** What the cluster keeps of one queue's tags in all, with 7 bytes for each. */
+  /** The total size that the cluster stores for one queue's tags, including 7 bytes of overhead per tag. */
   bytes: 24_576,
 } as const;
 
-/** Throws unless every key has 1 to 128 characters, and none of the service's own prefix, and every value 0 to 256. */
+/**
+ * Throws unless every key has 1 to 128 characters and no reserved prefix, and every value has at most 256 characters.
+ */
 export function checkTags(tags: ReadonlyMap<string, string>): void {
   for (const [key, value] of tags) {
     checkTagKey(key);
@@ -27,12 +29,12 @@ export function checkTags(tags: ReadonlyMap<string, string>): void {
   }
 }
 
-/** Whether a tag is one of the service's own, which nobody else may set. */
+/** Whether `key` has the reserved prefix "aws:", which users may not set. */
 export function isSystemTag(key: string): boolean {
   return /^aws:/i.test(key);
 }
 
-/** What tags weigh against `TAG_LIMITS.bytes`. */
+/** The size of the tags as counted against `TAG_LIMITS.bytes`. */
 export function bytesOfTags(entries: readonly (readonly [string, string])[]): number {
   let bytes = 0;
   for (const [key, value] of entries)
@@ -40,20 +42,21 @@ export function bytesOfTags(entries: readonly (readonly [string, string])[]): nu
   return bytes;
 }
 
-/** Throws unless `key` can be the key of a tag. */
+/** Throws unless `key` is a valid tag key. */
 export function checkTagKey(key: string): void {
   const { keyCharacters } = TAG_LIMITS;
   if (key.length >= 1 && key.length <= keyCharacters && hasAllowedCharacters(key)) return;
   throw invalid(NO_TAG_KEY);
 }
 
+/** The error message for an invalid tag key. */
 export const NO_TAG_KEY: string = `Tag keys must be between 1 and ${TAG_LIMITS.keyCharacters} characters in length.`;
 
 function invalid(text: string): SqsError {
   return new SqsError("InvalidParameterValue", text);
 }
 
-/** Throws unless the queue may have all of `tags` together. */
+/** Throws if the complete set of a queue's tags exceeds the count or size limit. */
 export function checkAllTags(queue: string, tags: Readonly<Record<string, string>>): void {
   const entries = Object.entries(tags);
   if (entries.length > TAG_LIMITS.count) {

@@ -1,15 +1,16 @@
+/** The SQS UntagQueue action. */
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter, SqsError } from "./errors.ts";
 import { queueNameOf } from "./queue-url.ts";
 import { checkTagKey, NO_TAG_KEY } from "./tags.ts";
 import { hasMember, stringList } from "./validation/input.ts";
 
-/** UntagQueue: keys that the queue has not are ignored. */
+/** Removes tags from a queue. Unknown keys are ignored. */
 export const untagQueue: SqsAction = async (call, input) => {
   const name = queueNameOf(input);
   const keys = stringList(input, "TagKeys");
   if (keys.length === 0) {
-    // A list without keys is one with a wrong key: so is it written in a form.
+    // An empty list counts as an invalid key, because a form encodes it as a single empty key.
     throw hasMember(input, "TagKeys")
       ? new SqsError("InvalidParameterValue", NO_TAG_KEY)
       : missingParameter("TagKeys");

@@ -1,4 +1,7 @@
-/** The rules of visibility timeouts, which receives and changes of visibility share. */
+/**
+ * Validates visibility timeouts for ReceiveMessage and ChangeMessageVisibility, and maps the results of changes to SQS
+ * errors.
+ */
 import type { ReceiptResult } from "../../broker/broker.ts";
 import { sqsErrorOf } from "./broker-errors.ts";
 import {
@@ -10,10 +13,13 @@ import {
 import { isWithinRange, type SqsLimits } from "./limits.ts";
 import { type Members, optionalInteger, requiredString } from "./validation/input.ts";
 
-/** SQS hides a message again whose time is over, unless somebody else was given it. */
+/**
+ * The broker option for SQS semantics: a change also hides a message whose timeout has expired, unless it has been
+ * redelivered.
+ */
 export const REVIVES = { revives: true } as const;
 
-/** For receives: throws InvalidParameterValue unless it is in the range of the limits. */
+/** Throws InvalidParameterValue unless the visibility timeout of a receive is in range. */
 export function checkVisibilityTimeout({ visibilitySeconds }: SqsLimits, seconds: number): void {
   if (isWithinRange(visibilitySeconds, seconds)) return;
   throw invalidParameter(
@@ -23,12 +29,13 @@ export function checkVisibilityTimeout({ visibilitySeconds }: SqsLimits, seconds
   );
 }
 
-/** A receipt and how long, from now, its message is to stay hidden. */
+/** A receipt handle and how long, from now, its message stays hidden. */
 export interface VisibilityChange {
   readonly receiptHandle: string;
   readonly visibilityTimeoutMs: number;
 }
 
+/** Reads and validates `ReceiptHandle` and `VisibilityTimeout`. */
 export function readVisibilityChange(limits: SqsLimits, input: Members): VisibilityChange {
   const receiptHandle = requiredString(input, "ReceiptHandle");
   const seconds = optionalInteger(input, "VisibilityTimeout");
@@ -41,7 +48,7 @@ export function readVisibilityChange(limits: SqsLimits, input: Members): Visibil
   return { receiptHandle, visibilityTimeoutMs: seconds * 1_000 };
 }
 
-/** Why `change` was refused; undefined when it took effect. */
+/** The SQS error for a failed visibility change, or undefined if the change took effect. */
 export function visibilityRefusal(
   limits: SqsLimits,
   change: VisibilityChange,
@@ -51,7 +58,7 @@ export function visibilityRefusal(
   if (!result.ok) {
     const { error } = result;
     if (error.code === "RECEIPT_INVALID") return receiptHandleIsInvalid(receiptHandle);
-    // The range was checked, so what is out of range is the sum since the receive.
+    // The value itself was validated, so the total time since the receive must be over the limit.
     if (error.code === "INVALID_ARGUMENT") {
       return invalidParameter(
         "VisibilityTimeout",

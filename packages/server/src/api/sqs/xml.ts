@@ -1,23 +1,23 @@
-/** Writing XML 1.0: elements and escaped text, which is all that SQS's answers need. */
+/** A minimal XML 1.0 writer for SQS responses: elements and escaped text. */
 
 const ESCAPES: Readonly<Record<string, string>> = {
   "&": "&amp;",
   "<": "&lt;",
   ">": "&gt;",
   '"': "&quot;",
-  // A parser turns a plain carriage return into a line feed, and then the body's digest is wrong.
+  // XML parsers normalize a literal carriage return to a line feed, which would invalidate the body's digest.
   "\r": "&#xD;",
 };
 
-/** What XML 1.0 cannot carry, not even escaped, and half of a surrogate pair. */
+/** Matches characters that XML 1.0 forbids even when escaped, and unpaired surrogates. */
 const FORBIDDEN =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the characters that it is about.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern exists to find control characters
   /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]|\p{Surrogate}/u;
 const FORBIDDEN_ALL = new RegExp(FORBIDDEN, "gu");
 
 /**
- * `text` as the content of an element; U+FFFD stands for what XML cannot carry. White space alone is marked as data,
- * because some clients take it for layout and drop it.
+ * Escapes `text` as element content, replacing forbidden characters by U+FFFD. Text that is only white space is wrapped
+ * in CDATA, because some clients would otherwise drop it as formatting.
  */
 export function escapeText(text: string): string {
   if (/^[^\S\v\f]+$/.test(text)) {
@@ -29,12 +29,12 @@ export function escapeText(text: string): string {
   return replaceForbidden(escaped);
 }
 
-/** `text` with U+FFFD for every character that XML cannot carry. */
+/** Replaces every character that XML forbids by U+FFFD. */
 export function replaceForbidden(text: string): string {
   return FORBIDDEN.test(text) ? text.replace(FORBIDDEN_ALL, "\ufffd") : text;
 }
 
-/** `<name>…</name>`, or `<name/>` when there is nothing inside. `inside` is XML already. */
+/** Writes `<name>…</name>`, or `<name/>` if `content` is empty. `content` must already be XML. */
 export function element(name: string, inside: string): string {
   return inside === "" ? `<${name}/>` : `<${name}>${inside}</${name}>`;
 }
