@@ -9,25 +9,27 @@ import { holdKey } from "./held-key.ts";
 const wallMs = (): number => 0;
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
 
-test("until a node heard from its cluster, strangers are told its figures, and administrators to try again", () => {
-  let hasHeard = false;
+test("before a node has caught up, monitoring is allowed and administration is told to retry", () => {
+  let isCaughtUp = false;
   const access = new Access({
     auth: "off",
-    isClosed: () => hasHeard,
+    isClosed: () => isCaughtUp,
     keys: new Map(),
     policyOf: () => undefined,
     audit: new Audit({ node: 1, logger, wallMs }),
-    hearing: new Hearing(() => hasHeard, 0),
+    hearing: new Hearing(() => isCaughtUp, 0),
     wallMs,
   });
-  const knock = { authorization: undefined, from: undefined, what: "GET /" };
-  expect(() => access.guardOf("watch")(knock)).not.toThrow();
-  expect(() => access.guardOf("admin")(knock)).toThrow("has not heard from its cluster yet");
-  hasHeard = true;
-  expect(() => access.guardOf("watch")(knock)).toThrow("no access key was shown");
+  const credentials = { authorization: undefined, from: undefined, what: "GET /" };
+  expect(() => access.guardOf("watch")(credentials)).not.toThrow();
+  expect(() => access.guardOf("admin")(credentials)).toThrow(
+    "has not caught up with its cluster yet",
+  );
+  isCaughtUp = true;
+  expect(() => access.guardOf("watch")(credentials)).toThrow("no access key was provided");
 });
 
-test("a key is shown by HTTP Basic or as a bearer token", () => {
+test("an access key is accepted by HTTP Basic authentication or as a bearer token", () => {
   const access = new Access({
     auth: "all",
     isClosed: () => true,
@@ -38,10 +40,10 @@ test("a key is shown by HTTP Basic or as a bearer token", () => {
     wallMs,
   });
   const encoded = btoa("shop:s3cret:/+x");
-  const ask = (authorization: string): string =>
+  const identify = (authorization: string): string =>
     access.identify({ authorization, from: undefined, what: "GET /" });
   const good = [`Basic ${encoded}`, `bearer ${encoded}`, "Bearer shop:s3cret:/+x"];
-  expect(good.map(ask)).toEqual(["shop", "shop", "shop"]);
+  expect(good.map(identify)).toEqual(["shop", "shop", "shop"]);
   for (const bad of [
     "Bearer shop:s3cret",
     "Bearer shop",
@@ -51,6 +53,6 @@ test("a key is shown by HTTP Basic or as a bearer token", () => {
     "Bearer shop:",
     "",
   ]) {
-    expect(() => ask(bad), bad).toThrow("the access key is wrong");
+    expect(() => identify(bad), bad).toThrow("the access key or its secret is invalid");
   }
 });

@@ -35,7 +35,7 @@ export interface AccessOptions {
   readonly wallMs: () => number;
 }
 
-interface JudgedKey {
+interface KeyLookup {
   readonly id: string;
   /** Undefined if no key has this id. */
   readonly key: HeldKey | undefined;
@@ -46,32 +46,32 @@ export const ANONYMOUS = "anonymous";
 
 /** Identifies callers and decides what they may do. */
 export class Access implements Judge {
-  readonly #options: AccessOptions;
+  readonly #deps: AccessOptions;
   readonly audit: Audit;
   readonly #throttle = new Throttle(() => performance.now());
   readonly #connections = new KeyConnections();
   #authenticate: Promise<Authenticate> | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
-  #judged: JudgedKey | undefined;
+  #lastLookup: KeyLookup | undefined;
 
-  constructor(options: AccessOptions) {
-    this.#options = options;
-    this.audit = options.audit;
+  constructor(deps: AccessOptions) {
+    this.#deps = deps;
+    this.audit = deps.audit;
   }
 
   /** The effective authentication mode. */
   get auth(): AuthMode {
-    const { auth, isClosed } = this.#options;
+    const { auth, isClosed } = this.#deps;
     return auth === "all" || isClosed() ? "all" : auth;
   }
 
   /** Whether the node has caught up with its cluster and therefore knows the effective mode. */
   get knows(): boolean {
-    return this.#options.hearing.isOver;
+    return this.#deps.hearing.isOver;
   }
 
   get pending(): Promise<void> | undefined {
-    return this.#options.hearing.pending;
+    return this.#deps.hearing.pending;
   }
 
   /**
@@ -79,7 +79,7 @@ export class Access implements Judge {
    * loaded.
    */
   get authenticate(): Authenticate | undefined {
-    return this.auth === "off" && this.#options.hearing.isOver ? undefined : this.#verify;
+    return this.auth === "off" && this.#deps.hearing.isOver ? undefined : this.#verify;
   }
 
   readonly #verify: Authenticate = async (request) => {
@@ -93,7 +93,7 @@ export class Access implements Judge {
       this.audit.refused({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
     });
-    if (id !== undefined) this.#enter(id, request.connection);
+    if (id !== undefined) this.#countConnection(id, request.connection);
     return id;
   };
 
@@ -102,85 +102,91 @@ export class Access implements Judge {
    * presented. A valid key is recognized even when none is required, so that its connection keeps working once the
    * cluster is secured.
    */
-  readonly identify = (knock: Knock): string => {
-    const { authorization } = knock;
-    const id = authorization === undefined ? undefined : this.#shown(authorization);
+  readonly identify = (credentials: Knock): string => {
+    const { authorization } = credentials;
+    const id = authorization === undefined ? undefined : this.#verifiedKeyId(authorization);
     if (id !== undefined) {
-      this.#enter(id, knock.connection);
+      this.#countConnection(id, credentials.connection);
       return id;
     }
-    if (authorization !== undefined && !this.#options.hearing.isOver) throw notYet();
+    if (authorization !== undefined && !this.#deps.hearing.isOver) throw notYet();
     if (this.auth !== "all") return ANONYMOUS;
     const what =
-      authorization === undefined ? "no access key was shown" : "the access key is wrong";
-    const { from, what: asked } = knock;
-    this.audit.refused({ who: ANONYMOUS, from, what: asked, answer: "UNAUTHENTICATED" });
-    const how = "by HTTP Basic or as the bearer token ID:SECRET";
-    throw new KQueueyError("UNAUTHENTICATED", `${what}: this node asks for one, ${how}`);
+      authorization === undefined
+        ? "no access key was provided"
+        : "the access key or its secret is invalid";
+    const { from, what: operation } = credentials;
+    this.audit.refused({ who: ANONYMOUS, from, what: operation, answer: "UNAUTHENTICATED" });
+    const how = "by HTTP Basic authentication or as the bearer token ID:SECRET";
+    throw new KQueueyError(
+      "UNAUTHENTICATED",
+      `${what}: this node requires an access key, sent ${how}`,
+    );
   };
 
   /**
    * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
    * that opened the connection may expire while it is open.
    */
-  openerOf(knock: Knock): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
-    const { from, isEncrypted } = knock;
-    const id = this.identify(knock);
+  openerOf(credentials: Knock): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
+    const { from, isEncrypted } = credentials;
+    const id = this.identify(credentials);
     if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
-    const { secret } = readShown(knock.authorization ?? "");
-    const { keys, wallMs } = this.#options;
+    const { secret } = parseAuthorization(credentials.authorization ?? "");
+    const { keys, wallMs } = this.#deps;
     return {
       from,
       isEncrypted,
       get principal() {
         const key = keys.get(id);
-        const isGood =
+        const isValid =
           key === undefined || goodSecrets(key, wallMs()).some(({ text }) => text === secret);
-        if (!isGood) return `${id} (old secret)`; // No key can have this id, so authorization fails.
+        if (!isValid) return `${id} (old secret)`; // No key can have this id, so authorization fails.
         return id;
       },
     };
   }
 
   /** Creates a guard that admits only callers whose key has the permission `required`. */
-  guardOf(need: Action | "key" | "nothing"): Guard {
-    if (need === "nothing") return () => undefined;
-    return (knock) => {
-      if (need === "admin" && !this.#options.hearing.isOver) throw notYet();
-      const who = this.identify(knock);
-      const refusal = refusalTo(who, this.#rightsOf(who), { need });
-      if (refusal === undefined) return;
-      const { from, what } = knock;
-      this.audit.refused({ who, from, what, answer: refusal.code });
-      throw refusal;
+  guardOf(required: Action | "key" | "nothing"): Guard {
+    if (required === "nothing") return () => undefined;
+    return (credentials) => {
+      if (required === "admin" && !this.#deps.hearing.isOver) throw notYet();
+      const principal = this.identify(credentials);
+      const rejection = checkPermission(principal, this.#rightsOf(principal), { need: required });
+      if (rejection === undefined) return;
+      const { from, what } = credentials;
+      this.audit.refused({ who: principal, from, what, answer: rejection.code });
+      throw rejection;
     };
   }
 
   refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
-    const need = CALL_NEEDS[call];
+    const required = CALL_NEEDS[call];
     // A key with the right `all` owns every queue, so no queue policy applies to it.
     if (queue === undefined || rights === undefined || rights.isAll) {
-      return refusalTo(principal, rights, { need, queue });
+      return checkPermission(principal, rights, { need: required, queue });
     }
-    const policy = this.#options.policyOf(queue);
+    const policy = this.#deps.policyOf(queue);
     const actions = CALL_ACTIONS[call];
     if (policy?.denies(context, actions) === true) {
       const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
-      return new KQueueyError("ACCESS_DENIED", text, { details: { right: need, queue } });
+      return new KQueueyError("ACCESS_DENIED", text, { details: { right: required, queue } });
     }
-    const refusal = refusalTo(principal, rights, { need, queue });
+    const refusal = checkPermission(principal, rights, { need: required, queue });
     if (refusal === undefined || policy === undefined) return refusal;
     // A policy that allows any action on a queue also makes the queue visible.
-    const granted = need === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
+    const granted =
+      required === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
     return policy.allows(context, granted) ? undefined : refusal;
   }
 
   throttled({ principal }: CallContext, bytes: number): KQueueyError | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
-    const judged = this.#judged?.id === principal ? this.#judged : this.#keyOf(principal);
-    const limits = judged.key?.limits;
+    const lookup = this.#lastLookup?.id === principal ? this.#lastLookup : this.#keyOf(principal);
+    const limits = lookup.key?.limits;
     return limits === undefined ? undefined : this.#throttle.take(principal, limits, bytes);
   }
 
@@ -195,23 +201,23 @@ export class Access implements Judge {
     const rights = this.#rightsOf(context.principal);
     if (rights === undefined) return () => false;
     if (rights.seesAll) return undefined;
-    const { policyOf } = this.#options;
+    const { policyOf } = this.#deps;
     return (queue) => rights.sees(queue) || policyOf(queue)?.allows(context, GRANTABLE) === true;
   }
 
   roomOf({ principal }: CallContext): Room | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
-    const key = this.#options.keys.get(principal);
-    const most = key?.limits?.queues;
-    if (key === undefined || most === undefined) return undefined;
-    return { id: principal, most, manages: (queue) => key.rights.allows("manage", queue) };
+    const key = this.#deps.keys.get(principal);
+    const max = key?.limits?.queues;
+    if (key === undefined || max === undefined) return undefined;
+    return { id: principal, most: max, manages: (queue) => key.rights.allows("manage", queue) };
   }
 
   /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */
-  #enter(id: string, connection: Connection | undefined): void {
+  #countConnection(id: string, connection: Connection | undefined): void {
     if (connection === undefined || this.auth === "off") return;
-    const most = this.#options.keys.get(id)?.limits?.connections;
-    const refusal = most === undefined ? undefined : this.#connections.enter(id, most, connection);
+    const max = this.#deps.keys.get(id)?.limits?.connections;
+    const refusal = max === undefined ? undefined : this.#connections.enter(id, max, connection);
     if (refusal !== undefined) throw refusal;
   }
 
@@ -224,21 +230,21 @@ export class Access implements Judge {
     return this.#keyOf(principal).key?.rights;
   }
 
-  #keyOf(id: string): JudgedKey {
-    const judged = { id, key: this.#options.keys.get(id) };
-    this.#judged = judged;
-    return judged;
+  #keyOf(id: string): KeyLookup {
+    const lookup = { id, key: this.#deps.keys.get(id) };
+    this.#lastLookup = lookup;
+    return lookup;
   }
 
-  #shown(authorization: string): string | undefined {
-    const { id, secret } = readShown(authorization);
-    const { keys, wallMs } = this.#options;
+  #verifiedKeyId(authorization: string): string | undefined {
+    const { id, secret } = parseAuthorization(authorization);
+    const { keys, wallMs } = this.#deps;
     return hasSecret(goodSecrets(keys.get(id), wallMs()), secret) ? id : undefined;
   }
 
   async #makeAuthenticator(): Promise<Authenticate> {
     const { createAuthenticator } = await import("./authenticator.ts");
-    const { keys, wallMs } = this.#options;
+    const { keys, wallMs } = this.#deps;
     const secretsOf = (id: string): readonly string[] =>
       goodSecrets(keys.get(id), wallMs()).map(({ text }) => text);
     return createAuthenticator({ secretsOf, wallMs });
@@ -246,38 +252,41 @@ export class Access implements Judge {
 }
 
 /** Parses an `Authorization` header: HTTP Basic, or a bearer token `ID:SECRET`, either plain or base64-encoded. */
-function readShown(authorization: string): { readonly id: string; readonly secret: string } {
+function parseAuthorization(authorization: string): {
+  readonly id: string;
+  readonly secret: string;
+} {
   const [, scheme = "", text = ""] = /^(basic|bearer) +([!-~]+)$/i.exec(authorization.trim()) ?? [];
   const isPlain = scheme.toLowerCase() === "bearer" && text.includes(":");
   const isEncoded = /^[\w+/]+=*$/.test(text);
-  const shown = isPlain ? text : isEncoded ? Buffer.from(text, "base64").toString() : "";
-  const colon = shown.indexOf(":");
-  return { id: shown.slice(0, Math.max(0, colon)), secret: shown.slice(colon + 1) };
+  const decoded = isPlain ? text : isEncoded ? Buffer.from(text, "base64").toString() : "";
+  const colon = decoded.indexOf(":");
+  return { id: decoded.slice(0, Math.max(0, colon)), secret: decoded.slice(colon + 1) };
 }
 
-function refusalTo(
+function checkPermission(
   principal: string,
   rights: Rights | undefined,
-  { need, queue }: { readonly need: Need; readonly queue?: string | undefined },
+  { need: required, queue }: { readonly need: Need; readonly queue?: string | undefined },
 ): KQueueyError | undefined {
   if (rights === undefined) {
     return new KQueueyError(
       "UNAUTHENTICATED",
       principal === ANONYMOUS
-        ? "this cluster asks for access keys now: connect with one"
-        : `the access key ${principal} is no longer good`,
+        ? "this cluster now requires an access key: reconnect with one"
+        : `the access key ${principal} is no longer valid`,
     );
   }
-  if (isMet(rights, need, queue)) return undefined;
+  if (hasPermission(rights, required, queue)) return undefined;
   const where = queue === undefined ? "" : ` on queue ${queue}`;
-  const lacks = need === "see" ? `has no right${where}` : `lacks the right ${need}${where}`;
+  const lacks = required === "see" ? `has no right${where}` : `lacks the right ${required}${where}`;
   return new KQueueyError("ACCESS_DENIED", `The access key ${principal} ${lacks}.`, {
-    details: { right: need, ...(queue === undefined ? {} : { queue }) },
+    details: { right: required, ...(queue === undefined ? {} : { queue }) },
   });
 }
 
-function isMet(rights: Rights, need: Need, queue: string | undefined): boolean {
-  if (need === "key") return true;
-  if (need === "see") return queue !== undefined && rights.sees(queue);
-  return rights.allows(need, queue);
+function hasPermission(rights: Rights, required: Need, queue: string | undefined): boolean {
+  if (required === "key") return true;
+  if (required === "see") return queue !== undefined && rights.sees(queue);
+  return rights.allows(required, queue);
 }

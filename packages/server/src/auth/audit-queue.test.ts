@@ -16,7 +16,7 @@ async function setUp(after: () => void = () => undefined) {
   const options = { attributes: { maximumMessageBytes: 1_024 }, extra: {}, tags: {} };
   await broker.createQueue(CALLER, "audit", options);
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const complaints = vi.spyOn(logger, "error");
+  const loggedErrors = vi.spyOn(logger, "error");
   const send: Broker["send"] = async (...call) => {
     const results = await broker.send(...call);
     after();
@@ -25,23 +25,27 @@ async function setUp(after: () => void = () => undefined) {
   const createQueue = broker.createQueue.bind(broker);
   const stored = async (): Promise<number> =>
     (await broker.describeQueue(CALLER, "audit")).available;
-  return { queue: new AuditQueue("audit", { send, createQueue }, logger), stored, complaints };
+  return {
+    queue: new AuditQueue("audit", { send, createQueue }, logger),
+    stored,
+    complaints: loggedErrors,
+  };
 }
 
-test("a record that is refused is the only one that is called lost", async () => {
-  const { queue, stored, complaints } = await setUp();
+test("when one audit record is rejected, only that record is reported as lost", async () => {
+  const { queue, stored, complaints: loggedErrors } = await setUp();
   for (const who of ["a", "b", "x".repeat(2_000), "c"]) queue.keep({ ...RECORD, who });
   await expect
-    .poll(() => complaints.mock.calls)
+    .poll(() => loggedErrors.mock.calls)
     .toEqual([["audit.lost", expect.objectContaining({ records: 1 })]]);
   expect(await stored()).toBe(3);
 });
 
-test("a record whose answer was lost is stored once", async () => {
+test("an audit record is stored once even if the response to its send is lost", async () => {
   let sends = 0;
   const { queue, stored } = await setUp(() => {
     sends += 1;
-    if (sends === 1) throw new KQueueyError("UNAVAILABLE", "no leader answered");
+    if (sends === 1) throw new KQueueyError("UNAVAILABLE", "the leader did not respond");
   });
   queue.keep(RECORD);
   await expect.poll(() => sends, { timeout: 20_000 }).toBe(2);

@@ -9,8 +9,8 @@ import type { AuditRecord } from "./audit.ts";
 
 /** The maximum number of unsent records. Further ones are dropped, but they are still in the log output. */
 const WAITING_MAX = 10_000;
-const AT_ONCE_MAX = 100;
-const AGAIN_MS = 1_000;
+const BATCH_MAX = 100;
+const RETRY_DELAY_MS = 1_000;
 
 /** Buffers audit records and sends them in batches, retrying while the cluster is unavailable. */
 export class AuditQueue {
@@ -40,24 +40,24 @@ export class AuditQueue {
 
   async #sendAll(): Promise<void> {
     while (this.#waiting.length > 0) {
-      const some = this.#waiting.slice(0, AT_ONCE_MAX);
-      const refusals = await this.#store(some);
-      this.#waiting.splice(0, some.length);
-      const [first] = refusals;
+      const batch = this.#waiting.slice(0, BATCH_MAX);
+      const errors = await this.#store(batch);
+      this.#waiting.splice(0, batch.length);
+      const [first] = errors;
       if (first !== undefined) {
-        const lost = { queue: this.#queue, records: refusals.length, why: first.message };
+        const lost = { queue: this.#queue, records: errors.length, why: first.message };
         this.#logger.error("audit.lost", lost);
       }
-      this.#tellLost();
+      this.#logOverflow();
     }
     // Cleared synchronously with the last check of the loop, so that a record arriving right after it starts a new
     // loop.
     this.#isSending = false;
   }
 
-  #tellLost(): void {
+  #logOverflow(): void {
     if (this.#lost === 0) return;
-    const why = "the queue took none for too long";
+    const why = "the buffer overflowed while the audit queue was unavailable";
     this.#logger.error("audit.lost", { queue: this.#queue, records: this.#lost, why });
     this.#lost = 0;
   }
@@ -71,12 +71,12 @@ export class AuditQueue {
         const results = await this.#send(context, messages);
         return results.flatMap((result) => (result.ok ? [] : [result.error]));
       } catch (error) {
-        const why = KQueueyError.from(error);
-        if (!why.retryable) return messages.map(() => why);
+        const failure = KQueueyError.from(error);
+        if (!failure.retryable) return messages.map(() => failure);
       }
       await new Promise<void>((resolve) => {
         // The timer must not keep a stopping node alive.
-        setTimeout(resolve, AGAIN_MS).unref();
+        setTimeout(resolve, RETRY_DELAY_MS).unref();
       });
     }
   }
@@ -89,8 +89,8 @@ export class AuditQueue {
       if (KQueueyError.from(error).code !== "QUEUE_NOT_FOUND") throw error;
     }
     const { principal, signal } = context;
-    const nothing = { attributes: {}, extra: {}, tags: {} };
-    await this.#broker.createQueue({ principal, signal }, this.#queue, nothing);
+    const defaults = { attributes: {}, extra: {}, tags: {} };
+    await this.#broker.createQueue({ principal, signal }, this.#queue, defaults);
     return await this.#send(context, messages);
   }
 }

@@ -8,17 +8,17 @@ import { startGuardedNode } from "../testing/guarded-node.ts";
 import { Audit, type AuditRecord } from "./audit.ts";
 import { AuditQueue } from "./audit-queue.ts";
 
-test("acts and refusals are in the log and in the queue, without bodies and secrets", async () => {
+test("actions and rejections are recorded in the log and the audit queue, without bodies or secrets", async () => {
   await using node = await startGuardedNode({ auditQueue: "audit" });
   const { url, keys, cluster, lines } = node;
   const admin = { id: "admin", secret: (await keys.create("admin", ["all"], "test")).secret };
-  const made = await fetch(`${url}/access/keys`, {
+  const created = await fetch(`${url}/access/keys`, {
     method: "POST",
     headers: { "content-type": "application/json", authorization: authorizationOf(admin) },
     body: JSON.stringify({ id: "shop", allow: ["send:orders"] }),
   });
-  const shown: unknown = await made.json();
-  const secret = Reflect.get(Object(shown), "secret");
+  const createdKey: unknown = await created.json();
+  const secret = Reflect.get(Object(createdKey), "secret");
   const shop = { id: "shop", secret };
   await connect("createQueue", { queue: "orders" })(url, admin);
   await connect("send", { queue: "orders", messages: [{ text: "private" }] })(url, shop);
@@ -58,17 +58,17 @@ test("acts and refusals are in the log and in the queue, without bodies and secr
   }
 });
 
-test("behind a trusted proxy the address is the client's, at every door", async () => {
+test("behind a trusted proxy, every endpoint records the client's address", async () => {
   const trustedProxies = [{ address: "127.0.0.0", prefix: 8 }];
   await using node = await startGuardedNode({ trustedProxies });
   const headers = { "content-type": "application/json", "x-forwarded-for": "10.0.0.7" };
   const list = "/kqueuey.v1.QueueService/ListQueues";
   await fetch(node.url + list, { method: "POST", headers, body: "{}" });
   for (const path of ["/metrics", "/backup"]) await fetch(node.url + path, { headers });
-  const refused = [`POST ${list}`, "GET /metrics", "GET /backup"];
+  const rejected = [`POST ${list}`, "GET /metrics", "GET /backup"];
   const from = "10.0.0.7";
   expect(node.lines.map((line): unknown => JSON.parse(line))).toMatchObject(
-    refused.map((what) => ({ who: "anonymous", from, what })),
+    rejected.map((what) => ({ who: "anonymous", from, what })),
   );
   const { secret } = await node.keys.create("shop", ["send:orders"], "test");
   const authorization = authorizationOf({ id: "shop", secret });
@@ -79,7 +79,7 @@ test("behind a trusted proxy the address is the client's, at every door", async 
   expect(JSON.parse(node.lines.at(-1) ?? "")).toMatchObject(denied);
 });
 
-test("who is refused again and again is one line in ten seconds, with how often", () => {
+test("a repeated rejection is logged once per ten seconds, with a count", () => {
   let nowMs = 0;
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const audit = new Audit({ node: 1, logger, wallMs: () => nowMs });
@@ -94,12 +94,11 @@ test("who is refused again and again is one line in ten seconds, with how often"
   audit.tick();
   expect(records).toHaveLength(3);
   expect(records[2]).toMatchObject({ on: "q", times: 999 });
-  for (let stranger = 0; stranger < 5_000; stranger++)
-    audit.refused({ ...act, from: `${stranger}` });
+  for (let client = 0; client < 5_000; client++) audit.refused({ ...act, from: `${client}` });
   expect(records).toHaveLength(3 + 1_000);
 });
 
-test("refusals are noted after the clock was set back, too", () => {
+test("rejections are still recorded after the clock is set back", () => {
   let nowMs = Date.UTC(2040, 0);
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const audit = new Audit({ node: 1, logger, wallMs: () => nowMs });
@@ -112,7 +111,7 @@ test("refusals are noted after the clock was set back, too", () => {
   expect(records).toMatchObject([{ at: "2040-01-01T00:00:00.000Z" }, { on: "q" }]);
 });
 
-test("a record that comes while the last ones are done goes to the queue, too, and waits for no other", async () => {
+test("a record that arrives just as the previous batch completes is sent without waiting for another", async () => {
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const record = {
     at: "",
@@ -122,7 +121,7 @@ test("a record that comes while the last ones are done goes to the queue, too, a
     what: "purgeQueue",
     answer: "done",
   };
-  for (let turns = 0; turns < 12; turns++) {
+  for (let microtasks = 0; microtasks < 12; microtasks++) {
     let sent = 0;
     const send = async (_call: unknown, _queue: string, messages: readonly unknown[]) => {
       sent += messages.length;
@@ -131,9 +130,9 @@ test("a record that comes while the last ones are done goes to the queue, too, a
     const createQueue = async () => ({ created: true });
     const queue = new AuditQueue("audit", { send, createQueue }, logger);
     queue.keep(record);
-    for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+    for (let microtask = 0; microtask < microtasks; microtask++) await Promise.resolve();
     queue.keep(record);
     await new Promise((resolve) => setImmediate(resolve));
-    expect([turns, sent]).toEqual([turns, 2]);
+    expect([microtasks, sent]).toEqual([microtasks, 2]);
   }
 });

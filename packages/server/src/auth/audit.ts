@@ -33,18 +33,18 @@ export interface AuditOptions {
   readonly wallMs: () => number;
 }
 
-const QUIET_MS = 10_000;
+const AGGREGATION_WINDOW_MS = 10_000;
 /** The maximum number of distinct rejections tracked at once. Further ones are not logged until a slot is free. */
-const REFUSALS_MAX = 1_000;
+const REJECTIONS_MAX = 1_000;
 /** The maximum logged length of an operation, which contains paths and headers that the client controls. */
-const WHAT_MAX = 200;
+const OPERATION_LENGTH_MAX = 200;
 
 /** Writes audit events and aggregates repeated rejections. */
 export class Audit {
   /** An additional destination for the records. */
   keep: ((record: AuditRecord) => void) | undefined;
   readonly #options: AuditOptions;
-  readonly #refusals = new Map<
+  readonly #rejections = new Map<
     string,
     { readonly act: Act; readonly untilMs: number; times: number }
   >();
@@ -54,43 +54,43 @@ export class Audit {
   }
 
   /** Records an action by an authorized caller, whether or not it succeeded. */
-  acted(act: Act): void {
-    this.#write("info", act);
+  acted(event: Act): void {
+    this.#write("info", event);
   }
 
   /** Records a rejected call, or counts it if the same rejection was logged within the window. */
-  refused(refusal: Act): void {
-    const act = { ...refusal, what: refusal.what.slice(0, WHAT_MAX) };
+  refused(rejection: Act): void {
+    const event = { ...rejection, what: rejection.what.slice(0, OPERATION_LENGTH_MAX) };
     const nowMs = this.#options.wallMs();
-    const name = JSON.stringify([act.who, act.from, act.what, act.on, act.answer]);
-    const known = this.#refusals.get(name);
-    if (known !== undefined && isQuiet(known, nowMs)) {
+    const name = JSON.stringify([event.who, event.from, event.what, event.on, event.answer]);
+    const known = this.#rejections.get(name);
+    if (known !== undefined && isInWindow(known, nowMs)) {
       known.times += 1;
       return;
     }
     this.tick();
-    if (this.#refusals.size >= REFUSALS_MAX) return;
-    this.#refusals.set(name, { act, untilMs: nowMs + QUIET_MS, times: 0 });
-    this.#write("warn", act);
+    if (this.#rejections.size >= REJECTIONS_MAX) return;
+    this.#rejections.set(name, { act: event, untilMs: nowMs + AGGREGATION_WINDOW_MS, times: 0 });
+    this.#write("warn", event);
   }
 
   /** Logs the repeat counts of rejections whose aggregation window has ended. Call it about once a second. */
   tick(): void {
     const nowMs = this.#options.wallMs();
-    for (const [name, refusal] of this.#refusals) {
-      if (isQuiet(refusal, nowMs)) continue;
-      const { act, times } = refusal;
-      this.#refusals.delete(name);
-      if (times > 0) this.#write("warn", act, times);
+    for (const [name, rejection] of this.#rejections) {
+      if (isInWindow(rejection, nowMs)) continue;
+      const { act: event, times } = rejection;
+      this.#rejections.delete(name);
+      if (times > 0) this.#write("warn", event, times);
     }
   }
 
-  #write(level: "info" | "warn", act: Act, times?: number): void {
+  #write(level: "info" | "warn", event: Act, times?: number): void {
     const { node, logger, wallMs } = this.#options;
     const repeated = times === undefined ? {} : { times };
-    const fields: LogFields = { ...act, ...repeated };
+    const fields: LogFields = { ...event, ...repeated };
     logger[level](level === "info" ? "audit.act" : "audit.refused", fields);
-    this.keep?.({ at: new Date(wallMs()).toISOString(), node, ...act, ...repeated });
+    this.keep?.({ at: new Date(wallMs()).toISOString(), node, ...event, ...repeated });
   }
 }
 
@@ -98,6 +98,6 @@ export class Audit {
  * Whether the aggregation window is still open. It counts as closed if the clock was set back to before its start,
  * which could otherwise keep it open for years.
  */
-function isQuiet({ untilMs }: { readonly untilMs: number }, nowMs: number): boolean {
-  return nowMs < untilMs && nowMs >= untilMs - QUIET_MS;
+function isInWindow({ untilMs }: { readonly untilMs: number }, nowMs: number): boolean {
+  return nowMs < untilMs && nowMs >= untilMs - AGGREGATION_WINDOW_MS;
 }

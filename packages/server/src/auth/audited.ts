@@ -6,7 +6,7 @@ import type { Audit } from "./audit.ts";
 /** What the wrappers need: the audit log and a way to identify the caller. */
 export interface Auditor {
   readonly audit: Audit;
-  identify(knock: Knock): string;
+  identify(credentials: Knock): string;
 }
 
 /** Wraps a handler so that its mutating requests are audited. GET and HEAD requests are not. */
@@ -20,14 +20,14 @@ export function auditPlain(handler: PlainHandler, { audit, identify }: Auditor):
       const who = identify({ authorization: request.header("authorization"), from, what });
       const response = await handler.handle(request);
       const answer = response.status < 400 ? "done" : String(response.status);
-      audit.acted({ who, from, what, on: idIn(response), answer });
+      audit.acted({ who, from, what, on: keyIdIn(response), answer });
       return response;
     },
   };
 }
 
 /** The id of the access key in a response, if there is one. */
-function idIn({ body }: PlainResponse): string | undefined {
+function keyIdIn({ body }: PlainResponse): string | undefined {
   if (typeof body !== "string") return undefined;
   const answer: unknown = JSON.parse(body);
   const isNamed = typeof answer === "object" && answer !== null && "id" in answer;
@@ -39,9 +39,9 @@ function idIn({ body }: PlainResponse): string | undefined {
  * cluster's data.
  */
 export function auditPassing(guard: Guard, { audit, identify }: Auditor): Guard {
-  return (knock) => {
-    guard(knock);
-    const { from, what } = knock;
-    audit.acted({ who: identify(knock), from, what, answer: "begun" });
+  return (credentials) => {
+    guard(credentials);
+    const { from, what } = credentials;
+    audit.acted({ who: identify(credentials), from, what, answer: "begun" });
   };
 }

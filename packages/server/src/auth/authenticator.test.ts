@@ -74,10 +74,10 @@ async function signed(
   options: Partial<SigningOptions> = {},
 ): Promise<[number, string]> {
   const request = jsonRequest(changes);
-  return told(await send(request, signHeader(request, { ...OPTIONS, ...options })));
+  return outcomeOf(await send(request, signHeader(request, { ...OPTIONS, ...options })));
 }
 
-function told(reply: SqsReply): [number, string] {
+function outcomeOf(reply: SqsReply): [number, string] {
   const code = reply.headers["x-amzn-query-error"]?.split(";")[0] ?? "";
   return [reply.status, code === "" ? "" : `${code}: ${String(reply.output["message"])}`];
 }
@@ -86,39 +86,41 @@ function withHeaders(headers: Readonly<Record<string, string>>): Partial<ToSign>
   return { headers: { ...jsonRequest().headers, ...headers } };
 }
 
-const FINE = [200, ""];
+const ACCEPTED = [200, ""];
 
-describe("the Authorization header", () => {
-  test("a good signature is taken, of any key, for any region", async () => {
-    expect(await signed()).toEqual(FINE);
-    expect(await signed({}, { accessKeyId: "AKIDOTHER", secret: "another" })).toEqual(FINE);
-    expect(await signed({}, { region: "mars-north-1" })).toEqual(FINE);
+describe("signatures in the Authorization header", () => {
+  test("a valid signature is accepted for any known key and any region", async () => {
+    expect(await signed()).toEqual(ACCEPTED);
+    expect(await signed({}, { accessKeyId: "AKIDOTHER", secret: "another" })).toEqual(ACCEPTED);
+    expect(await signed({}, { region: "mars-north-1" })).toEqual(ACCEPTED);
   });
 
-  test("the path is signed as the client wrote it, with what a proxy cut off", async () => {
+  test("the signature covers the path as the client sent it, including a prefix that a proxy stripped", async () => {
     const request = jsonRequest({ path: "/queues/" });
     const authorization = signHeader(request, OPTIONS);
-    const cut = { ...request, path: "/" };
-    expect(told(await send(cut, authorization, "https://sqs.test:9324/queues"))).toEqual(FINE);
-    const other = await send(cut, authorization, "https://sqs.test:9324/bills");
-    expect(told(other)).toEqual([403, `SignatureDoesNotMatch: ${MISMATCH}`]);
+    const stripped = { ...request, path: "/" };
+    expect(outcomeOf(await send(stripped, authorization, "https://sqs.test:9324/queues"))).toEqual(
+      ACCEPTED,
+    );
+    const other = await send(stripped, authorization, "https://sqs.test:9324/bills");
+    expect(outcomeOf(other)).toEqual([403, `SignatureDoesNotMatch: ${MISMATCH}`]);
   });
 
-  test("a good signature before makes no other one good", async () => {
-    expect(await signed()).toEqual(FINE);
+  test("a cached signing key does not make an invalid signature valid", async () => {
+    expect(await signed()).toEqual(ACCEPTED);
     const wrong = [403, `SignatureDoesNotMatch: ${MISMATCH}`];
     expect(await signed({}, { secret: "guessed" })).toEqual(wrong);
     expect(await signed({}, { accessKeyId: "AKIDOTHER" })).toEqual(wrong);
     const forAnotherBody = signHeader(jsonRequest(), OPTIONS);
-    expect(told(await send(jsonRequest({ body: "{ }" }), forAnotherBody))).toEqual(wrong);
-    expect(await signed()).toEqual(FINE);
+    expect(outcomeOf(await send(jsonRequest({ body: "{ }" }), forAnotherBody))).toEqual(wrong);
+    expect(await signed()).toEqual(ACCEPTED);
   });
 
-  test("more scopes than keys are remembered for are taken all the same", async () => {
+  test("valid signatures are accepted when there are more scopes than the signing key cache holds", async () => {
     for (let at = 0; at <= 1_000; at++) {
-      expect(await signed({}, { region: `r-${at}` })).toEqual(FINE);
+      expect(await signed({}, { region: `r-${at}` })).toEqual(ACCEPTED);
     }
-    expect(await signed({}, { region: "r-0" })).toEqual(FINE);
+    expect(await signed({}, { region: "r-0" })).toEqual(ACCEPTED);
   });
 
   test.each<[string, Partial<ToSign>]>([
@@ -133,35 +135,37 @@ describe("the Authorization header", () => {
       },
     ],
     ["a path", { path: "/000000000000/q" }],
-    ["a path with percents", { path: "/a%20b/q" }],
+    ["a percent-encoded path", { path: "/a%20b/q" }],
     ["a large body", { body: `{"QueueNamePrefix":"${"ä".repeat(100_000)}"}` }],
-  ])("%s is in the signature", async (_what, changes) => {
-    expect(await signed(changes)).toEqual(FINE);
+  ])("a signed request with %s is accepted", async (_what, changes) => {
+    expect(await signed(changes)).toEqual(ACCEPTED);
   });
 
-  test("headers that are usually not signed may be", async () => {
+  test("headers that are usually unsigned may be signed", async () => {
     const signedHeaders = [...OPTIONS.signedHeaders, "user-agent", "x-amz-security-token"];
     const headers = withHeaders({ "user-agent": "a b", "x-amz-security-token": "t" });
-    expect(await signed(headers, { signedHeaders })).toEqual(FINE);
+    expect(await signed(headers, { signedHeaders })).toEqual(ACCEPTED);
   });
 
-  test("HTTP/2 has an authority in the place of the host", async () => {
+  test("an HTTP/2 request is verified with :authority instead of Host", async () => {
     const request = jsonRequest();
     const authorization = signHeader(request, OPTIONS);
     const { host = "", ...others } = request.headers;
     expect(
-      told(await send({ ...request, headers: { ...others, ":authority": host } }, authorization)),
-    ).toEqual(FINE);
+      outcomeOf(
+        await send({ ...request, headers: { ...others, ":authority": host } }, authorization),
+      ),
+    ).toEqual(ACCEPTED);
   });
 
-  test("a Date header will do", async () => {
+  test("a Date header is accepted instead of X-Amz-Date", async () => {
     const { "x-amz-date": _date, ...headers } = jsonRequest().headers;
     const date = "Tue, 24 Nov 2026 12:00:00 GMT";
     const signedHeaders = ["date", "host", "x-amz-target"];
-    expect(await signed({ headers: { ...headers, date } }, { signedHeaders })).toEqual(FINE);
+    expect(await signed({ headers: { ...headers, date } }, { signedHeaders })).toEqual(ACCEPTED);
   });
 
-  test("the sender of a message is the key that signed it", async () => {
+  test("the sender id of a message is the key that signed the send", async () => {
     const call = async (action: string, input: unknown): Promise<SqsReply> => {
       const headers = { ...jsonRequest().headers, "x-amz-target": `AmazonSQS.${action}` };
       const request = jsonRequest({ headers, body: JSON.stringify(input) });
@@ -174,21 +178,21 @@ describe("the Authorization header", () => {
     expect(output["Messages"]).toMatchObject([{ Attributes: { SenderId: "AKIDEXAMPLE" } }]);
   });
 
-  test("none at all is denied", async () => {
-    expect(told(await send(jsonRequest(), undefined))).toEqual([
+  test("an unsigned request is denied", async () => {
+    expect(outcomeOf(await send(jsonRequest(), undefined))).toEqual([
       403,
       "AccessDenied: Access to the resource http://sqs.test:9324/ is denied.",
     ]);
   });
 
-  test("a key that is not known is told before anything else", async () => {
+  test("an unknown access key is reported before any other signature error", async () => {
     expect(await signed({}, { accessKeyId: "AKIDNOBODY", date: "20200101T000000Z" })).toEqual([
       403,
       "InvalidClientTokenId: The security token included in the request is invalid.",
     ]);
   });
 
-  test("another secret, another case, a cut or a foreign signature do not match", async () => {
+  test("a signature with the wrong secret, case, length or value is rejected", async () => {
     const wrong = [403, `SignatureDoesNotMatch: ${MISMATCH}`];
     expect(await signed({}, { secret: "another" })).toEqual(wrong);
     const request = jsonRequest();
@@ -196,11 +200,11 @@ describe("the Authorization header", () => {
     const signature = good.slice(-64);
     for (const other of ["", "0".repeat(64), signature.slice(1), `${signature}0`, "ä".repeat(64)]) {
       const reply = await send(request, good.replace(signature, other));
-      expect(told(reply)).toEqual(other === "" ? [400, expect.any(String)] : wrong);
+      expect(outcomeOf(reply)).toEqual(other === "" ? [400, expect.any(String)] : wrong);
     }
-    expect(told(await send(request, good.replace(signature, signature.toUpperCase())))).toEqual(
-      wrong,
-    );
+    expect(
+      outcomeOf(await send(request, good.replace(signature, signature.toUpperCase()))),
+    ).toEqual(wrong);
   });
 
   test.each<[string, Partial<ToSign>]>([
@@ -211,18 +215,18 @@ describe("the Authorization header", () => {
     ["another action", withHeaders({ "x-amz-target": "AmazonSQS.DeleteQueue" })],
     ["another host", withHeaders({ host: "elsewhere" })],
     ["another date", withHeaders({ "x-amz-date": "20261124T120001Z" })],
-    ["another hash of the body", withHeaders({ "x-amz-content-sha256": "UNSIGNED-PAYLOAD" })],
-  ])("replayed with %s it is refused", async (_what, changes) => {
+    ["another body hash", withHeaders({ "x-amz-content-sha256": "UNSIGNED-PAYLOAD" })],
+  ])("a signature that is replayed with %s is rejected", async (_what, changes) => {
     const authorization = signHeader(jsonRequest(), OPTIONS);
-    const [status, text] = told(await send(jsonRequest(changes), authorization));
+    const [status, text] = outcomeOf(await send(jsonRequest(changes), authorization));
     expect([status, text]).toEqual([403, expect.stringContaining("SignatureDoesNotMatch: ")]);
   });
 
-  test("a hash of the body that is signed must be that of the body", async () => {
+  test("a signed x-amz-content-sha256 header must match the body", async () => {
     const signedHeaders = [...OPTIONS.signedHeaders, "x-amz-content-sha256"];
     const hash = "44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a";
     const right = withHeaders({ "x-amz-content-sha256": hash });
-    expect(await signed(right, { signedHeaders })).toEqual(FINE);
+    expect(await signed(right, { signedHeaders })).toEqual(ACCEPTED);
     const unsigned = withHeaders({ "x-amz-content-sha256": "UNSIGNED-PAYLOAD" });
     expect(await signed(unsigned, { signedHeaders })).toEqual([
       403,
@@ -234,7 +238,7 @@ describe("the Authorization header", () => {
     [["x-amz-date", "x-amz-target"], "'Host' or ':authority'"],
     [["host", "x-amz-target"], "'x-amz-date'"],
     [["host", "x-amz-date"], "'x-amz-target'"],
-  ])("signing only %j is not enough", async (signedHeaders, name) => {
+  ])("a signature that covers only %j is rejected", async (signedHeaders, name) => {
     expect(await signed({}, { signedHeaders })).toEqual([
       403,
       `SignatureDoesNotMatch: ${name} must be a 'SignedHeader' in the AWS Authorization.`,
@@ -251,17 +255,17 @@ describe("the Authorization header", () => {
       { scopeDate: "20261123" },
       "Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from HTTP: '20261123' != '20261124', from '20261124T120000Z'.",
     ],
-  ])("the scope must be ours: %j", async (options, message) => {
+  ])("a signature with the credential scope %j is rejected", async (options, message) => {
     expect(await signed({}, options)).toEqual([403, `SignatureDoesNotMatch: ${message}`]);
   });
 
-  test("clocks may differ by fifteen minutes either way", async () => {
+  test("a clock skew of up to fifteen minutes in either direction is accepted", async () => {
     const at = (offsetMs: number): Promise<[number, string]> => {
       const date = dateOf(NOW_MS + offsetMs);
       return signed(withHeaders({ "x-amz-date": date }), { date });
     };
-    expect(await at(-15 * MINUTE_MS)).toEqual(FINE);
-    expect(await at(15 * MINUTE_MS)).toEqual(FINE);
+    expect(await at(-15 * MINUTE_MS)).toEqual(ACCEPTED);
+    expect(await at(15 * MINUTE_MS)).toEqual(ACCEPTED);
     expect(await at(-15 * MINUTE_MS - 1_000)).toEqual([
       403,
       "SignatureDoesNotMatch: Signature expired: 20261124T114459Z is now earlier than 20261124T114500Z (20261124T120000Z - 15 min.)",
@@ -291,15 +295,18 @@ describe("the Authorization header", () => {
       "AWS4-HMAC-SHA256 Credential=a/b/c/d/e/f, SignedHeaders=host, Signature=0",
       "Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, got 'a/b/c/d/e/f'",
     ],
-  ])("%j is incomplete", async (authorization, message) => {
-    expect(told(await send(jsonRequest(), authorization))).toEqual([
-      400,
-      `IncompleteSignature: ${message}`,
-    ]);
-  });
+  ])(
+    "the Authorization header %j fails with IncompleteSignature",
+    async (authorization, message) => {
+      expect(outcomeOf(await send(jsonRequest(), authorization))).toEqual([
+        400,
+        `IncompleteSignature: ${message}`,
+      ]);
+    },
+  );
 
   test.each(["2026-11-24T12:00:00Z", "20261124", "20261324T120000Z", "now"])(
-    "the date %s is none",
+    "the malformed date %s fails with IncompleteSignature",
     async (date) => {
       expect(await signed(withHeaders({ "x-amz-date": date }))).toEqual([
         400,
@@ -308,7 +315,7 @@ describe("the Authorization header", () => {
     },
   );
 
-  test("a date must be there", async () => {
+  test("a signed request without a date fails with IncompleteSignature", async () => {
     const { "x-amz-date": _date, ...headers } = jsonRequest().headers;
     expect(await signed({ headers })).toEqual([
       400,
@@ -317,7 +324,7 @@ describe("the Authorization header", () => {
   });
 });
 
-describe("a presigned URL", () => {
+describe("presigned URLs", () => {
   const request: ToSign = {
     method: "GET",
     path: "/000000000000/q",
@@ -343,39 +350,42 @@ describe("a presigned URL", () => {
     return [status, error === null ? "" : `${error[1]}: ${error[2]}`];
   }
 
-  function made(at: number, expires: string): string {
+  function presignedAt(at: number, expires: string): string {
     return presign(request, { ...options, date: dateOf(at) }, expires);
   }
 
-  test("is good from when it was made until it expires", async () => {
+  test("a presigned URL is valid from its signing time until it expires", async () => {
     await signed({
       ...withHeaders({ "x-amz-target": "AmazonSQS.CreateQueue" }),
       body: '{"QueueName":"q"}',
     });
-    expect(await get(made(NOW_MS, "1"))).toEqual(FINE);
-    expect(await get(made(NOW_MS - 1_000, "1"))).toEqual(FINE);
-    expect(await get(made(NOW_MS - 604_800_000, "604800"))).toEqual(FINE);
-    expect(await get(made(NOW_MS + 15 * MINUTE_MS, "60"))).toEqual(FINE);
-    expect(await get(made(NOW_MS - 2_000, "1"))).toEqual([
+    expect(await get(presignedAt(NOW_MS, "1"))).toEqual(ACCEPTED);
+    expect(await get(presignedAt(NOW_MS - 1_000, "1"))).toEqual(ACCEPTED);
+    expect(await get(presignedAt(NOW_MS - 604_800_000, "604800"))).toEqual(ACCEPTED);
+    expect(await get(presignedAt(NOW_MS + 15 * MINUTE_MS, "60"))).toEqual(ACCEPTED);
+    expect(await get(presignedAt(NOW_MS - 2_000, "1"))).toEqual([
       403,
       "SignatureDoesNotMatch: Signature expired: 20261124T115959Z is now earlier than 20261124T120000Z.",
     ]);
-    expect((await get(made(NOW_MS + 15 * MINUTE_MS + 1_000, "60")))[1]).toContain(
+    expect((await get(presignedAt(NOW_MS + 15 * MINUTE_MS + 1_000, "60")))[1]).toContain(
       "Signature not yet current",
     );
   });
 
-  test.each(["0", "604801", "x", "-1", "1e3"])("%s seconds are not a time", async (expires) => {
-    expect(await get(made(NOW_MS, expires))).toEqual([
-      400,
-      "IncompleteSignature: X-Amz-Expires must be between 1 and 604800 seconds.",
-    ]);
-  });
+  test.each(["0", "604801", "x", "-1", "1e3"])(
+    "a presigned URL with X-Amz-Expires %s is rejected",
+    async (expires) => {
+      expect(await get(presignedAt(NOW_MS, expires))).toEqual([
+        400,
+        "IncompleteSignature: X-Amz-Expires must be between 1 and 604800 seconds.",
+      ]);
+    },
+  );
 
   test.each(["Credential", "Date", "Expires", "SignedHeaders", "Signature"])(
-    "without X-Amz-%s it is incomplete",
+    "a presigned URL without X-Amz-%s fails with IncompleteSignature",
     async (name) => {
-      const query = made(NOW_MS, "60").replace(new RegExp(`&X-Amz-${name}=[^&]*`), "");
+      const query = presignedAt(NOW_MS, "60").replace(new RegExp(`&X-Amz-${name}=[^&]*`), "");
       expect(await get(query)).toEqual([
         400,
         `IncompleteSignature: AWS query-string parameters must include 'X-Amz-${name}'.`,
@@ -383,23 +393,23 @@ describe("a presigned URL", () => {
     },
   );
 
-  test("with another algorithm or none it is not one", async () => {
-    const query = made(NOW_MS, "60");
+  test("a presigned URL with another algorithm or none is rejected", async () => {
+    const query = presignedAt(NOW_MS, "60");
     expect((await get(query.replace("SHA256", "SHA1")))[1]).toContain("IncompleteSignature");
     expect((await get(query.replace(/X-Amz-Algorithm=[^&]*/, "")))[1]).toContain("AccessDenied");
   });
 
-  test("another action in the same URL does not match", async () => {
-    const query = made(NOW_MS, "60").replace("ListQueueTags", "DeleteQueue");
+  test("a presigned URL whose action was changed is rejected", async () => {
+    const query = presignedAt(NOW_MS, "60").replace("ListQueueTags", "DeleteQueue");
     expect(await get(query)).toEqual([403, `SignatureDoesNotMatch: ${MISMATCH}`]);
-    expect((await get(`${made(NOW_MS, "60")}&Action=DeleteQueue`))[0]).toBe(403);
+    expect((await get(`${presignedAt(NOW_MS, "60")}&Action=DeleteQueue`))[0]).toBe(403);
   });
 
-  test("a body that was not signed is refused", async () => {
+  test("a presigned URL with an unsigned body is rejected", async () => {
     const reply = await sqs.request({
       method: "GET",
       path: request.path,
-      query: made(NOW_MS, "60"),
+      query: presignedAt(NOW_MS, "60"),
       header: (name) => request.headers[name],
       body: encodeUtf8("Action=DeleteQueue"),
       signal: new AbortController().signal,

@@ -90,12 +90,12 @@ function signingKeyOf(secret: string, scopeDate: string, region: string): Buffer
   return key;
 }
 
-function refused(message: string): SqsError {
+function signatureRejected(message: string): SqsError {
   return new SqsError("SignatureDoesNotMatch", message);
 }
 
 function mismatch(): SqsError {
-  return refused(
+  return signatureRejected(
     "The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method. Consult the service documentation for details.",
   );
 }
@@ -104,15 +104,15 @@ function mismatch(): SqsError {
 function checkScope(signature: Signature): void {
   const { service, terminator, scopeDate, date } = signature;
   if (service !== SERVICE) {
-    throw refused(`Credential should be scoped to correct service: '${SERVICE}'.`);
+    throw signatureRejected(`Credential should be scoped to correct service: '${SERVICE}'.`);
   }
   if (terminator !== KEY_TYPE_IDENTIFIER) {
-    throw refused(
+    throw signatureRejected(
       `Credential should be scoped with a valid terminator: '${KEY_TYPE_IDENTIFIER}', not '${echo(terminator)}'.`,
     );
   }
   if (scopeDate !== date.slice(0, 8)) {
-    throw refused(
+    throw signatureRejected(
       `Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from HTTP: '${echo(scopeDate)}' != '${date.slice(0, 8)}', from '${date}'.`,
     );
   }
@@ -120,20 +120,20 @@ function checkScope(signature: Signature): void {
 
 function checkTime(signature: Signature, nowMs: number): void {
   const { date, expiresSeconds } = signature;
-  const madeMs = millisOf(date) ?? 0;
-  const endMs = madeMs + (expiresSeconds === undefined ? SKEW_MS : expiresSeconds * 1_000);
+  const signedAtMs = millisOf(date) ?? 0;
+  const endMs = signedAtMs + (expiresSeconds === undefined ? SKEW_MS : expiresSeconds * 1_000);
   if (nowMs > endMs) {
     const now = dateOf(nowMs);
     const earliest = dateOf(nowMs - SKEW_MS);
-    throw refused(
+    throw signatureRejected(
       expiresSeconds === undefined
         ? `Signature expired: ${date} is now earlier than ${earliest} (${now} - ${SKEW_MINUTES} min.)`
         : `Signature expired: ${dateOf(endMs)} is now earlier than ${now}.`,
     );
   }
-  if (madeMs > nowMs + SKEW_MS) {
+  if (signedAtMs > nowMs + SKEW_MS) {
     const latest = dateOf(nowMs + SKEW_MS);
-    throw refused(
+    throw signatureRejected(
       `Signature not yet current: ${date} is still later than ${latest} (${dateOf(nowMs)} + ${SKEW_MINUTES} min.)`,
     );
   }
@@ -142,19 +142,21 @@ function checkTime(signature: Signature, nowMs: number): void {
 function checkSignedHeaders(request: PlainRequest, signature: Signature): void {
   const { signedHeaders } = signature;
   if (!signedHeaders.includes("host") && !signedHeaders.includes(":authority")) {
-    throw refused("'Host' or ':authority' must be a 'SignedHeader' in the AWS Authorization.");
+    throw signatureRejected(
+      "'Host' or ':authority' must be a 'SignedHeader' in the AWS Authorization.",
+    );
   }
   for (const name of GUARDED_HEADERS) {
     if (request.header(name) === undefined || signedHeaders.includes(name)) continue;
-    throw refused(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
+    throw signatureRejected(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
   }
 }
 
 /** The hex SHA-256 of the body. Throws if `x-amz-content-sha256` states a different value. */
 function hashOfBody(request: PlainRequest): string {
   const found = hash("sha256", request.body, "hex");
-  const said = request.header("x-amz-content-sha256");
-  if (said !== undefined && said !== found) throw mismatch();
+  const declared = request.header("x-amz-content-sha256");
+  if (declared !== undefined && declared !== found) throw mismatch();
   return found;
 }
 
@@ -176,7 +178,7 @@ function addressOf({ origin, path }: PlainRequest): {
 }
 
 /** Exposes the signing library's canonical request builder for verifying a client's signature. */
-class CanonicalForm extends SignatureV4Base {
+class CanonicalRequestBuilder extends SignatureV4Base {
   constructor() {
     // The canonical request needs no credentials, region or hash function, so these are placeholders.
     super({
@@ -228,12 +230,12 @@ function queryOf(query: string): Record<string, string | string[]> {
 /** A placeholder for the hash that the library's constructor requires. The methods used here never call it. */
 class NoHash {
   update(): void {
-    throw new Error("the canonical form hashes nothing");
+    throw new Error("building a canonical request must not compute a hash");
   }
 
   digest(): Promise<Uint8Array> {
-    return Promise.reject(new Error("the canonical form hashes nothing"));
+    return Promise.reject(new Error("building a canonical request must not compute a hash"));
   }
 }
 
-const canonical = new CanonicalForm();
+const canonical = new CanonicalRequestBuilder();

@@ -11,11 +11,11 @@ import { Rights } from "./rights.ts";
 import { SealingKey } from "./sealing.ts";
 
 /** The setting that holds the sealing key which the cluster generates if the operator provides none. */
-const OWN_SEALING_KEY = "access/sealing";
+const GENERATED_SEALING_KEY = "access/sealing";
 /** The size of the cache of decrypted keys. */
-const REMEMBERED_MAX = 20_000;
+const CACHE_MAX = 20_000;
 
-interface Remembered {
+interface CacheEntry {
   /** The value of `changes` when this entry was last validated. */
   at: number | undefined;
   /** The stored record that the key was decrypted from. The entry is stale if the record differs. */
@@ -40,51 +40,51 @@ export interface ClusterKeysOptions {
 /** Looks up, decrypts and caches the cluster's access keys. */
 export class ClusterKeys implements KeyBook {
   readonly #settings: ClusterSettings;
-  readonly #onSealed: (id: string) => void;
+  readonly #onUndecryptable: (id: string) => void;
   readonly #changes: (() => number) | undefined;
-  readonly #remembered = new Map<string, Remembered>();
+  readonly #cache = new Map<string, CacheEntry>();
   #sealingKeys: readonly SealingKey[];
-  #own: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
+  #generated: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
 
   constructor(options: ClusterKeysOptions) {
     this.#settings = options.settings;
     this.#sealingKeys = options.sealingKeys;
-    this.#onSealed = options.onSealed;
+    this.#onUndecryptable = options.onSealed;
     this.#changes = options.changes;
   }
 
   /** Replaces the operator's sealing keys and clears the cache. */
   renew(sealingKeys: readonly SealingKey[]): void {
     this.#sealingKeys = sealingKeys;
-    this.#own = undefined;
-    this.#remembered.clear();
+    this.#generated = undefined;
+    this.#cache.clear();
   }
 
   get(id: string): HeldKey | undefined {
     const found = this.#find(id);
-    if (found !== undefined && found.key === undefined) this.#onSealed(id);
+    if (found !== undefined && found.key === undefined) this.#onUndecryptable(id);
     return found?.key;
   }
 
-  #find(id: string): Remembered | undefined {
+  #find(id: string): CacheEntry | undefined {
     const at = this.#changes?.();
-    const known = this.#remembered.get(id);
-    if (at !== undefined && known?.at === at) return known;
+    const cached = this.#cache.get(id);
+    if (at !== undefined && cached?.at === at) return cached;
     const text = this.#settings.get(KEY_PREFIX + id);
     if (text === undefined) {
-      this.#remembered.delete(id);
+      this.#cache.delete(id);
       return undefined;
     }
-    const sealingKeys = this.#openers();
-    if (known?.text === text && known.sealingKeys === sealingKeys) {
-      known.at = at;
-      return known;
+    const sealingKeys = this.#decryptionKeys();
+    if (cached?.text === text && cached.sealingKeys === sealingKeys) {
+      cached.at = at;
+      return cached;
     }
     const record = readKeyRecord(text);
-    const key = record && holdRecord(id, record, sealingKeys);
-    if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear();
+    const key = record && decryptRecord(id, record, sealingKeys);
+    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
     const found = { at, text, sealingKeys, key };
-    this.#remembered.set(id, found);
+    this.#cache.set(id, found);
     return found;
   }
 
@@ -98,48 +98,51 @@ export class ClusterKeys implements KeyBook {
     const [first] = this.#sealingKeys;
     if (first !== undefined) return first;
     const fresh = Buffer.from(crypto.getRandomValues(new Uint8Array(32))).toString("base64");
-    await this.#settings.put(OWN_SEALING_KEY, fresh, { from: undefined });
-    const text = this.#settings.get(OWN_SEALING_KEY);
+    await this.#settings.put(GENERATED_SEALING_KEY, fresh, { from: undefined });
+    const text = this.#settings.get(GENERATED_SEALING_KEY);
     if (text !== undefined) return new SealingKey(text);
-    throw new KQueueyError("UNAVAILABLE", "this node is behind the others: try again");
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      "this node has not caught up with the cluster: retry later",
+    );
   }
 
   /** Decrypts a secret. Returns undefined if none of this node's sealing keys can decrypt it. */
   open(id: string, sealed: string): string | undefined {
-    return openWith(this.#openers(), sealed, id);
+    return decryptWith(this.#decryptionKeys(), sealed, id);
   }
 
   /** All sealing keys that can decrypt. The array keeps its identity until a key changes, which the cache relies on. */
-  #openers(): readonly SealingKey[] {
-    const text = this.#settings.get(OWN_SEALING_KEY);
+  #decryptionKeys(): readonly SealingKey[] {
+    const text = this.#settings.get(GENERATED_SEALING_KEY);
     if (text === undefined) return this.#sealingKeys;
-    if (this.#own?.text !== text) {
-      this.#own = { text, keys: [...this.#sealingKeys, new SealingKey(text)] };
+    if (this.#generated?.text !== text) {
+      this.#generated = { text, keys: [...this.#sealingKeys, new SealingKey(text)] };
     }
-    return this.#own.keys;
+    return this.#generated.keys;
   }
 }
 
 /** Decrypts a stored key. Returns undefined if none of the sealing keys can decrypt its secret. */
-function holdRecord(
+function decryptRecord(
   id: string,
   { secret: sealed, before, allow, limits }: KeyRecord,
   sealingKeys: readonly SealingKey[],
 ): HeldKey | undefined {
-  const secret = openWith(sealingKeys, sealed, id);
+  const secret = decryptWith(sealingKeys, sealed, id);
   if (secret === undefined) return undefined;
-  const old = before === undefined ? undefined : openWith(sealingKeys, before.secret, id);
-  const olds = old === undefined ? [] : [holdSecret(old, before?.untilMs)];
-  return { id, secrets: [holdSecret(secret), ...olds], rights: new Rights(allow), limits };
+  const old = before === undefined ? undefined : decryptWith(sealingKeys, before.secret, id);
+  const previous = old === undefined ? [] : [holdSecret(old, before?.untilMs)];
+  return { id, secrets: [holdSecret(secret), ...previous], rights: new Rights(allow), limits };
 }
 
-function openWith(
+function decryptWith(
   sealingKeys: readonly SealingKey[],
   sealed: string,
-  about: string,
+  keyId: string,
 ): string | undefined {
   for (const sealingKey of sealingKeys) {
-    const text = sealingKey.open(sealed, about);
+    const text = sealingKey.open(sealed, keyId);
     if (text !== undefined) return text;
   }
   return undefined;

@@ -25,14 +25,14 @@ import { NATIVE, type Needs, PATHS, type Row, SQS } from "../testing/door-table.
 import { startGuardedNode } from "../testing/guarded-node.ts";
 import { PATH_NEEDS } from "./needs.ts";
 
-let doors: Doors;
+let fixture: Doors;
 
 beforeAll(async () => {
-  doors = await Doors.open();
+  fixture = await Doors.open();
 });
-afterAll(() => doors[Symbol.asyncDispose]());
+afterAll(() => fixture[Symbol.asyncDispose]());
 
-test("every call has a row", () => {
+test("the permission table has a row for every call and path", () => {
   expect(Object.keys(SQS).sort()).toEqual([...ACTION_NAMES].sort());
   expect(Object.keys(NATIVE).sort()).toEqual(Object.keys(METHOD).sort());
   expect(Object.keys(WATCHED).sort()).toEqual(lastingCalls().toSorted());
@@ -42,11 +42,14 @@ test("every call has a row", () => {
 describe.each([
   ["SQS over JSON", SQS, sqsJson],
   ["SQS over Query", SQS, sqsQuery],
-])("%s", (_door, rows, open) => {
-  beforeAll(() => doors.prepare());
-  test.each(listed(rows))("$call needs $needs", async ({ call, needs, input = {} }) => {
-    await doors.check(open(call, input), needs);
-  });
+])("%s", (_api, rows, open) => {
+  beforeAll(() => fixture.prepare());
+  test.each(listed(rows))(
+    "$call requires the permission: $needs",
+    async ({ call, needs, input = {} }) => {
+      await fixture.check(open(call, input), needs);
+    },
+  );
 });
 
 function listed(
@@ -65,48 +68,54 @@ const METHODS = Object.keys(METHOD).filter((name): name is MethodName =>
 
 describe.each([
   ["Connect", connect],
-  ["the stream", stream],
-])("%s", (_door, open) => {
-  beforeAll(() => doors.prepare());
+  ["the WebSocket stream", stream],
+])("%s", (_api, open) => {
+  beforeAll(() => fixture.prepare());
   // deleteQueue runs last, because the other calls need the queue.
   const last = METHODS.filter((name) => name === "deleteQueue");
-  test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])("%s", async (name) => {
-    const [needs, body = {}] = NATIVE[name];
-    await doors.check(open(name, body), needs);
-  });
+  test.each([...METHODS.filter((name) => name !== "deleteQueue"), ...last])(
+    "the native method %s requires its documented permission",
+    async (name) => {
+      const [needs, body = {}] = NATIVE[name];
+      await fixture.check(open(name, body), needs);
+    },
+  );
 });
 
-test.each(["watchQueueFigures", "watchStatus"] as const)("%s", async (call) => {
-  await doors.check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);
-});
+test.each(["watchQueueFigures", "watchStatus"] as const)(
+  "the streaming method %s requires the same permission as its unary form",
+  async (call) => {
+    await fixture.check(firstOfWatch(call), NATIVE[WATCHED[call]][0]);
+  },
+);
 
-test("an answer that goes on ends with the secret of who gets it", async () => {
+test("a watch stream ends when the caller's secret expires", async () => {
   await using node = await startGuardedNode();
   const { secret } = await node.keys.create("watcher", ["watch"], "test");
   const parts = watch("watchStatus", node.url, { id: "watcher", secret });
-  expect((await parts.next()).value).toBe("passes");
+  expect((await parts.next()).value).toBe("allowed");
   await node.keys.rotate("watcher", 0);
-  expect((await parts.next()).value).toBe("who");
+  expect((await parts.next()).value).toBe("unauthenticated");
   expect((await parts.next()).done).toBe(true);
 });
 
-test.each(listed(PATHS))("GET $call needs $needs", async ({ call, needs }) => {
+test.each(listed(PATHS))("GET $call requires the permission: $needs", async ({ call, needs }) => {
   // The parameter is invalid on purpose, so that /backup does not create a backup.
-  await doors.check(path(`${call}?from=-1`), needs);
+  await fixture.check(path(`${call}?from=-1`), needs);
 });
 
-describe("at all doors", () => {
-  beforeAll(() => doors.prepare());
-  test.each(Object.entries(CHECKS))("%s", (_what, check) => check(doors));
+describe("access control on all endpoints", () => {
+  beforeAll(() => fixture.prepare());
+  test.each(Object.entries(CHECKS))("%s", (_what, check) => check(fixture));
 });
 
-test("an open node asks everybody once its cluster is closed, also on streams that are open", async () => {
+test("securing an open cluster requires a key from every caller, including on streams that are already open", async () => {
   await using open = await startGuardedNode({ auth: "off" });
   const socket = await openStream(open.url, undefined);
-  if (socket === undefined) throw new Error("nobody opened a stream");
-  expect(await askStream(socket, "listQueues", {})).toBe("passes");
+  if (socket === undefined) throw new Error("the anonymous caller could not open a stream");
+  expect(await askStream(socket, "listQueues", {})).toBe("allowed");
   await open.keys.secure("admin", "test");
-  expect(await askStream(socket, "listQueues", {})).toBe("who");
-  expect(await connect("listQueues", {})(open.url, undefined)).toBe("who");
+  expect(await askStream(socket, "listQueues", {})).toBe("unauthenticated");
+  expect(await connect("listQueues", {})(open.url, undefined)).toBe("unauthenticated");
   socket.terminate();
 });

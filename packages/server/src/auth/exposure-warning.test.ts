@@ -2,17 +2,37 @@
 import { describe, expect, it } from "vitest";
 import { adviceOnOpenDoors } from "./exposure-warning.ts";
 
-describe("a node that starts", () => {
-  const here = { host: "127.0.0.1", port: 9324 };
-  const everywhere = { host: "0.0.0.0", port: 9324 };
+describe("exposureWarning", () => {
+  const loopback = { host: "127.0.0.1", port: 9324 };
+  const allInterfaces = { host: "0.0.0.0", port: 9324 };
 
   it.each([
-    ["says nothing without signatures on loopback", "off", here, undefined],
-    ["warns without signatures elsewhere", "off", everywhere, "every queue"],
-    ["warns with signatures elsewhere", "keys", everywhere, "the native API"],
-    ["warns with signatures on loopback, for the proxy before it", "keys", here, "the native API"],
-    ["says nothing with keys for everything on loopback", "all", here, undefined],
-    ["warns of keys in clear text elsewhere", "all", everywhere, "clear text"],
+    ["auth off on loopback produces no warning", "off", loopback, undefined],
+    [
+      "auth off on a public address warns that every queue is exposed",
+      "off",
+      allInterfaces,
+      "every queue",
+    ],
+    [
+      "auth keys on a public address warns about the native API",
+      "keys",
+      allInterfaces,
+      "the native API",
+    ],
+    [
+      "auth keys on loopback warns about the native API, which a proxy may expose",
+      "keys",
+      loopback,
+      "the native API",
+    ],
+    ["auth all on loopback produces no warning", "all", loopback, undefined],
+    [
+      "auth all on a public address without TLS warns about plaintext keys",
+      "all",
+      allInterfaces,
+      "plaintext",
+    ],
   ] as const)("%s", (_what, auth, clientListen, part) => {
     const advice = adviceOnOpenDoors({ auth, clientListen, clientTlsDirectory: undefined });
     if (part === undefined) expect(advice).toBeUndefined();

@@ -15,11 +15,11 @@ export function adviceOnOpenDoors({
 }: Pick<ServerConfig, "auth" | "clientListen" | "clientTlsDirectory">): string | undefined {
   if (auth === "all") {
     if (clientTlsDirectory !== undefined || isLoopback(clientListen.host)) return undefined;
-    return "access keys come in clear text: give --client-tls-directory, or let a proxy speak TLS";
+    return "access keys are sent in plaintext: set --client-tls-directory, or terminate TLS at a proxy";
   }
   if (auth === "keys") {
-    return "--auth keys covers the SQS API alone: the native API on the same port takes calls of anybody, so set --auth all, or let a firewall choose who reaches it";
+    return "--auth keys protects only the SQS API: the native API on the same port accepts unauthenticated calls. Set --auth all, or restrict access with a firewall";
   }
   if (isLoopback(clientListen.host)) return undefined;
-  return "anybody who reaches this address may use every queue: see kqueuey cluster secure, or let a firewall choose";
+  return "authentication is off, so anyone who can reach this address can use every queue: run kqueuey cluster secure, or restrict access with a firewall";
 }

@@ -36,108 +36,108 @@ type Call<Rest extends unknown[], T> = (
  * Wraps one broker method with the checks. `targetsOf` returns the other queues that the call causes messages to be
  * sent to.
  */
-type Hold = <Rest extends unknown[], T>(
+type GuardCall = <Rest extends unknown[], T>(
   name: QueueCall,
   call: Call<Rest, T>,
-  fed?: ((...rest: Rest) => Others) | undefined,
+  targetsOf?: ((...rest: Rest) => TargetQueues) | undefined,
   /** The message bytes that the call counts against the rate limit. */
-  weigh?: (...rest: Rest) => number,
+  sizeOf?: (...rest: Rest) => number,
 ) => Call<Rest, T>;
 
-function holderFor(judge: Judge): Hold {
-  return (name, call, fed, weigh) => {
-    const need = CALL_NEEDS[name];
-    const judged: typeof call = (context, queue, ...rest) => {
-      let refusal = judge.refusal(context, name, queue);
-      if (fed !== undefined) {
-        for (const other of fed(...rest)) {
-          if (other !== undefined) refusal ??= refusalToFeed(judge, context, other);
+function createCallGuard(authorizer: Judge): GuardCall {
+  return (name, call, targetsOf, sizeOf) => {
+    const required = CALL_NEEDS[name];
+    const checked: typeof call = (context, queue, ...rest) => {
+      let refusal = authorizer.refusal(context, name, queue);
+      if (targetsOf !== undefined) {
+        for (const other of targetsOf(...rest)) {
+          if (other !== undefined) refusal ??= authorizeTarget(authorizer, context, other);
         }
       }
       if (refusal !== undefined) {
-        judge.told(context, name, queue, refusal);
+        authorizer.told(context, name, queue, refusal);
         return Promise.reject(refusal);
       }
-      if (need !== "see") {
-        const wait = judge.throttled(context, weigh?.(...rest) ?? 0);
-        if (wait !== undefined) return Promise.reject(wait);
+      if (required !== "see") {
+        const throttled = authorizer.throttled(context, sizeOf?.(...rest) ?? 0);
+        if (throttled !== undefined) return Promise.reject(throttled);
       }
       const done = call(context, queue, ...rest);
-      if (need === "manage") {
+      if (required === "manage") {
         done.then(
-          () => judge.told(context, name, queue),
-          (error: unknown) => judge.told(context, name, queue, error),
+          () => authorizer.told(context, name, queue),
+          (error: unknown) => authorizer.told(context, name, queue, error),
         );
       }
       return done;
     };
     return (context, queue, ...rest) => {
-      const { pending } = judge;
-      if (pending === undefined) return judged(context, queue, ...rest);
-      return pending.then(() => judged(context, queue, ...rest));
+      const { pending } = authorizer;
+      if (pending === undefined) return checked(context, queue, ...rest);
+      return pending.then(() => checked(context, queue, ...rest));
     };
   };
 }
 
 /** Returns a broker that checks every call with `authorizer`. */
-export function guardBroker(broker: Broker, judge: Judge): Broker {
-  const held = holderFor(judge);
+export function guardBroker(broker: Broker, authorizer: Judge): Broker {
+  const guarded = createCallGuard(authorizer);
   return {
-    createQueue: held("createQueue", makeWithRoom(broker, judge), ({ attributes }) => [
+    createQueue: guarded("createQueue", createWithinQuota(broker, authorizer), ({ attributes }) => [
       attributes.deadLetter?.queue,
     ]),
-    describeQueue: held("describeQueue", (...args) => broker.describeQueue(...args)),
+    describeQueue: guarded("describeQueue", (...args) => broker.describeQueue(...args)),
     listQueues: async (context, options) => {
-      const sees = await sightOf(judge, context, "listQueues");
+      const sees = await visibilityFilterFor(authorizer, context, "listQueues");
       if (sees === undefined) return broker.listQueues(context, options);
-      return listSeen(broker, context, { ...options, sees });
+      return listVisibleQueues(broker, context, { ...options, sees });
     },
-    setQueueAttributes: held(
+    setQueueAttributes: guarded(
       "setQueueAttributes",
       (...args) => broker.setQueueAttributes(...args),
       ({ attributes }) => [attributes.deadLetter?.queue],
     ),
-    replaceText: held("replaceText", (...args) => broker.replaceText(...args)),
-    deleteQueue: held("deleteQueue", (...args) => broker.deleteQueue(...args)),
-    purgeQueue: held("purgeQueue", (...args) => broker.purgeQueue(...args)),
-    pauseQueue: held("pauseQueue", (...args) => broker.pauseQueue(...args)),
-    peekMessages: held("peekMessages", async (context, queue, query) => {
+    replaceText: guarded("replaceText", (...args) => broker.replaceText(...args)),
+    deleteQueue: guarded("deleteQueue", (...args) => broker.deleteQueue(...args)),
+    purgeQueue: guarded("purgeQueue", (...args) => broker.purgeQueue(...args)),
+    pauseQueue: guarded("pauseQueue", (...args) => broker.pauseQueue(...args)),
+    peekMessages: guarded("peekMessages", async (context, queue, query) => {
       const page = await broker.peekMessages(context, queue, query);
       // Dead-lettered messages are in another queue, whose name is known only now.
-      const refusal = judge.refusal(context, "peekMessages", page.queue);
-      if (refusal === undefined) return page;
-      judge.told(context, "peekMessages", page.queue, refusal);
-      throw refusal;
+      const rejection = authorizer.refusal(context, "peekMessages", page.queue);
+      if (rejection === undefined) return page;
+      authorizer.told(context, "peekMessages", page.queue, rejection);
+      throw rejection;
     }),
-    explainMessage: held("explainMessage", (...args) => broker.explainMessage(...args)),
+    explainMessage: guarded("explainMessage", (...args) => broker.explainMessage(...args)),
     listQueueFigures: async (context, query) => {
-      const sees = await sightOf(judge, context, "listQueueFigures");
+      const sees = await visibilityFilterFor(authorizer, context, "listQueueFigures");
       if (sees === undefined) return broker.listQueueFigures(context, query);
       return listSeenFigures(broker, context, { ...query, sees });
     },
-    startMoveTask: held(
+    startMoveTask: guarded(
       "startMoveTask",
       (...args) => broker.startMoveTask(...args),
       ({ destination }) => [destination],
     ),
-    listMoveTasks: held("listMoveTasks", (...args) => broker.listMoveTasks(...args)),
-    cancelMoveTask: held("cancelMoveTask", (...args) => broker.cancelMoveTask(...args)),
-    send: held("send", (...args) => broker.send(...args), undefined, bytesOf),
-    sendPacked: held(
+    listMoveTasks: guarded("listMoveTasks", (...args) => broker.listMoveTasks(...args)),
+    cancelMoveTask: guarded("cancelMoveTask", (...args) => broker.cancelMoveTask(...args)),
+    send: guarded("send", (...args) => broker.send(...args), undefined, bytesOf),
+    sendPacked: guarded(
       "sendPacked",
       (...args) => broker.sendPacked(...args),
       undefined,
       ({ bytes }) => bytes.length,
     ),
-    receive: held("receive", (...args) => broker.receive(...args)),
-    tombstone: held("tombstone", (...args) => broker.tombstone(...args)),
-    tombstoneRuns: held("tombstoneRuns", (...args) => broker.tombstoneRuns(...args)),
-    extend: held("extend", (...args) => broker.extend(...args)),
-    release: held("release", (...args) => broker.release(...args)),
+    receive: guarded("receive", (...args) => broker.receive(...args)),
+    tombstone: guarded("tombstone", (...args) => broker.tombstone(...args)),
+    tombstoneRuns: guarded("tombstoneRuns", (...args) => broker.tombstoneRuns(...args)),
+    extend: guarded("extend", (...args) => broker.extend(...args)),
+    release: guarded("release", (...args) => broker.release(...args)),
     clusterStatus: async (context) => {
-      admit(judge, context, "clusterStatus");
+      authorizeOrThrow(authorizer, context, "clusterStatus");
       const status = await broker.clusterStatus(context);
-      const sees = judge.sight(context);
+      const sees = authorizer.sight(context);
       if (sees === undefined) return status;
       const pausedQueues = status.pausedQueues.filter(sees);
       return { ...status, pausedQueues, lastBackup: undefined };
@@ -146,76 +146,83 @@ export function guardBroker(broker: Broker, judge: Judge): Broker {
 }
 
 /** Wraps `createQueue` with the caller's queue quota. */
-function makeWithRoom(broker: Broker, judge: Judge): Broker["createQueue"] {
-  const turns = new QueueTurns();
+function createWithinQuota(broker: Broker, authorizer: Judge): Broker["createQueue"] {
+  const serializer = new QueueTurns();
   return (context, queue, options) => {
-    const room = judge.roomOf(context);
-    if (room === undefined) return broker.createQueue(context, queue, options);
-    return turns.take(room.id, async () => {
-      await checkRoom(broker, context, { room, queue });
+    const quota = authorizer.roomOf(context);
+    if (quota === undefined) return broker.createQueue(context, queue, options);
+    return serializer.take(quota.id, async () => {
+      await checkRoom(broker, context, { quota, queue });
       return broker.createQueue(context, queue, options);
     });
   };
 }
 
-async function sightOf(
-  judge: Judge,
+async function visibilityFilterFor(
+  authorizer: Judge,
   context: CallContext,
   name: "listQueues" | "listQueueFigures",
 ): Promise<ReturnType<Judge["sight"]>> {
-  await judge.pending;
-  admit(judge, context, name);
-  return judge.sight(context);
+  await authorizer.pending;
+  authorizeOrThrow(authorizer, context, name);
+  return authorizer.sight(context);
 }
 
 /** Authorizes a call that is not about one queue. Audits and throws the rejection. */
-function admit(judge: Judge, context: CallContext, name: Exclude<keyof Broker, QueueCall>): void {
-  const refusal = judge.refusal(context, name);
-  if (refusal === undefined) return;
-  judge.told(context, name, undefined, refusal);
-  throw refusal;
+function authorizeOrThrow(
+  authorizer: Judge,
+  context: CallContext,
+  name: Exclude<keyof Broker, QueueCall>,
+): void {
+  const rejection = authorizer.refusal(context, name);
+  if (rejection === undefined) return;
+  authorizer.told(context, name, undefined, rejection);
+  throw rejection;
 }
 
 function bytesOf(messages: readonly NewMessage[]): number {
   return messages.reduce((sum, { body }) => sum + body.length, 0);
 }
 
-type Others = readonly (string | undefined)[];
+type TargetQueues = readonly (string | undefined)[];
 
 /**
  * Authorizes routing messages into `queue`. The right `manage` suffices as well as `send`, because a queue's manager
  * decides what goes into it.
  */
-function refusalToFeed(
-  judge: Judge,
+function authorizeTarget(
+  authorizer: Judge,
   context: CallContext,
   queue: string,
 ): KQueueyError | undefined {
-  const refusal = judge.refusal(context, "send", queue);
-  if (refusal === undefined || judge.refusal(context, "setQueueAttributes", queue) === undefined) {
+  const rejection = authorizer.refusal(context, "send", queue);
+  if (
+    rejection === undefined ||
+    authorizer.refusal(context, "setQueueAttributes", queue) === undefined
+  ) {
     return undefined;
   }
-  return refusal;
+  return rejection;
 }
 
 /** The number of names fetched per step while filtering the queue list. */
-const LOOK_AT = 1_000;
+const SCAN_PAGE_SIZE = 1_000;
 
 /** Like `listQueues`, but omits the queues that the caller may not see and still fills the page. */
-async function listSeen(
+async function listVisibleQueues(
   broker: Broker,
   context: CallContext,
   options: Parameters<Broker["listQueues"]>[1] & { readonly sees: (queue: string) => boolean },
 ): Promise<readonly string[]> {
   const { prefix, limit, sees } = options;
-  const seen: string[] = [];
+  const visible: string[] = [];
   let { after } = options;
-  while (seen.length < limit) {
-    const names = await broker.listQueues(context, { prefix, after, limit: LOOK_AT });
-    for (const name of names) if (sees(name)) seen.push(name);
+  while (visible.length < limit) {
+    const names = await broker.listQueues(context, { prefix, after, limit: SCAN_PAGE_SIZE });
+    for (const name of names) if (sees(name)) visible.push(name);
     const last = names.at(-1);
-    if (last === undefined || names.length < LOOK_AT) break;
+    if (last === undefined || names.length < SCAN_PAGE_SIZE) break;
     after = last;
   }
-  return seen.slice(0, limit);
+  return visible.slice(0, limit);
 }

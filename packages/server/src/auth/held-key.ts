@@ -47,16 +47,16 @@ export function goodSecrets(key: HeldKey | undefined, nowMs: number): readonly H
     : secrets;
 }
 
-const NOBODYS = holdSecret("");
+const DUMMY_SECRET = holdSecret("");
 
 /**
  * Whether `text` is one of the secrets. It takes the same time for an unknown key, so that key ids cannot be probed.
  */
 export function hasSecret(secrets: readonly HeldSecret[], text: string): boolean {
-  const shown = digestOf(text);
+  const presented = digestOf(text);
   let isSame = false;
-  for (const { digest } of secrets.length === 0 ? [NOBODYS] : secrets) {
-    if (timingSafeEqual(shown, digest)) isSame = true;
+  for (const { digest } of secrets.length === 0 ? [DUMMY_SECRET] : secrets) {
+    if (timingSafeEqual(presented, digest)) isSame = true;
   }
   return isSame && secrets.length > 0;
 }

@@ -5,147 +5,150 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleHoles, type Hole, type HoledChecks } from "../testing/holed-checks.ts";
 
 /** A mutant, with the check in `access-checks.ts` that must detect it. */
-interface Planted extends Hole {
+interface NamedMutant extends Hole {
   readonly name: string;
-  readonly missedBy: string;
+  readonly detectedBy: string;
 }
 
-const CALL = "a call by each door is told the right thing";
+const CREDENTIALS_CHECK = "every API accepts and rejects each kind of credential correctly";
 
-const HOLES: readonly Planted[] = [
+const MUTANTS: readonly NamedMutant[] = [
   {
-    name: "every key may do everything",
-    file: "access/access.ts",
+    name: "rights are not checked",
+    file: "auth/access-control.ts",
     guard: "isMet(rights, need, queue)",
     without: "true",
-    missedBy: CALL,
+    detectedBy: CREDENTIALS_CHECK,
   },
   {
-    name: "any secret does",
-    file: "access/held-key.ts",
+    name: "any secret is accepted",
+    file: "auth/keys/loaded-key.ts",
     guard: "timingSafeEqual(shown, digest)",
     without: "true",
-    missedBy: CALL,
+    detectedBy: CREDENTIALS_CHECK,
   },
   {
-    name: "any signature does",
-    file: "api/sqs/authenticator.ts",
+    name: "any signature is accepted",
+    file: "auth/sigv4/authenticator.ts",
     guard: "!isEqual(expected, signature.signature)",
     without: "false",
-    missedBy: CALL,
+    detectedBy: CREDENTIALS_CHECK,
   },
   {
-    name: "paths take any key",
-    file: "access/access.ts",
+    name: "HTTP paths do not check rights",
+    file: "auth/access-control.ts",
     guard: "refusalTo(who, this.#rightsOf(who), { need })",
     without: "undefined",
-    missedBy: CALL,
+    detectedBy: CREDENTIALS_CHECK,
   },
   {
-    name: "a signature is good for ever",
-    file: "api/sqs/authenticator.ts",
+    name: "signatures never expire",
+    file: "auth/sigv4/authenticator.ts",
     guard: "nowMs > endMs",
     without: "false",
-    missedBy: "a signature is good for a quarter of an hour",
+    detectedBy: "a signature is valid for fifteen minutes either way",
   },
   {
-    name: "a signature is good before its time",
-    file: "api/sqs/authenticator.ts",
+    name: "signatures from the future are accepted",
+    file: "auth/sigv4/authenticator.ts",
     guard: "madeMs > nowMs + SKEW_MS",
     without: "false",
-    missedBy: "a signature is good for a quarter of an hour",
+    detectedBy: "a signature is valid for fifteen minutes either way",
   },
   {
-    name: "a key that was looked at is never looked at again",
-    file: "access/cluster-keys.ts",
+    name: "cached keys are never invalidated",
+    file: "auth/keys/cluster-keys.ts",
     guard: "known?.at === at",
     without: "known !== undefined",
-    missedBy: "a key that is taken away is good for nothing, also on a stream that it opened",
+    detectedBy: "a revoked key is rejected, even on a stream that it opened",
   },
   {
-    name: "a stream lives on when the secret that opened it ends",
-    file: "access/access.ts",
+    name: "a stream outlives the secret that opened it",
+    file: "auth/access-control.ts",
     guard: "!isGood",
     without: "false",
-    missedBy: "a secret that ends is good for nothing, also on a stream that it opened",
+    detectedBy: "an expired secret is rejected, even on a stream that it opened",
   },
   {
-    name: "an old secret works for ever",
-    file: "access/held-key.ts",
+    name: "old secrets never expire",
+    file: "auth/keys/loaded-key.ts",
     guard: "untilMs !== undefined && untilMs <= nowMs",
     without: "false",
-    missedBy: "an old secret works until its time is over",
+    detectedBy: "an old secret is rejected after its grace period",
   },
   {
-    name: "lists name all queues",
-    file: "access/access.ts",
+    name: "queue lists are not filtered",
+    file: "auth/access-control.ts",
     guard: "rights.seesAll",
     without: "true",
-    missedBy: "names of queues that a key may not see are left out",
+    detectedBy: "ListQueues omits the queues that a key may not see",
   },
   {
-    name: "dead letters may be sent anywhere",
-    file: "access/guarded-broker.ts",
+    name: "dead-letter targets are not authorized",
+    file: "auth/guarded-broker.ts",
     guard: "refusalToFeed(judge, context, other)",
     without: "undefined",
-    missedBy: "dead letters go where the key may send",
+    detectedBy: "a key may set only a dead-letter queue that it may send to",
   },
   {
-    name: "a policy denies nothing",
-    file: "access/access.ts",
+    name: "Deny statements are ignored",
+    file: "auth/access-control.ts",
     guard: "policy?.denies(context, actions) === true",
     without: "false",
-    missedBy: "a policy's Deny beats a key's rights",
+    detectedBy: "a policy's Deny overrides a key's rights",
   },
   {
-    name: "calls are not counted",
-    file: "access/throttle.ts",
+    name: "the rate limit is not enforced",
+    file: "auth/limits/rate-limiter.ts",
     guard: "retryAfterMs === 0",
     without: "true",
-    missedBy: "a key is held to its calls, and looks are free",
+    detectedBy: "a key's call rate is limited, except for read-only calls",
   },
   {
-    name: "connections are not counted",
-    file: "access/key-connections.ts",
+    name: "the connection limit is not enforced",
+    file: "auth/limits/connection-limiter.ts",
     guard: "open >= most",
     without: "false",
-    missedBy: "a key is held to its connections",
+    detectedBy: "a key's connections are limited",
   },
   {
-    name: "queues are not counted",
-    file: "access/queue-room.ts",
+    name: "the queue quota is not enforced",
+    file: "auth/limits/queue-quota.ts",
     guard: "count < most",
     without: "true",
-    missedBy: "a key is held to its queues",
+    detectedBy: "a key's queues are limited",
   },
   {
-    name: "any token invites",
+    name: "any join token is accepted",
     file: "members/invitations.ts",
     guard: "!isSame(invitation.digest, secret)",
     without: "false",
-    missedBy: "who joins the cluster shows a token of it",
+    detectedBy: "joining the cluster requires a valid token",
   },
 ];
 
 /** Generous, because it must catch only a hang and not a slow machine. */
 const BUNDLE_TIMEOUT_MS = 120_000;
 
-let holed: HoledChecks;
-let doors: Awaited<ReturnType<HoledChecks["Doors"]["open"]>>;
+let mutated: HoledChecks;
+let fixture: Awaited<ReturnType<HoledChecks["Doors"]["open"]>>;
 
 beforeAll(async () => {
-  holed = await bundleHoles(HOLES);
-  doors = await holed.Doors.open();
+  mutated = await bundleHoles(MUTANTS);
+  fixture = await mutated.Doors.open();
 }, BUNDLE_TIMEOUT_MS);
 afterAll(async () => {
-  await doors[Symbol.asyncDispose]();
-  await holed[Symbol.asyncDispose]();
+  await fixture[Symbol.asyncDispose]();
+  await mutated[Symbol.asyncDispose]();
 });
 
-test.each(HOLES.map((hole) => [hole.name, hole] as const))("%s", async (_name, hole) => {
-  const check = async (): Promise<void> => holed.CHECKS[hole.missedBy]?.(doors);
-  holed.open(undefined);
-  await check();
-  holed.open(hole);
-  await expect(check()).rejects.toMatchObject({ code: "ERR_ASSERTION" });
-});
+test.each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))(
+  "the access checks detect the mutant in which %s",
+  async (_name, mutant) => {
+    const check = async (): Promise<void> => mutated.CHECKS[mutant.detectedBy]?.(fixture);
+    mutated.open(undefined);
+    await check();
+    mutated.open(mutant);
+    await expect(check()).rejects.toMatchObject({ code: "ERR_ASSERTION" });
+  },
+);

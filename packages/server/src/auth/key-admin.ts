@@ -37,16 +37,16 @@ export interface NewKey extends KeyFacts {
 }
 
 /** The longest grace period for an old secret. */
-const KEEP_MS_MAX = 90 * 86_400_000;
+const GRACE_MS_MAX = 90 * 86_400_000;
 /**
  * A second rotation within this time is assumed to be a retry after a lost response, so no client has the secret of the
  * first.
  */
-const LOST_MS = 60_000;
+const RETRY_WINDOW_MS = 60_000;
 /** The format of a secret that the caller supplies. It must be at least as long as a generated one. */
-const OWN_SECRET = /^[\w-]{40,128}$/;
+const SUPPLIED_SECRET_PATTERN = /^[\w-]{40,128}$/;
 /** The maximum number of compare-and-set attempts when concurrent changes conflict. */
-const TRIES_MAX = 10;
+const ATTEMPTS_MAX = 10;
 
 /** The dependencies of `KeyAdmin`. */
 export interface KeyAdminOptions {
@@ -60,21 +60,21 @@ export interface KeyAdminOptions {
 
 /** The administrative operations on the cluster's access keys. */
 export class KeyAdmin {
-  readonly #options: KeyAdminOptions;
+  readonly #deps: KeyAdminOptions;
 
-  constructor(options: KeyAdminOptions) {
-    this.#options = options;
+  constructor(deps: KeyAdminOptions) {
+    this.#deps = deps;
   }
 
   list(): readonly KeyFacts[] {
-    return this.#options.settings.list(KEY_PREFIX).flatMap(({ name, value }) => {
+    return this.#deps.settings.list(KEY_PREFIX).flatMap(({ name, value }) => {
       const record = readKeyRecord(value);
-      return record === undefined ? [] : [this.#factsOf(name.slice(KEY_PREFIX.length), record)];
+      return record === undefined ? [] : [this.#infoOf(name.slice(KEY_PREFIX.length), record)];
     });
   }
 
   show(id: string): KeyFacts {
-    return this.#factsOf(id, this.#find(id).record);
+    return this.#infoOf(id, this.#find(id).record);
   }
 
   create(id: string, allow: readonly string[], by: string, limits?: KeyLimits): Promise<NewKey> {
@@ -83,50 +83,55 @@ export class KeyAdmin {
 
   async #create(
     id: string,
-    about: Pick<KeyRecord, "allow" | "createdBy" | "limits">,
+    fields: Pick<KeyRecord, "allow" | "createdBy" | "limits">,
     secret: string,
   ): Promise<NewKey> {
-    const { settings, fileKeys, wallMs } = this.#options;
+    const { settings, fileKeys, wallMs } = this.#deps;
     if (!isAccessKeyId(id) || id === "anonymous") {
-      const form = "a name of 3 to 128 letters, digits and _, such as shop_eu";
+      const form = "3 to 128 letters, digits and underscores, such as shop_eu";
       throw new KQueueyError(
         "INVALID_ARGUMENT",
-        `"${id}" can't name an access key: give it ${form}`,
+        `"${id}" is not a valid access key id: use ${form}`,
       );
     }
-    checkRights(about.allow);
-    checkLimits(about.limits ?? {});
-    if (fileKeys.get(id) !== undefined) throw exists(id, "in the node's accessKeysFile");
+    checkRights(fields.allow);
+    checkLimits(fields.limits ?? {});
+    if (fileKeys.get(id) !== undefined)
+      throw alreadyExistsError(id, "in the node's accessKeysFile");
     const { sealed, text } = await this.#seal(id, secret);
-    const record: KeyRecord = { ...about, secret: text, createdAtMs: wallMs() };
+    const record: KeyRecord = { ...fields, secret: text, createdAtMs: wallMs() };
     const isNew = await settings.put(KEY_PREFIX + id, JSON.stringify(record), { from: undefined });
-    if (!isNew) throw exists(id, "already");
-    return { ...this.#factsOf(id, record), secret, sealed };
+    if (!isNew) throw alreadyExistsError(id, "in the cluster");
+    return { ...this.#infoOf(id, record), secret, sealed };
   }
 
   /** Gives a key a new secret. The old one keeps working for `keepMs`. */
   async rotate(id: string, keepMs: number): Promise<NewKey> {
-    if (!(Number.isSafeInteger(keepMs) && keepMs >= 0 && keepMs <= KEEP_MS_MAX)) {
-      throw new KQueueyError("INVALID_ARGUMENT", "an old secret may be kept for 0 to 90 days");
+    if (!(Number.isSafeInteger(keepMs) && keepMs >= 0 && keepMs <= GRACE_MS_MAX)) {
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "the grace period of the old secret must be 0 to 90 days",
+      );
     }
     const secret = newSecret();
     const { sealed, text } = await this.#seal(id, secret);
-    const record = await this.#change(id, ({ before: former, ...old }) => {
-      const nowMs = this.#options.wallMs();
-      const isLost = Math.abs(nowMs - (old.rotatedAtMs ?? Number.NEGATIVE_INFINITY)) < LOST_MS;
+    const record = await this.#update(id, ({ before: former, ...old }) => {
+      const nowMs = this.#deps.wallMs();
+      const isRetry =
+        Math.abs(nowMs - (old.rotatedAtMs ?? Number.NEGATIVE_INFINITY)) < RETRY_WINDOW_MS;
       // If the last rotation's response was lost, clients still use the secret from before it.
-      const used = isLost && former !== undefined && former.untilMs > nowMs ? former : old;
+      const used = isRetry && former !== undefined && former.untilMs > nowMs ? former : old;
       const before = { secret: used.secret, untilMs: nowMs + keepMs };
       const rotated = { ...old, secret: text, rotatedAtMs: nowMs };
       return keepMs === 0 ? rotated : { ...rotated, before };
     });
-    return { ...this.#factsOf(id, record), secret, sealed };
+    return { ...this.#infoOf(id, record), secret, sealed };
   }
 
   async revoke(id: string): Promise<void> {
     const { record } = this.#find(id);
-    if (mayAdminister(record.allow)) await this.#announce(id);
-    if (!(await this.#options.settings.delete(KEY_PREFIX + id))) throw this.#unknown(id);
+    if (mayAdminister(record.allow)) await this.#markRevoking(id);
+    if (!(await this.#deps.settings.delete(KEY_PREFIX + id))) throw this.#unknownKeyError(id);
   }
 
   /**
@@ -134,36 +139,40 @@ export class KeyAdmin {
    * one. Concurrent revocations, also on other nodes, then count this key as gone, so one administrator always remains
    * and no failure needs a rollback.
    */
-  async #announce(id: string): Promise<void> {
-    const { settings } = this.#options;
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
-      const closed = settings.get(CLOSED);
-      if (closed === undefined) return;
-      const { going, ...rest } = readClosed(closed);
+  async #markRevoking(id: string): Promise<void> {
+    const { settings } = this.#deps;
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      const secured = settings.get(CLOSED);
+      if (secured === undefined) return;
+      const { going, ...rest } = parseSecuredSetting(secured);
       const keys = this.list().filter(({ allow }) => mayAdminister(allow));
       const others = keys.filter((key) => key.id !== id);
-      if (others.every((key) => going.includes(nameOnce(key)))) throw lastOne(id);
-      const leaving = keys.filter((key) => key.id === id || going.includes(nameOnce(key)));
-      const value = JSON.stringify({ ...rest, going: leaving.map(nameOnce) });
-      if (await settings.put(CLOSED, value, { from: closed })) return;
+      if (others.every((key) => going.includes(uniqueKeyName(key))))
+        throw lastAdministratorError(id);
+      const leaving = keys.filter((key) => key.id === id || going.includes(uniqueKeyName(key)));
+      const value = JSON.stringify({ ...rest, going: leaving.map(uniqueKeyName) });
+      if (await settings.put(CLOSED, value, { from: secured })) return;
     }
-    throw new KQueueyError("UNAVAILABLE", "others revoke access keys, too: try again");
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      "conflict with concurrent revocations of access keys: retry",
+    );
   }
 
   /** Re-encrypts every secret with the current first sealing key, and returns the number of access keys. */
   async reseal(): Promise<number> {
-    const { settings, keys } = this.#options;
-    const sealer = await keys.sealer();
+    const { settings, keys } = this.#deps;
+    const encryptionKey = await keys.sealer();
     const resealed = (id: string, sealed: string): string => {
       const secret = keys.open(id, sealed);
-      if (secret !== undefined) return sealer.seal(secret, id);
-      const text = `no sealing key of this node opens the secret of ${id}: add the line that sealed it to sealingKeyFile`;
+      if (secret !== undefined) return encryptionKey.seal(secret, id);
+      const text = `no sealing key of this node can decrypt the secret of ${id}: add the key that encrypted it to sealingKeyFile`;
       throw new KQueueyError("CONFIG_INVALID", text);
     };
     let count = 0;
     for (const { name } of settings.list(KEY_PREFIX)) {
       const id = name.slice(KEY_PREFIX.length);
-      await this.#change(id, (record) => {
+      await this.#update(id, (record) => {
         const { before } = record;
         return {
           ...record,
@@ -180,18 +189,22 @@ export class KeyAdmin {
    * Creates the administrator's key and makes every node require a key from now on. A caller that supplies its own
    * secret is not locked out if the response is lost, and can repeat the call with the same result.
    */
-  async secure(id: string, by: string, own?: string): Promise<NewKey> {
-    const { settings, wallMs } = this.#options;
-    if (own !== undefined && !OWN_SECRET.test(own)) {
-      const form = "40 to 128 letters, digits, - and _, drawn at random";
+  async secure(id: string, by: string, suppliedSecret?: string): Promise<NewKey> {
+    const { settings, wallMs } = this.#deps;
+    if (suppliedSecret !== undefined && !SUPPLIED_SECRET_PATTERN.test(suppliedSecret)) {
+      const form = "40 to 128 random letters, digits, hyphens and underscores";
       throw new KQueueyError("INVALID_ARGUMENT", `the secret must be ${form}`);
     }
-    const former = own === undefined ? undefined : this.#administratorWith(id, own);
+    const former =
+      suppliedSecret === undefined ? undefined : this.#administratorWith(id, suppliedSecret);
     if (former === undefined && settings.get(CLOSED) !== undefined) {
-      throw new KQueueyError("INVALID_ARGUMENT", "this cluster asks for access keys already");
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "this cluster is already secured and requires access keys",
+      );
     }
-    const about = { allow: [ALL], createdBy: by };
-    const key = former ?? (await this.#create(id, about, own ?? newSecret()));
+    const fields = { allow: [ALL], createdBy: by };
+    const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
     // Write only if absent: a concurrent call may have set it, and revocations may have been recorded in it since.
     await settings.put(CLOSED, JSON.stringify({ sinceMs: wallMs(), by }), { from: undefined });
     return key;
@@ -199,52 +212,55 @@ export class KeyAdmin {
 
   /** The administrator key that an earlier attempt created with this secret, if any. */
   #administratorWith(id: string, secret: string): NewKey | undefined {
-    const { settings, keys, wallMs } = this.#options;
+    const { settings, keys, wallMs } = this.#deps;
     const record = readKeyRecord(settings.get(KEY_PREFIX + id));
     if (record === undefined || !mayAdminister(record.allow)) return undefined;
     if (!hasSecret(goodSecrets(keys.get(id), wallMs()), secret)) return undefined;
-    return { ...this.#factsOf(id, record), secret, sealed: keys.isSealedByOperator };
+    return { ...this.#infoOf(id, record), secret, sealed: keys.isSealedByOperator };
   }
 
   async #seal(
     id: string,
     secret: string,
   ): Promise<{ readonly sealed: boolean; readonly text: string }> {
-    const { keys } = this.#options;
-    const sealer = await keys.sealer();
-    return { sealed: keys.isSealedByOperator, text: sealer.seal(secret, id) };
+    const { keys } = this.#deps;
+    const encryptionKey = await keys.sealer();
+    return { sealed: keys.isSealedByOperator, text: encryptionKey.seal(secret, id) };
   }
 
-  async #change(id: string, edit: (record: KeyRecord) => KeyRecord): Promise<KeyRecord> {
-    for (let tries = 0; tries < TRIES_MAX; tries++) {
+  async #update(id: string, edit: (record: KeyRecord) => KeyRecord): Promise<KeyRecord> {
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const { record, text } = this.#find(id);
       const changed = edit(record);
       const value = JSON.stringify(changed);
-      if (await this.#options.settings.put(KEY_PREFIX + id, value, { from: text })) return changed;
+      if (await this.#deps.settings.put(KEY_PREFIX + id, value, { from: text })) return changed;
     }
-    throw new KQueueyError("UNAVAILABLE", `others change the access key ${id}, too: try again`);
-  }
-
-  #find(id: string): { readonly record: KeyRecord; readonly text: string } {
-    const text = isAccessKeyId(id) ? this.#options.settings.get(KEY_PREFIX + id) : undefined;
-    const record = readKeyRecord(text);
-    if (record === undefined || text === undefined) throw this.#unknown(id);
-    return { record, text };
-  }
-
-  #unknown(id: string): KQueueyError {
-    const isOfFile = this.#options.fileKeys.get(id) !== undefined;
-    return new KQueueyError(
-      "INVALID_ARGUMENT",
-      isOfFile
-        ? `the access key ${id} is the configuration's: change it in the nodes' accessKeysFile`
-        : `the cluster has no access key ${id}: \`kqueuey key list\` names those it has`,
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      `conflict with concurrent changes of the access key ${id}: retry`,
     );
   }
 
-  #factsOf(id: string, record: KeyRecord): KeyFacts {
+  #find(id: string): { readonly record: KeyRecord; readonly text: string } {
+    const text = isAccessKeyId(id) ? this.#deps.settings.get(KEY_PREFIX + id) : undefined;
+    const record = readKeyRecord(text);
+    if (record === undefined || text === undefined) throw this.#unknownKeyError(id);
+    return { record, text };
+  }
+
+  #unknownKeyError(id: string): KQueueyError {
+    const isInKeyFile = this.#deps.fileKeys.get(id) !== undefined;
+    return new KQueueyError(
+      "INVALID_ARGUMENT",
+      isInKeyFile
+        ? `the access key ${id} is defined in the configuration: change it in each node's accessKeysFile`
+        : `the cluster has no access key ${id}: run \`kqueuey key list\` to see the existing keys`,
+    );
+  }
+
+  #infoOf(id: string, record: KeyRecord): KeyFacts {
     const { allow, limits, createdAtMs, createdBy, rotatedAtMs, before } = record;
-    const isKept = before !== undefined && before.untilMs > this.#options.wallMs();
+    const isInGracePeriod = before !== undefined && before.untilMs > this.#deps.wallMs();
     return {
       id,
       allow,
@@ -252,7 +268,7 @@ export class KeyAdmin {
       createdAt: new Date(createdAtMs).toISOString(),
       createdBy,
       ...(rotatedAtMs === undefined ? {} : { rotatedAt: new Date(rotatedAtMs).toISOString() }),
-      ...(isKept ? { oldSecretUntil: new Date(before.untilMs).toISOString() } : {}),
+      ...(isInGracePeriod ? { oldSecretUntil: new Date(before.untilMs).toISOString() } : {}),
     };
   }
 }
@@ -262,7 +278,7 @@ function newSecret(): string {
 }
 
 /** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation has started. */
-function readClosed(text: string): { readonly going: readonly unknown[] } {
+function parseSecuredSetting(text: string): { readonly going: readonly unknown[] } {
   const value: unknown = JSON.parse(text);
   if (typeof value !== "object" || value === null) return { going: [] };
   const going = "going" in value && Array.isArray(value.going) ? value.going : [];
@@ -270,7 +286,7 @@ function readClosed(text: string): { readonly going: readonly unknown[] } {
 }
 
 /** Identifies one incarnation of a key, because its id can be reused after a revocation. */
-function nameOnce({ id, createdAt }: KeyFacts): string {
+function uniqueKeyName({ id, createdAt }: KeyFacts): string {
   return `${id} ${createdAt}`;
 }
 
@@ -278,12 +294,12 @@ function mayAdminister(allow: readonly string[]): boolean {
   return allow.includes(ALL) || allow.includes("admin");
 }
 
-function lastOne(id: string): KQueueyError {
-  const text = `${id} is the last access key with the right admin, and nobody could make another: make that one first`;
+function lastAdministratorError(id: string): KQueueyError {
+  const text = `${id} is the last access key with the right admin: create another administrator key before revoking it`;
   return new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-function exists(id: string, where: string): KQueueyError {
-  const text = `there is an access key ${id} ${where}: choose another name, or rotate that key`;
+function alreadyExistsError(id: string, where: string): KQueueyError {
+  const text = `the access key ${id} already exists ${where}: choose another id, or rotate that key`;
   return new KQueueyError("INVALID_ARGUMENT", text);
 }

@@ -11,42 +11,42 @@ const LINGER_MS = 1_000;
 /** Counts the open connections of each access key. */
 export class KeyConnections {
   readonly #open = new Map<string, number>();
-  readonly #users = new WeakMap<Connection, Set<string>>();
+  readonly #keyIds = new WeakMap<Connection, Set<string>>();
 
   /** Counts the connection for the key. Returns THROTTLED if the key already has `max` other connections. */
-  enter(id: string, most: number, connection: Connection): KQueueyError | undefined {
+  enter(id: string, max: number, connection: Connection): KQueueyError | undefined {
     // The client disconnected while it was being authenticated.
     if (connection.destroyed) return undefined;
-    const users = this.#users.get(connection) ?? this.#meet(connection);
-    if (users.has(id)) return undefined;
+    const keyIds = this.#keyIds.get(connection) ?? this.#track(connection);
+    if (keyIds.has(id)) return undefined;
     const open = this.#open.get(id) ?? 0;
-    if (open >= most) {
-      if (users.size === 0) this.#endSoon(connection, users);
-      const text = `the access key ${id} may have ${most} connections on each node: use those that are open, or try again when one is closed`;
+    if (open >= max) {
+      if (keyIds.size === 0) this.#closeAfterLinger(connection, keyIds);
+      const text = `the access key ${id} has reached its limit of ${max} connections per node: reuse an open connection, or retry after one is closed`;
       return new KQueueyError("THROTTLED", text, { details: { retryAfterMs: LINGER_MS } });
     }
-    users.add(id);
+    keyIds.add(id);
     this.#open.set(id, open + 1);
     return undefined;
   }
 
-  #meet(connection: Connection): Set<string> {
-    const users = new Set<string>();
-    this.#users.set(connection, users);
+  #track(connection: Connection): Set<string> {
+    const keyIds = new Set<string>();
+    this.#keyIds.set(connection, keyIds);
     connection.once("close", () => {
-      for (const id of users) {
+      for (const id of keyIds) {
         const left = (this.#open.get(id) ?? 1) - 1;
         if (left === 0) this.#open.delete(id);
         else this.#open.set(id, left);
       }
     });
-    return users;
+    return keyIds;
   }
 
   /** Closes the connection after a delay, unless another key has been admitted on it by then. */
-  #endSoon(connection: Connection, users: ReadonlySet<string>): void {
+  #closeAfterLinger(connection: Connection, keyIds: ReadonlySet<string>): void {
     setTimeout(() => {
-      if (users.size === 0) connection.destroy();
+      if (keyIds.size === 0) connection.destroy();
     }, LINGER_MS).unref();
   }
 }

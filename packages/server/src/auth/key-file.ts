@@ -16,7 +16,7 @@ export class KeyFile implements KeyBook {
   constructor(path: string | undefined, logger: Logger) {
     this.#path = path;
     this.#logger = logger;
-    this.#keys = path === undefined ? new Map() : held(readAccessKeys(path));
+    this.#keys = path === undefined ? new Map() : loadKeys(readAccessKeys(path));
   }
 
   get(id: string): HeldKey | undefined {
@@ -30,15 +30,15 @@ export class KeyFile implements KeyBook {
     try {
       const keys = readAccessKeys(path);
       if (keys.size === 0) throw new Error(`${path} has no keys`);
-      this.#keys = held(keys);
+      this.#keys = loadKeys(keys);
       this.#logger.info("keys.read", { path, keys: keys.size });
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      this.#logger.error("keys.refused", { why, advice: "the keys of before stay in force" });
+      this.#logger.error("keys.refused", { why, advice: "the previous access keys remain in use" });
     }
   }
 }
 
-function held(keys: AccessKeys): ReadonlyMap<string, HeldKey> {
+function loadKeys(keys: AccessKeys): ReadonlyMap<string, HeldKey> {
   return new Map([...keys].map(([id, { secret, allow }]) => [id, holdKey(id, secret, allow)]));
 }

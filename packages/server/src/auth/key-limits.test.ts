@@ -19,7 +19,7 @@ async function makeKey(
   return { id: "shop", secret: (await node.keys.create("shop", allow, "test", limits)).secret };
 }
 
-class Fake extends EventEmitter {
+class FakeConnection extends EventEmitter {
   destroyed = false;
   destroy(): void {
     this.destroyed = true;
@@ -27,10 +27,10 @@ class Fake extends EventEmitter {
   }
 }
 
-test("a connection counts for each key that was shown on it, until it closes", () => {
+test("a connection counts for every key that was presented on it, until it closes", () => {
   const connections = new KeyConnections();
-  const [one, two, three] = [new Fake(), new Fake(), new Fake()];
-  const enter = (id: string, connection: Fake): string | undefined =>
+  const [one, two, three] = [new FakeConnection(), new FakeConnection(), new FakeConnection()];
+  const enter = (id: string, connection: FakeConnection): string | undefined =>
     connections.enter(id, 2, connection)?.code;
   expect([enter("shop", one), enter("shop", one), enter("shop", two)]).toEqual([
     undefined,
@@ -39,21 +39,24 @@ test("a connection counts for each key that was shown on it, until it closes", (
   ]);
   expect([enter("shop", three), enter("other", three)]).toEqual(["THROTTLED", undefined]);
   two.emit("close");
-  expect([enter("shop", three), enter("shop", new Fake())]).toEqual([undefined, "THROTTLED"]);
+  expect([enter("shop", three), enter("shop", new FakeConnection())]).toEqual([
+    undefined,
+    "THROTTLED",
+  ]);
 });
 
-test("a connection that closed before its key was known takes no place from later ones", () => {
+test("a connection that closed before authentication finished does not count against the limit", () => {
   const connections = new KeyConnections();
-  const gone = new Fake();
-  gone.destroy();
-  const codes = [gone, new Fake(), new Fake()].map(
+  const closed = new FakeConnection();
+  closed.destroy();
+  const codes = [closed, new FakeConnection(), new FakeConnection()].map(
     (connection) => connections.enter("shop", 1, connection)?.code,
   );
   expect(codes).toEqual([undefined, undefined, "THROTTLED"]);
 });
 
 /** Makes a request through `agent`. Returns the status and a promise that resolves when the connection closes. */
-async function ask(
+async function getStatus(
   url: string,
   key: Shown,
   agent: Agent,
@@ -70,33 +73,33 @@ async function ask(
   });
 }
 
-test("past its connections a key is throttled at every door, and the new connection is closed", async () => {
+test("a key at its connection limit is throttled on every API, and the new connection is closed", async () => {
   await using node = await startGuardedNode();
   const key = await makeKey(node, ["all"], { connections: 1 });
   const socket = await openStream(node.url, key);
-  if (socket === undefined) throw new Error("the key opened no stream");
+  if (socket === undefined) throw new Error("the key could not open a stream");
   const agent = new Agent({ keepAlive: true });
-  const refused = await ask(node.url, key, agent);
-  expect(refused.status).toBe(429);
+  const rejected = await getStatus(node.url, key, agent);
+  expect(rejected.status).toBe(429);
   expect(await sqsJson("ListQueues", {})(node.url, key)).toBe("throttled");
   await expect(openStream(node.url, key)).rejects.toThrow("429");
-  await refused.closed;
+  await rejected.closed;
   const ended = new Promise((resolve) => {
     socket.once("close", resolve);
   });
   socket.terminate();
   await ended;
-  await expect.poll(async () => (await ask(node.url, key, agent)).status).toBe(200);
+  await expect.poll(async () => (await getStatus(node.url, key, agent)).status).toBe(200);
   agent.destroy();
 });
 
-test("a key makes queues while there are fewer that it may manage", async () => {
+test("a key can create queues only while it manages fewer than its quota", async () => {
   await using node = await startGuardedNode();
   const key = await makeKey(node, ["manage:shop-*"], { queues: 2 });
   const owner = { id: "owner", secret: (await node.keys.create("owner", ["all"], "test")).secret };
-  const make = async (queue: string, who = key): Promise<unknown> => {
+  const make = async (queue: string, caller = key): Promise<unknown> => {
     const url = `${node.url}/kqueuey.v1.QueueService/CreateQueue`;
-    const headers = { "content-type": "application/json", authorization: authorizationOf(who) };
+    const headers = { "content-type": "application/json", authorization: authorizationOf(caller) };
     const response = await fetch(url, { method: "POST", headers, body: JSON.stringify({ queue }) });
     return response.json();
   };
@@ -105,18 +108,18 @@ test("a key makes queues while there are fewer that it may manage", async () => 
   expect(await make("shop-3")).toMatchObject({
     code: "resource_exhausted",
     message:
-      "the access key shop may have 2 queues, and there are 2 that it may manage: delete one, or use a key with a higher limit",
+      "the access key shop has a limit of 2 queues and already manages 2: delete one, or use a key with a higher limit",
   });
   expect(await make("shop-1")).not.toHaveProperty("code");
   await connect("deleteQueue", { queue: "shop-1" })(node.url, key);
   expect(await make("shop-3")).not.toHaveProperty("code");
 });
 
-test("a key that makes many queues at once gets no more than it may have", async () => {
+test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
   const { broker } = new MemoryCluster();
   const list = broker.listQueues;
-  vi.spyOn(broker, "listQueues").mockImplementation(async (...asked) => {
-    const names = await list(...asked);
+  vi.spyOn(broker, "listQueues").mockImplementation(async (...args) => {
+    const names = await list(...args);
     // Give the concurrent calls time to list the queues as well.
     await new Promise((resolve) => setImmediate(resolve));
     return names;
@@ -131,10 +134,10 @@ test("a key that makes many queues at once gets no more than it may have", async
   });
   const context = { principal: "shop", signal: new CallAborter() };
   const options = { attributes: {}, extra: {}, tags: {} };
-  const made = await Promise.allSettled(
+  const results = await Promise.allSettled(
     ["a", "b", "c", "d", "a"].map((queue) => guarded.createQueue(context, queue, options)),
   );
-  expect(made.map(({ status }) => status === "fulfilled")).toEqual([
+  expect(results.map(({ status }) => status === "fulfilled")).toEqual([
     true,
     true,
     false,

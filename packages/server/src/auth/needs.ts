@@ -38,7 +38,7 @@ export const CALL_NEEDS: Readonly<Record<keyof Broker, Need>> = {
 };
 
 /** The SQS actions that read a queue's metadata but not its messages. A policy that denies one of them denies all. */
-const LOOKS = [
+const METADATA_ACTIONS = [
   "GetQueueAttributes",
   "GetQueueUrl",
   "ListDeadLetterSourceQueues",
@@ -49,7 +49,7 @@ const LOOKS = [
 /** The SQS action names by which queue policies refer to each broker method. */
 export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   createQueue: ["CreateQueue"],
-  describeQueue: LOOKS,
+  describeQueue: METADATA_ACTIONS,
   listQueues: [],
   setQueueAttributes: ["SetQueueAttributes", "TagQueue", "UntagQueue"],
   replaceText: ["AddPermission", "RemovePermission"],
@@ -57,7 +57,7 @@ export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   purgeQueue: ["PurgeQueue"],
   pauseQueue: ["SetQueueAttributes"],
   startMoveTask: ["StartMessageMoveTask"],
-  listMoveTasks: LOOKS,
+  listMoveTasks: METADATA_ACTIONS,
   cancelMoveTask: ["CancelMessageMoveTask"],
   send: ["SendMessage"],
   sendPacked: ["SendMessage"],
@@ -67,7 +67,7 @@ export const CALL_ACTIONS: Readonly<Record<keyof Broker, readonly string[]>> = {
   extend: ["ChangeMessageVisibility"],
   release: ["ChangeMessageVisibility"],
   peekMessages: ["ReceiveMessage"],
-  explainMessage: LOOKS,
+  explainMessage: METADATA_ACTIONS,
   listQueueFigures: [],
   clusterStatus: [],
 };
@@ -81,7 +81,7 @@ export const GRANTABLE: readonly string[] = [
   "PurgeQueue",
   "StartMessageMoveTask",
   "CancelMessageMoveTask",
-  ...LOOKS,
+  ...METADATA_ACTIONS,
 ];
 
 /** The HTTP paths that a node serves besides its APIs. */

@@ -37,23 +37,23 @@ export class NodeAccess {
   readonly #clusterKeys: ClusterKeys;
 
   /** Throws CONFIG_INVALID if the access key file or the sealing key file is unusable. */
-  constructor(config: ServerConfig, parts: NodeAccessParts) {
-    const { settings, conditions, logger } = parts;
+  constructor(config: ServerConfig, deps: NodeAccessParts) {
+    const { settings, conditions, logger } = deps;
     const wallMs = (): number => nodeClock.nowMs();
     this.#config = config;
     this.#logger = logger;
     this.#conditions = conditions;
     this.#fileKeys = new KeyFile(config.accessKeysFile, logger);
-    const changes = changesOf(parts.engine);
+    const changes = changesOf(deps.engine);
     this.#clusterKeys = new ClusterKeys({
       settings,
       changes,
       sealingKeys: readSealingKeys(config.sealingKeyFile),
-      onSealed: (key) => conditions.meet("keys.sealed", { key, advice: SEALED_ADVICE }),
+      onSealed: (key) => conditions.meet("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
     this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
-    const hasHeard = hearingOf(parts.engine, () => nodeClock.monotonicMs());
+    const isCaughtUp = hearingOf(deps.engine, () => nodeClock.monotonicMs());
     const audit = new Audit({ node: config.nodeId, logger, wallMs });
     this.access = new Access({
       audit,
@@ -61,11 +61,11 @@ export class NodeAccess {
       isClosed: untilChanged(changes, () => settings.get(CLOSED) !== undefined),
       // Keys from the file take precedence, so that an operator who is locked out can regain access with one.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
-      policyOf: new QueuePolicies(parts.engine, {
+      policyOf: new QueuePolicies(deps.engine, {
         account: config.sqsAccount,
         region: config.sqsRegion,
       }).of,
-      hearing: new Hearing(hasHeard, config.requestTimeoutMs),
+      hearing: new Hearing(isCaughtUp, config.requestTimeoutMs),
       wallMs,
     });
   }
@@ -87,10 +87,13 @@ export class NodeAccess {
       this.#clusterKeys.renew(readSealingKeys(this.#config.sealingKeyFile));
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
-      this.#logger.error("keys.refused", { why, advice: "the sealing keys of before stay in use" });
+      this.#logger.error("keys.refused", {
+        why,
+        advice: "the previous sealing keys remain in use",
+      });
     }
   }
 }
 
-const SEALED_ADVICE =
-  "no line of sealingKeyFile opens this access key's secret, so this node takes it for unknown: give it the file that the other nodes have";
+const UNDECRYPTABLE_ADVICE =
+  "no key in sealingKeyFile can decrypt this access key's secret, so this node rejects the access key: give it the same sealingKeyFile as the other nodes";

@@ -2,76 +2,79 @@
 import { expect, test } from "vitest";
 import { type Asker, PolicyJudge } from "./policy-judge.ts";
 
-const PLACE = { account: "000000000000", region: "us-east-1", queue: "orders" };
+const RESOURCE = { account: "000000000000", region: "us-east-1", queue: "orders" };
 const ARN = "arn:aws:sqs:us-east-1:000000000000:orders";
 const USER = "arn:aws:iam::000000000000:user/shop";
 const ROOT = "arn:aws:iam::000000000000:root";
 const SHOP: Asker = { principal: "shop", from: "10.0.0.7", isEncrypted: false };
 
-function judge(statement: object | string): PolicyJudge {
+function evaluatorFor(statement: object | string): PolicyJudge {
   const all = { Principal: "*", Action: "sqs:*", Resource: ARN };
   const policy = { Version: "2012-10-17", Statement: [{ ...all, ...Object(statement) }] };
-  return new PolicyJudge(typeof statement === "string" ? statement : JSON.stringify(policy), PLACE);
+  return new PolicyJudge(
+    typeof statement === "string" ? statement : JSON.stringify(policy),
+    RESOURCE,
+  );
 }
 
 /** Returns whether the statement allows as an Allow, and whether it denies as a Deny. */
-function verdicts(statement: object, asker: Partial<Asker> = {}): [boolean, boolean] {
-  const who = { ...SHOP, ...asker };
+function evaluate(statement: object, overrides: Partial<Asker> = {}): [boolean, boolean] {
+  const caller = { ...SHOP, ...overrides };
   return [
-    judge({ ...statement, Effect: "Allow" }).allows(who, ["SendMessage"]),
-    judge({ ...statement, Effect: "Deny" }).denies(who, ["SendMessage"]),
+    evaluatorFor({ ...statement, Effect: "Allow" }).allows(caller, ["SendMessage"]),
+    evaluatorFor({ ...statement, Effect: "Deny" }).denies(caller, ["SendMessage"]),
   ];
 }
 
-const MEANT = [true, true];
-const OTHER = [false, false];
+const MATCHES = [true, true];
+const NO_MATCH = [false, false];
 /** The result for a statement that is not understood: it never allows, but it denies. */
 const UNKNOWN = [false, true];
 
 test.each<[object, readonly boolean[]]>([
-  [{}, MEANT],
-  [{ Principal: { AWS: "*" } }, MEANT],
-  [{ Principal: { AWS: USER } }, MEANT],
-  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/teams/eu/shop" } }, MEANT],
-  [{ Principal: { AWS: ["111111111111", USER] } }, MEANT],
-  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/shop2" } }, OTHER],
-  [{ Principal: { AWS: "arn:aws:iam::111111111111:user/shop" } }, OTHER],
-  [{ Principal: { AWS: "arn:aws:iam::000000000000:role/shop" } }, OTHER],
-  [{ Principal: { AWS: "111111111111" } }, OTHER],
-  [{ Principal: { Service: "sns.amazonaws.com" } }, OTHER],
+  [{}, MATCHES],
+  [{ Principal: { AWS: "*" } }, MATCHES],
+  [{ Principal: { AWS: USER } }, MATCHES],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/teams/eu/shop" } }, MATCHES],
+  [{ Principal: { AWS: ["111111111111", USER] } }, MATCHES],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:user/shop2" } }, NO_MATCH],
+  [{ Principal: { AWS: "arn:aws:iam::111111111111:user/shop" } }, NO_MATCH],
+  [{ Principal: { AWS: "arn:aws:iam::000000000000:role/shop" } }, NO_MATCH],
+  [{ Principal: { AWS: "111111111111" } }, NO_MATCH],
+  [{ Principal: { Service: "sns.amazonaws.com" } }, NO_MATCH],
   // A Deny for the whole account applies to every key, but an Allow for it grants nothing to a key.
   [{ Principal: { AWS: ROOT } }, UNKNOWN],
   [{ Principal: { AWS: "000000000000" } }, UNKNOWN],
   [{ Principal: { AWS: "AIDACKCEVSQ6C2EXAMPLE" } }, UNKNOWN],
-  [{ Principal: undefined, NotPrincipal: { AWS: USER } }, OTHER],
+  [{ Principal: undefined, NotPrincipal: { AWS: USER } }, NO_MATCH],
   [{ Principal: undefined, NotPrincipal: { AWS: ROOT } }, UNKNOWN],
   [{ Principal: undefined }, UNKNOWN],
-  [{ Action: ["sqs:ReceiveMessage", "SQS:sendmessage"] }, MEANT],
-  [{ Action: "sqs:Send*" }, MEANT],
-  [{ Action: "sqs:SendMessageBatch" }, MEANT],
-  [{ Action: "sqs:?endMessage" }, MEANT],
-  [{ Action: "*" }, MEANT],
-  [{ Action: "sqs:ReceiveMessage" }, OTHER],
+  [{ Action: ["sqs:ReceiveMessage", "SQS:sendmessage"] }, MATCHES],
+  [{ Action: "sqs:Send*" }, MATCHES],
+  [{ Action: "sqs:SendMessageBatch" }, MATCHES],
+  [{ Action: "sqs:?endMessage" }, MATCHES],
+  [{ Action: "*" }, MATCHES],
+  [{ Action: "sqs:ReceiveMessage" }, NO_MATCH],
   [{ Action: "sns:Publish" }, UNKNOWN],
-  [{ Action: undefined, NotAction: "sqs:ReceiveMessage" }, MEANT],
-  [{ Action: undefined, NotAction: "sqs:Send*" }, OTHER],
-  [{ Resource: undefined }, MEANT],
-  [{ Resource: "*" }, MEANT],
-  [{ Resource: "arn:aws:sqs:*:*:ord*" }, MEANT],
-  [{ Resource: "ARN:*:sqs:*rd?rs" }, MEANT],
-  [{ Resource: "*orders**" }, MEANT],
-  [{ Resource: "*orders?" }, OTHER],
-  [{ Resource: "*:order" }, OTHER],
-  [{ Resource: "rn:*" }, OTHER],
-  [{ Resource: "arn:aws:sqs:eu-west-1:123456789012:orders" }, MEANT],
-  [{ Resource: "arn:aws:sqs:us-east-1:000000000000:bills" }, OTHER],
-  [{ Resource: undefined, NotResource: ARN }, OTHER],
-  [{ Condition: { Bool: { "aws:SecureTransport": "false" } } }, MEANT],
-  [{ Condition: { Bool: { "aws:SecureTransport": false } } }, MEANT],
-  [{ Condition: { Bool: { "aws:SecureTransport": "true" } } }, OTHER],
-  [{ Condition: { IpAddress: { "aws:SourceIp": ["192.168.0.0/16", "10.0.0.0/24"] } } }, MEANT],
-  [{ Condition: { IpAddress: { "aws:SourceIp": "192.168.0.1" } } }, OTHER],
-  [{ Condition: { NotIpAddress: { "aws:SourceIp": "10.0.0.0/24" } } }, OTHER],
+  [{ Action: undefined, NotAction: "sqs:ReceiveMessage" }, MATCHES],
+  [{ Action: undefined, NotAction: "sqs:Send*" }, NO_MATCH],
+  [{ Resource: undefined }, MATCHES],
+  [{ Resource: "*" }, MATCHES],
+  [{ Resource: "arn:aws:sqs:*:*:ord*" }, MATCHES],
+  [{ Resource: "ARN:*:sqs:*rd?rs" }, MATCHES],
+  [{ Resource: "*orders**" }, MATCHES],
+  [{ Resource: "*orders?" }, NO_MATCH],
+  [{ Resource: "*:order" }, NO_MATCH],
+  [{ Resource: "rn:*" }, NO_MATCH],
+  [{ Resource: "arn:aws:sqs:eu-west-1:123456789012:orders" }, MATCHES],
+  [{ Resource: "arn:aws:sqs:us-east-1:000000000000:bills" }, NO_MATCH],
+  [{ Resource: undefined, NotResource: ARN }, NO_MATCH],
+  [{ Condition: { Bool: { "aws:SecureTransport": "false" } } }, MATCHES],
+  [{ Condition: { Bool: { "aws:SecureTransport": false } } }, MATCHES],
+  [{ Condition: { Bool: { "aws:SecureTransport": "true" } } }, NO_MATCH],
+  [{ Condition: { IpAddress: { "aws:SourceIp": ["192.168.0.0/16", "10.0.0.0/24"] } } }, MATCHES],
+  [{ Condition: { IpAddress: { "aws:SourceIp": "192.168.0.1" } } }, NO_MATCH],
+  [{ Condition: { NotIpAddress: { "aws:SourceIp": "10.0.0.0/24" } } }, NO_MATCH],
   [{ Condition: { IpAddress: { "aws:SourceIp": "home" } } }, UNKNOWN],
   [{ Condition: { ArnEquals: { "aws:SourceArn": "arn:aws:sns:us-east-1:1:t" } } }, UNKNOWN],
   [
@@ -81,33 +84,33 @@ test.each<[object, readonly boolean[]]>([
         ArnEquals: { "aws:SourceArn": "arn:aws:sns:us-east-1:1:t" },
       },
     },
-    OTHER,
+    NO_MATCH,
   ],
-])("%j", (statement, expected) => {
-  expect(verdicts(statement)).toEqual(expected);
+])("the statement %j evaluates to [allows, denies] = %j", (statement, expected) => {
+  expect(evaluate(statement)).toEqual(expected);
 });
 
-test("another account is the key that is named by its number", () => {
-  const asker = { principal: "111111111111" };
-  expect(verdicts({ Principal: { AWS: "111111111111" } }, asker)).toEqual(MEANT);
+test("a foreign account matches the access key whose id is that account number", () => {
+  const overrides = { principal: "111111111111" };
+  expect(evaluate({ Principal: { AWS: "111111111111" } }, overrides)).toEqual(MATCHES);
   const root = "arn:aws:iam::111111111111:root";
-  expect(verdicts({ Principal: { AWS: root } }, asker)).toEqual(MEANT);
+  expect(evaluate({ Principal: { AWS: root } }, overrides)).toEqual(MATCHES);
 });
 
-test("where it is not known how a call came, conditions on it are not met, and deny", () => {
-  const asker = { from: undefined, isEncrypted: undefined };
+test("a condition on an unknown address or transport never allows and always denies", () => {
+  const overrides = { from: undefined, isEncrypted: undefined };
   const isSecure = { Bool: { "aws:SecureTransport": "false" } };
-  expect(verdicts({ Condition: isSecure }, asker)).toEqual(UNKNOWN);
-  const isNear = { IpAddress: { "aws:SourceIp": "10.0.0.0/8" } };
-  expect(verdicts({ Condition: isNear }, asker)).toEqual(UNKNOWN);
+  expect(evaluate({ Condition: isSecure }, overrides)).toEqual(UNKNOWN);
+  const isInternal = { IpAddress: { "aws:SourceIp": "10.0.0.0/8" } };
+  expect(evaluate({ Condition: isInternal }, overrides)).toEqual(UNKNOWN);
 });
 
-test("a text that is no policy denies", () => {
-  expect(judge("hello").denies(SHOP, ["SendMessage"])).toBe(true);
-  expect(judge("hello").allows(SHOP, ["SendMessage"])).toBe(false);
+test("an unparsable policy denies everything", () => {
+  expect(evaluatorFor("hello").denies(SHOP, ["SendMessage"])).toBe(true);
+  expect(evaluatorFor("hello").allows(SHOP, ["SendMessage"])).toBe(false);
 });
 
-test("a pattern with many asterisks is read at once, and holds nobody up", () => {
+test("a pattern with many asterisks is matched without exponential backtracking", () => {
   const queue = "a".repeat(80);
   const statement = {
     Effect: "Allow",
@@ -116,5 +119,5 @@ test("a pattern with many asterisks is read at once, and holds nobody up", () =>
     Resource: `${"*a".repeat(40)}*b`,
   };
   const text = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
-  expect(new PolicyJudge(text, { ...PLACE, queue }).allows(SHOP, ["SendMessage"])).toBe(false);
+  expect(new PolicyJudge(text, { ...RESOURCE, queue }).allows(SHOP, ["SendMessage"])).toBe(false);
 });

@@ -19,12 +19,12 @@ export interface Asker {
 }
 
 /** A three-valued result. Undefined means that the match cannot be determined. */
-type Verdict = boolean | undefined;
-type Test = (asker: Asker, action: string) => Verdict;
+type Match = boolean | undefined;
+type Matcher = (caller: Asker, action: string) => Match;
 
 interface Statement {
   readonly isAllow: boolean;
-  readonly tests: readonly Test[];
+  readonly tests: readonly Matcher[];
 }
 
 /** The queue that a policy belongs to, as the parts of its ARN. */
@@ -38,83 +38,84 @@ export interface PolicyPlace {
 export class PolicyJudge {
   readonly #statements: readonly Statement[];
 
-  constructor(text: string, place: PolicyPlace) {
+  constructor(text: string, resource: PolicyPlace) {
     const statements = parsePolicy(text)?.statements ?? [undefined];
-    this.#statements = statements.map((statement) => readStatement(statement, place));
+    this.#statements = statements.map((statement) => readStatement(statement, resource));
   }
 
   /** Whether the policy denies any of `actions`, which are names such as `SendMessage`. */
-  denies(asker: Asker, actions: readonly string[]): boolean {
+  denies(caller: Asker, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
-        !statement.isAllow && actions.some((action) => holds(statement, asker, action) !== false),
+        !statement.isAllow &&
+        actions.some((action) => evaluate(statement, caller, action) !== false),
     );
   }
 
   /** Whether the policy allows any of `actions`. */
-  allows(asker: Asker, actions: readonly string[]): boolean {
+  allows(caller: Asker, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
-        statement.isAllow && actions.some((action) => holds(statement, asker, action) === true),
+        statement.isAllow && actions.some((action) => evaluate(statement, caller, action) === true),
     );
   }
 }
 
-const UNKNOWN: Test = () => undefined;
+const UNKNOWN: Matcher = () => undefined;
 
-function holds({ tests }: Statement, asker: Asker, action: string): Verdict {
-  return all(tests.map((test) => test(asker, action)));
+function evaluate({ tests }: Statement, caller: Asker, action: string): Match {
+  return all(tests.map((test) => test(caller, action)));
 }
 
-function all(verdicts: readonly Verdict[]): Verdict {
-  if (verdicts.includes(false)) return false;
-  return verdicts.includes(undefined) ? undefined : true;
+function all(matches: readonly Match[]): Match {
+  if (matches.includes(false)) return false;
+  return matches.includes(undefined) ? undefined : true;
 }
 
-function any(verdicts: readonly Verdict[]): Verdict {
-  if (verdicts.includes(true)) return true;
-  return verdicts.includes(undefined) ? undefined : false;
+function any(matches: readonly Match[]): Match {
+  if (matches.includes(true)) return true;
+  return matches.includes(undefined) ? undefined : false;
 }
 
-function not(verdict: Verdict): Verdict {
-  return verdict === undefined ? undefined : !verdict;
+function not(match: Match): Match {
+  return match === undefined ? undefined : !match;
 }
 
-function readStatement(statement: unknown, place: PolicyPlace): Statement {
+function readStatement(statement: unknown, resource: PolicyPlace): Statement {
   const isAllow = isMembers(statement) && statement["Effect"] === "Allow";
   if (!isMembers(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
   const { Condition: condition } = statement;
   return {
     isAllow,
     tests: [
-      readPrincipals(statement, { isAllow, account: place.account }),
+      readPrincipals(statement, { isAllow, account: resource.account }),
       readActions(statement),
-      readResources(statement, place),
+      readResources(statement, resource),
       ...(condition === undefined ? [] : readConditions(condition)),
     ],
   };
 }
 
-function textsOf(value: unknown): readonly string[] {
+function stringsOf(value: unknown): readonly string[] {
   return (Array.isArray(value) ? value : [value]).filter((text) => typeof text === "string");
 }
 
-function readActions(statement: Members): Test {
-  const isOpposite = "NotAction" in statement;
-  const patterns = textsOf(statement[isOpposite ? "NotAction" : "Action"]).map((text) =>
+function readActions(statement: Members): Matcher {
+  const isNegated = "NotAction" in statement;
+  const patterns = stringsOf(statement[isNegated ? "NotAction" : "Action"]).map((text) =>
     // A batch action is equivalent to its single-message action.
     globOf(text.replace(/^sqs:/i, "").replace(/Batch$/i, "")),
   );
-  return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isOpposite;
+  return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
 }
 
-function readResources(statement: Members, { account, region, queue }: PolicyPlace): Test {
-  const isOpposite = "NotResource" in statement;
-  const resources = textsOf(statement[isOpposite ? "NotResource" : "Resource"] ?? "*");
+function readResources(statement: Members, { account, region, queue }: PolicyPlace): Matcher {
+  const isNegated = "NotResource" in statement;
+  const resources = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
   const arn = `arn:aws:sqs:${region}:${account}:${queue}`;
   // As elsewhere, an ARN with another region or account still refers to the queue of that name.
-  const isThis = resources.some((text) => globOf(text)(arn) || queueNameOfArn(text) === queue);
-  return () => isThis !== isOpposite;
+  const isThisQueue = resources.some((text) => globOf(text)(arn) || queueNameOfArn(text) === queue);
+  return () => isThisQueue !== isNegated;
 }
 
 /**
@@ -153,41 +154,47 @@ function isLike(text: string, pattern: string): boolean {
   return /^\**$/.test(pattern.slice(next));
 }
 
-interface Account {
+interface PrincipalScope {
   readonly isAllow: boolean;
   readonly account: string;
 }
 
-function readPrincipals(statement: Members, of: Account): Test {
-  const isOpposite = "NotPrincipal" in statement;
+function readPrincipals(statement: Members, scope: PrincipalScope): Matcher {
+  const isNegated = "NotPrincipal" in statement;
   // An Allow with NotPrincipal does not say which principals it is meant for, so it allows nothing.
-  if (isOpposite && of.isAllow) return UNKNOWN;
-  const principal = statement[isOpposite ? "NotPrincipal" : "Principal"];
-  const texts = isMembers(principal) ? textsOf(principal["AWS"] ?? []) : textsOf(principal);
+  if (isNegated && scope.isAllow) return UNKNOWN;
+  const principal = statement[isNegated ? "NotPrincipal" : "Principal"];
+  const texts = isMembers(principal) ? stringsOf(principal["AWS"] ?? []) : stringsOf(principal);
   // As in AWS, a Deny for the account applies to all its keys, whereas an Allow or an exemption must name the key.
-  const whole = !of.isAllow && !isOpposite;
+  const matchesAccount = !scope.isAllow && !isNegated;
   return ({ principal: id }) => {
-    const isMeant = any(texts.map((text) => names(text, id, { ...of, whole })));
-    return isOpposite ? not(isMeant) : isMeant;
+    const isMatch = any(
+      texts.map((text) => matchesPrincipal(text, id, { ...scope, matchesAccount })),
+    );
+    return isNegated ? not(isMatch) : isMatch;
   };
 }
 
 const IDENTITY = /^arn:[\w-]+:(?:iam|sts)::(\d{12}):(?:(root)$|user\/(?:.*\/)?([^/]+)$|.)/;
 
 /** Whether the principal `text` refers to the access key `id`. Undefined for a form that is not supported. */
-function names(text: string, id: string, of: Account & { readonly whole: boolean }): Verdict {
+function matchesPrincipal(
+  text: string,
+  id: string,
+  scope: PrincipalScope & { readonly matchesAccount: boolean },
+): Match {
   if (text === "*") return true;
   const [, account = text, root, user] = IDENTITY.exec(text) ?? [];
   if (!/^\d{12}$/.test(account)) return undefined;
   const isAccount = root !== undefined || account === text;
   // A foreign account matches the access key whose id is that account number.
-  if (account !== of.account) return isAccount && id === account;
-  return isAccount ? of.whole : user === id;
+  if (account !== scope.account) return isAccount && id === account;
+  return isAccount ? scope.matchesAccount : user === id;
 }
 
-function readConditions(condition: unknown): readonly Test[] {
+function readConditions(condition: unknown): readonly Matcher[] {
   if (!isMembers(condition)) return [UNKNOWN];
-  return Object.entries(condition).flatMap(([operator, keys]): readonly Test[] =>
+  return Object.entries(condition).flatMap(([operator, keys]): readonly Matcher[] =>
     isMembers(keys)
       ? Object.entries(keys).map(([key, value]) => readCondition(operator, key, valuesOf(value)))
       : [UNKNOWN],
@@ -199,7 +206,7 @@ function valuesOf(value: unknown): readonly string[] {
   return (Array.isArray(value) ? value : [value]).map(String);
 }
 
-function readCondition(operator: string, key: string, values: readonly string[]): Test {
+function readCondition(operator: string, key: string, values: readonly string[]): Matcher {
   switch (`${operator} ${key.toLowerCase()}`) {
     case "Bool aws:securetransport":
       return ({ isEncrypted }) =>
@@ -208,14 +215,14 @@ function readCondition(operator: string, key: string, values: readonly string[])
       return readRanges(values);
     case "NotIpAddress aws:sourceip": {
       const isWithin = readRanges(values);
-      return (asker, action) => not(isWithin(asker, action));
+      return (caller, action) => not(isWithin(caller, action));
     }
     default:
       return UNKNOWN;
   }
 }
 
-function readRanges(values: readonly string[]): Test {
+function readRanges(values: readonly string[]): Matcher {
   const ranges = parseRanges(values.join(","));
   if (!ranges.ok || ranges.value.length === 0) return UNKNOWN;
   const list = new BlockList();

@@ -37,9 +37,9 @@ export function isStatement(statement: Members): boolean {
     (effect === "Allow" || effect === "Deny") &&
     (sid === undefined || typeof sid === "string") &&
     isPrincipal(principal) &&
-    isTexts(action, (text) => text === "*" || /^sqs:[a-z0-9*?]+$/i.test(text)) &&
+    isStrings(action, (text) => text === "*" || /^sqs:[a-z0-9*?]+$/i.test(text)) &&
     !("Resource" in statement && "NotResource" in statement) &&
-    isTexts(statement["Resource"] ?? statement["NotResource"] ?? "*", (text) => text !== "") &&
+    isStrings(statement["Resource"] ?? statement["NotResource"] ?? "*", (text) => text !== "") &&
     (condition === undefined || (isMembers(condition) && Object.values(condition).every(isMembers)))
   );
 }
@@ -54,13 +54,13 @@ function oneOf(statement: Members, name: string, opposite: string): unknown {
 function isPrincipal(principal: unknown): boolean {
   if (principal === "*") return true;
   if (!isMembers(principal) || Object.keys(principal).length === 0) return false;
-  const isNamed = (value: unknown): boolean => isTexts(value, (text) => text !== "");
+  const isNamed = (value: unknown): boolean => isStrings(value, (text) => text !== "");
   return hasOnly(principal, PRINCIPALS) && Object.values(principal).every(isNamed);
 }
 
-function isTexts(value: unknown, isRight: (text: string) => boolean): boolean {
+function isStrings(value: unknown, isValid: (text: string) => boolean): boolean {
   const texts: readonly unknown[] = Array.isArray(value) ? value : [value];
-  return texts.length > 0 && texts.every((text) => typeof text === "string" && isRight(text));
+  return texts.length > 0 && texts.every((text) => typeof text === "string" && isValid(text));
 }
 
 function hasOnly(members: Members, names: readonly string[]): boolean {

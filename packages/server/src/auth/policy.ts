@@ -64,9 +64,9 @@ function countOf(value: unknown): number {
 }
 
 /** Throws OverLimit, with the message of Amazon SQS, if `found` exceeds `max`. */
-export function checkCount(what: string, found: number, most: number): void {
-  if (found <= most) return;
-  throw new SqsError("OverLimit", `${found} ${what} were found, maximum allowed is ${most}.`);
+export function checkCount(element: string, found: number, max: number): void {
+  if (found <= max) return;
+  throw new SqsError("OverLimit", `${found} ${element} were found, maximum allowed is ${max}.`);
 }
 
 /** Serializes a policy. Throws OverLimit if it is too long to store. */
@@ -77,7 +77,7 @@ export function policyText(policy: Policy): string {
 }
 
 /** The maximum number of compare-and-set attempts. Each failed attempt means that a concurrent edit succeeded. */
-const EDITS_MAX = 100;
+const ATTEMPTS_MAX = 100;
 
 /**
  * Replaces the queue's policy by the result of `edit` ("" means no policy), using compare-and-set so that no concurrent
@@ -88,13 +88,16 @@ export async function editPolicy(
   queue: string,
   edit: (policy: string) => string,
 ): Promise<void> {
-  for (let edits = 0; edits < EDITS_MAX; edits++) {
+  for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
     const { extra } = await call.broker.describeQueue(call.context, queue);
     const { Policy: from = "" } = extra;
     const change = { name: "Policy", from, to: edit(from) };
     if (await call.broker.replaceText(call.context, queue, change)) return;
   }
-  throw new SqsError("ServiceUnavailable", "Too many change the queue's policy. Try again.");
+  throw new SqsError(
+    "ServiceUnavailable",
+    "Too many concurrent changes to the queue's policy. Retry the request.",
+  );
 }
 
 /** Whether the call may be a retry after a lost response, in which case its edit may already have been applied. */

@@ -14,7 +14,7 @@ import { type GuardedNode, startGuardedNode } from "../testing/guarded-node.ts";
 const QUEUE = { QueueUrl: "orders" };
 const send = sqsJson("SendMessage", { ...QUEUE, MessageBody: "x" });
 const receive = sqsJson("ReceiveMessage", QUEUE);
-const look = sqsJson("GetQueueAttributes", QUEUE);
+const getAttributes = sqsJson("GetQueueAttributes", QUEUE);
 
 let node: GuardedNode;
 const keys = new Map<string, Shown>();
@@ -30,63 +30,75 @@ beforeAll(async () => {
   for (const [id, allow] of Object.entries(all)) {
     keys.set(id, { id, secret: (await node.keys.create(id, allow, "test")).secret });
   }
-  await ask("owner", connect("createQueue", { queue: "orders" }));
+  await callAs("owner", connect("createQueue", { queue: "orders" }));
 });
 afterAll(() => node[Symbol.asyncDispose]());
 
-function ask(id: string, door: Door): Promise<Verdict> {
-  return door(node.url, keys.get(id));
+function callAs(id: string, call: Door): Promise<Verdict> {
+  return call(node.url, keys.get(id));
 }
 
 async function setPolicy(...statements: readonly JsonObject[]): Promise<void> {
   const Policy = statements.length === 0 ? "" : JSON.stringify({ Statement: [...statements] });
   const set = sqsJson("SetQueueAttributes", { ...QUEUE, Attributes: { Policy } });
-  expect(await ask("owner", set)).toBe("passes");
+  expect(await callAs("owner", set)).toBe("allowed");
 }
 
 function user(name: string): JsonObject {
   return { AWS: `arn:aws:iam::000000000000:user/${name}` };
 }
 
-test("an Allow adds to a key's rights, at every door, until it is taken away", async () => {
-  const doors = [
+test("an Allow adds to a key's rights on every API until the policy is removed", async () => {
+  const calls = [
     send,
     connect("send", { queue: "orders", messages: [{ text: "x" }] }),
     stream("send", { queue: "orders", messages: [{ text: "x" }] }),
-    look,
+    getAttributes,
   ];
-  const verdicts = (): Promise<Verdict[]> => Promise.all(doors.map((door) => ask("shop", door)));
-  expect(new Set(await verdicts())).toEqual(new Set(["denied"]));
+  const outcomes = (): Promise<Verdict[]> => Promise.all(calls.map((call) => callAs("shop", call)));
+  expect(new Set(await outcomes())).toEqual(new Set(["denied"]));
   await setPolicy({ Effect: "Allow", Principal: user("shop"), Action: "sqs:SendMessage" });
-  expect(new Set(await verdicts())).toEqual(new Set(["passes"]));
-  expect(await ask("shop", receive)).toBe("denied");
+  expect(new Set(await outcomes())).toEqual(new Set(["allowed"]));
+  expect(await callAs("shop", receive)).toBe("denied");
   await setPolicy();
-  expect(new Set(await verdicts())).toEqual(new Set(["denied"]));
+  expect(new Set(await outcomes())).toEqual(new Set(["denied"]));
 });
 
-test("AddPermission lets in the key that is named by an account's number", async () => {
+test("AddPermission grants access to the key whose id is the given account number", async () => {
   const [id, Label] = ["222222222222", "l"];
   const add = { ...QUEUE, Label, AWSAccountIds: [id], Actions: ["ReceiveMessage"] };
-  expect(await ask(id, receive)).toBe("denied");
-  expect(await ask("worker", sqsJson("AddPermission", add))).toBe("passes");
-  expect([await ask(id, receive), await ask(id, send)]).toEqual(["passes", "denied"]);
-  expect(await ask("owner", sqsJson("RemovePermission", { ...QUEUE, Label }))).toBe("passes");
-  expect(await ask(id, receive)).toBe("denied");
+  expect(await callAs(id, receive)).toBe("denied");
+  expect(await callAs("worker", sqsJson("AddPermission", add))).toBe("allowed");
+  expect([await callAs(id, receive), await callAs(id, send)]).toEqual(["allowed", "denied"]);
+  expect(await callAs("owner", sqsJson("RemovePermission", { ...QUEUE, Label }))).toBe("allowed");
+  expect(await callAs(id, receive)).toBe("denied");
 });
 
-test("a Deny beats every right but `all`, and what stays with the owner can't be allowed", async () => {
-  const clear = { Bool: { "aws:SecureTransport": "false" } };
+test("a Deny overrides every right except `all`, and owner-only actions cannot be allowed", async () => {
+  const plaintext = { Bool: { "aws:SecureTransport": "false" } };
   await setPolicy(
-    { Effect: "Deny", Principal: "*", Action: "sqs:ReceiveMessage", Condition: clear },
+    { Effect: "Deny", Principal: "*", Action: "sqs:ReceiveMessage", Condition: plaintext },
     { Effect: "Allow", Principal: user("shop"), Action: "*" },
   );
   const purge = sqsJson("PurgeQueue", QUEUE);
   const remove = sqsJson("DeleteQueue", QUEUE);
-  expect([await ask("worker", receive), await ask("worker", look)]).toEqual(["denied", "passes"]);
-  expect([await ask("shop", receive), await ask("shop", purge)]).toEqual(["denied", "passes"]);
-  expect([await ask("shop", remove), await ask("owner", receive)]).toEqual(["denied", "passes"]);
+  expect([await callAs("worker", receive), await callAs("worker", getAttributes)]).toEqual([
+    "denied",
+    "allowed",
+  ]);
+  expect([await callAs("shop", receive), await callAs("shop", purge)]).toEqual([
+    "denied",
+    "allowed",
+  ]);
+  expect([await callAs("shop", remove), await callAs("owner", receive)]).toEqual([
+    "denied",
+    "allowed",
+  ]);
   await setPolicy({ Effect: "Deny", Principal: "*", Action: "*" });
-  expect([await ask("worker", look), await ask("worker", remove)]).toEqual(["denied", "denied"]);
+  expect([await callAs("worker", getAttributes), await callAs("worker", remove)]).toEqual([
+    "denied",
+    "denied",
+  ]);
   await setPolicy();
-  expect(await ask("worker", receive)).toBe("passes");
+  expect(await callAs("worker", receive)).toBe("allowed");
 });

@@ -8,9 +8,9 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { PolicyJudge, type PolicyPlace } from "./policy-judge.ts";
 
 /** The maximum number of cached queues. */
-const REMEMBERED_MAX = 20_000;
+const CACHE_MAX = 20_000;
 
-interface Remembered {
+interface CacheEntry {
   readonly group: GroupId;
   readonly machine: unknown;
   readonly changes: number;
@@ -22,7 +22,7 @@ interface Remembered {
 export class QueuePolicies {
   readonly #engine: Pick<NodeEngine, "replica">;
   readonly #identity: Omit<PolicyPlace, "queue">;
-  readonly #remembered = new Map<string, Remembered>();
+  readonly #cache = new Map<string, CacheEntry>();
 
   constructor(engine: Pick<NodeEngine, "replica">, identity: Omit<PolicyPlace, "queue">) {
     this.#engine = engine;
@@ -31,27 +31,33 @@ export class QueuePolicies {
 
   /** The policy of `queue`, or undefined if the queue has none or does not exist. */
   readonly of = (queue: string): PolicyJudge | undefined => {
-    const known = this.#remembered.get(queue);
-    const machine = known === undefined ? undefined : this.#engine.replica(known.group)?.machine;
-    if (known === undefined || machine === undefined) return this.#look(queue, known);
+    const cached = this.#cache.get(queue);
+    const machine = cached === undefined ? undefined : this.#engine.replica(cached.group)?.machine;
+    if (cached === undefined || machine === undefined) return this.#refresh(queue, cached);
     // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
-    const isSame = machine === known.machine && machine.queueChanges === known.changes;
-    return isSame ? known.judge : this.#look(queue, known);
+    const isSame = machine === cached.machine && machine.queueChanges === cached.changes;
+    return isSame ? cached.judge : this.#refresh(queue, cached);
   };
 
-  #look(queue: string, known: Remembered | undefined): PolicyJudge | undefined {
+  #refresh(queue: string, cached: CacheEntry | undefined): PolicyJudge | undefined {
     const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(queue);
     const machine = entry && this.#engine.replica(entry.group)?.machine;
     if (entry === undefined || machine === undefined) return undefined;
     const text = machine.describe(entry.queueId)?.extra.get("Policy");
-    const judge = text === known?.text ? known?.judge : this.#read(text, queue);
-    if (this.#remembered.size >= REMEMBERED_MAX) this.#remembered.clear();
+    const evaluator = text === cached?.text ? cached?.judge : this.#compile(text, queue);
+    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
     const { group } = entry;
-    this.#remembered.set(queue, { group, machine, changes: machine.queueChanges, text, judge });
-    return judge;
+    this.#cache.set(queue, {
+      group,
+      machine,
+      changes: machine.queueChanges,
+      text,
+      judge: evaluator,
+    });
+    return evaluator;
   }
 
-  #read(text: string | undefined, queue: string): PolicyJudge | undefined {
+  #compile(text: string | undefined, queue: string): PolicyJudge | undefined {
     return text === undefined ? undefined : new PolicyJudge(text, { ...this.#identity, queue });
   }
 }

@@ -15,28 +15,28 @@ export interface Room {
 }
 
 /** The number of names fetched per step while counting. */
-const LOOK_AT = 1_000;
+const SCAN_PAGE_SIZE = 1_000;
 
 /** Throws LIMIT_REACHED if the quota is used up and `queue` does not exist yet. */
 export async function checkRoom(
   broker: Pick<Broker, "listQueues">,
   context: CallContext,
-  { room, queue }: { readonly room: Room; readonly queue: string },
+  { quota, queue }: { readonly quota: Room; readonly queue: string },
 ): Promise<void> {
-  const { id, most, manages } = room;
+  const { id, most, manages } = quota;
   let count = 0;
   let after = "";
   for (;;) {
-    const names = await broker.listQueues(context, { prefix: "", after, limit: LOOK_AT });
+    const names = await broker.listQueues(context, { prefix: "", after, limit: SCAN_PAGE_SIZE });
     // Creating an existing queue must succeed and return its URL, as SQS clients expect.
     if (names.includes(queue)) return;
     for (const name of names) if (manages(name)) count += 1;
     const last = names.at(-1);
-    if (last === undefined || names.length < LOOK_AT) break;
+    if (last === undefined || names.length < SCAN_PAGE_SIZE) break;
     after = last;
   }
   if (count < most) return;
-  const text = `the access key ${id} may have ${most} queues, and there are ${count} that it may manage: delete one, or use a key with a higher limit`;
+  const text = `the access key ${id} has a limit of ${most} queues and already manages ${count}: delete one, or use a key with a higher limit`;
   throw new KQueueyError("LIMIT_REACHED", text, { details: { queues: count, queuesMax: most } });
 }
 
@@ -50,21 +50,21 @@ const WAIT_MS_MAX = 5_000;
 export class QueueTurns {
   readonly #last = new Map<string, Promise<void>>();
 
-  take<T>(id: string, make: () => Promise<T>): Promise<T> {
+  take<T>(id: string, create: () => Promise<T>): Promise<T> {
     const sinceMs = performance.now();
-    const made = (this.#last.get(id) ?? Promise.resolve()).then(() => {
-      if (performance.now() - sinceMs <= WAIT_MS_MAX) return make();
-      const why = `the access key ${id} makes other queues, which takes long`;
-      throw new KQueueyError("UNAVAILABLE", `${why}: try again`);
+    const result = (this.#last.get(id) ?? Promise.resolve()).then(() => {
+      if (performance.now() - sinceMs <= WAIT_MS_MAX) return create();
+      const reason = `timed out behind other CreateQueue calls of access key ${id}`;
+      throw new KQueueyError("UNAVAILABLE", `${reason}: retry later`);
     });
-    const over = made.then(
+    const settled = result.then(
       () => undefined,
       () => undefined,
     );
-    this.#last.set(id, over);
-    void over.then(() => {
-      if (this.#last.get(id) === over) this.#last.delete(id);
+    this.#last.set(id, settled);
+    void settled.then(() => {
+      if (this.#last.get(id) === settled) this.#last.delete(id);
     });
-    return made;
+    return result;
   }
 }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { checkRights, describeWrongRight, EVERY_RIGHT, RIGHTS_MAX, Rights } from "./rights.ts";
 
-describe("a key's rights", () => {
+describe("access key rights", () => {
   test.each([
     ["send:orders", "orders", true],
     ["send:orders", "orders-eu", false],
@@ -22,11 +22,11 @@ describe("a key's rights", () => {
     ["receive,send", "orders", false],
     ["admin", "orders", false],
     ["fly:orders", "orders", false],
-  ])("%s for %s: %s", (right, queue, may) => {
-    expect(new Rights([right]).allows("send", queue)).toBe(may);
+  ])("the right %s allows sending to %s: %s", (right, queue, isAllowed) => {
+    expect(new Rights([right]).allows("send", queue)).toBe(isAllowed);
   });
 
-  test("of any kind let a queue be seen, of none the others", () => {
+  test("any right on a queue makes it visible, and other queues stay hidden", () => {
     const rights = new Rights(["watch:orders", "send:jobs-*", "admin"]);
     expect(["orders", "jobs-1", "jobs", "x"].filter((name) => rights.sees(name))).toEqual([
       "orders",
@@ -35,7 +35,7 @@ describe("a key's rights", () => {
     expect([rights.seesAll, new Rights(["receive"]).seesAll]).toEqual([false, true]);
   });
 
-  test("for the cluster as a whole are those for every queue", () => {
+  test("a cluster-wide action requires the right on every queue", () => {
     expect(new Rights(["watch:orders-*"]).allows("watch")).toBe(false);
     expect(new Rights(["watch"]).allows("watch")).toBe(true);
     expect(new Rights(["watch"]).allows("admin")).toBe(false);
@@ -45,17 +45,17 @@ describe("a key's rights", () => {
   test.each([
     ["send:", '"" is neither a queue'],
     ["send:a b", '"a b" is neither a queue'],
-    ["admin:orders", "admin stands alone"],
-    ["SEND:orders", '"SEND:orders" is no right'],
-    ["toString:x", "is no right"],
-  ])("%s is none", (text, why) => {
-    expect(describeWrongRight(text)).toContain(why);
+    ["admin:orders", "admin takes no queue pattern"],
+    ["SEND:orders", '"SEND:orders" is not a valid right'],
+    ["toString:x", "is not a valid right"],
+  ])("%s is rejected as a right", (text, expected) => {
+    expect(describeWrongRight(text)).toContain(expected);
   });
 
-  test("are at least one and not too many", () => {
+  test("a key must have at least one right and at most RIGHTS_MAX", () => {
     const rights = (count: number): string[] =>
       Array.from({ length: count }, (_, at) => `send:q${at}`);
-    expect(() => checkRights([])).toThrow("a key without rights is of no use");
+    expect(() => checkRights([])).toThrow("a key needs at least one right");
     expect(() => checkRights(rights(RIGHTS_MAX))).not.toThrow();
     expect(() => checkRights(rights(RIGHTS_MAX + 1))).toThrow("are too many");
   });

@@ -25,33 +25,33 @@ export const RIGHTS_MAX = 100;
 
 /** A description of the syntax of a right, for help and error messages. */
 export const RIGHT_FORM =
-  "an action (send, receive, manage, watch), alone or with a queue's name or pattern, such as send:orders-*; or admin; or all";
+  "an action (send, receive, manage, watch), optionally with a queue name or pattern such as send:orders-*; or admin; or all";
 
 const PATTERN = /^[\w.*-]{1,80}$/;
 
 /** Returns why `text` is not a valid right, or undefined if it is valid. */
 export function describeWrongRight(text: string): string | undefined {
   if (text === ALL) return undefined;
-  const [action, pattern] = split(text);
-  if (!isAction(action)) return `"${text}" is no right; one is ${RIGHT_FORM}`;
+  const [action, pattern] = splitRight(text);
+  if (!isAction(action)) return `"${text}" is not a valid right; a right is ${RIGHT_FORM}`;
   if (pattern === undefined) return undefined;
-  if (action === "admin") return `"${text}" is no right: admin stands alone`;
+  if (action === "admin") return `"${text}" is not a valid right: admin takes no queue pattern`;
   if (PATTERN.test(pattern)) return undefined;
-  return `"${text}" is no right: "${pattern}" is neither a queue's name nor a pattern such as orders-*`;
+  return `"${text}" is not a valid right: "${pattern}" is neither a queue name nor a pattern such as orders-*`;
 }
 
 /** Throws INVALID_ARGUMENT unless there are 1 to `RIGHTS_MAX` rights and all are valid. */
 export function checkRights(rights: readonly string[]): void {
   const problem =
     rights.length === 0
-      ? `a key without rights is of no use: name ${RIGHT_FORM}`
+      ? `a key needs at least one right: specify ${RIGHT_FORM}`
       : rights.length > RIGHTS_MAX
-        ? `${rights.length} rights are too many: ${RIGHTS_MAX} are the most, and patterns say more with fewer`
-        : rights.map(describeWrongRight).find((wrong) => wrong !== undefined);
+        ? `${rights.length} rights are too many: at most ${RIGHTS_MAX} are allowed; use patterns to cover several queues`
+        : rights.map(describeWrongRight).find((problemText) => problemText !== undefined);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-function split(text: string): readonly [action: string, pattern: string | undefined] {
+function splitRight(text: string): readonly [action: string, pattern: string | undefined] {
   const colon = text.indexOf(":");
   return colon < 0 ? [text, undefined] : [text.slice(0, colon), text.slice(colon + 1)];
 }
@@ -62,7 +62,7 @@ function isAction(text: string): text is Action {
 
 /** The parsed rights of one access key. */
 export class Rights {
-  readonly #queues: Readonly<Record<Action, Names>>;
+  readonly #queues: Readonly<Record<Action, NameMatcher>>;
   /** Whether the key has the right `all`. It then owns every queue, and no queue policy applies to it. */
   readonly isAll: boolean;
 
@@ -77,15 +77,15 @@ export class Rights {
       admin: [],
     };
     for (const text of texts) {
-      const [action, pattern = "*"] = split(text);
+      const [action, pattern = "*"] = splitRight(text);
       if (isAction(action)) patterns[action].push(pattern);
     }
     this.#queues = {
-      send: new Names(patterns.send),
-      receive: new Names(patterns.receive),
-      manage: new Names(patterns.manage),
-      watch: new Names(patterns.watch),
-      admin: new Names(patterns.admin),
+      send: new NameMatcher(patterns.send),
+      receive: new NameMatcher(patterns.receive),
+      manage: new NameMatcher(patterns.manage),
+      watch: new NameMatcher(patterns.watch),
+      admin: new NameMatcher(patterns.admin),
     };
   }
 
@@ -112,11 +112,11 @@ export class Rights {
 }
 
 /** Matches queue names against exact names, prefixes and general wildcard patterns. */
-class Names {
+class NameMatcher {
   readonly hasAll: boolean;
   readonly #exact = new Set<string>();
-  readonly #beginnings: string[] = [];
-  readonly #parted: (readonly string[])[] = [];
+  readonly #prefixes: string[] = [];
+  readonly #wildcards: (readonly string[])[] = [];
 
   constructor(patterns: readonly string[]) {
     this.hasAll = patterns.some((pattern) => /^\*+$/.test(pattern));
@@ -124,15 +124,15 @@ class Names {
       const parts = pattern.split("*");
       const [first = ""] = parts;
       if (parts.length === 1) this.#exact.add(pattern);
-      else if (parts.length === 2 && parts[1] === "") this.#beginnings.push(first);
-      else this.#parted.push(parts);
+      else if (parts.length === 2 && parts[1] === "") this.#prefixes.push(first);
+      else this.#wildcards.push(parts);
     }
   }
 
   has(name: string): boolean {
     if (this.hasAll || this.#exact.has(name)) return true;
-    for (const beginning of this.#beginnings) if (name.startsWith(beginning)) return true;
-    for (const parts of this.#parted) if (hasParts(name, parts)) return true;
+    for (const prefix of this.#prefixes) if (name.startsWith(prefix)) return true;
+    for (const parts of this.#wildcards) if (hasParts(name, parts)) return true;
     return false;
   }
 }

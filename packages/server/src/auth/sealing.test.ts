@@ -5,10 +5,10 @@ import { parseSealingKeys, SealingKey } from "./sealing.ts";
 
 const TEXT = "a-sealing-key-of-thirty-two-chars";
 
-describe("a sealing key", () => {
+describe("sealing keys", () => {
   const key = new SealingKey(TEXT);
 
-  test("opens what it sealed, for what it sealed it for", () => {
+  test("a secret decrypts only with the same sealing key and for the same access key", () => {
     const sealed = key.seal("hush", "shop");
     expect(sealed).not.toContain("hush");
     expect(new SealingKey(TEXT).open(sealed, "shop")).toBe("hush");
@@ -17,7 +17,7 @@ describe("a sealing key", () => {
     expect(key.seal("hush", "shop")).not.toBe(sealed);
   });
 
-  test("opens nothing that was changed or cut", () => {
+  test("a modified or truncated ciphertext does not decrypt", () => {
     const sealed = key.seal("hush", "shop");
     const [name, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");
@@ -26,13 +26,13 @@ describe("a sealing key", () => {
     for (const text of wrong) expect(key.open(text, "shop")).toBeUndefined();
   });
 
-  test("stands on a line of its own, long enough, and is never shown", () => {
+  test("the sealing key file has one sufficiently long key per line, and errors never reveal a key", () => {
     expect(
       parseSealingKeys(`# new\n${TEXT}\n\n${TEXT}-old\r\n`, "f").map(({ name }) => name),
     ).toEqual([key.name, new SealingKey(`${TEXT}-old`).name]);
-    expect(() => parseSealingKeys("\n", "f")).toThrow("f has no sealing key");
+    expect(() => parseSealingKeys("\n", "f")).toThrow("f contains no sealing key");
     expect(() => parseSealingKeys(`${TEXT}\nshort`, "f")).toThrow(
-      /too short, the 2\. one: it must have 32/,
+      /number 2 is too short: a key must have at least 32/,
     );
     expect(() => parseSealingKeys("hush", "f")).not.toThrow("hush");
     expect(() => readSealingKeys("no/such/file")).toThrow(

@@ -8,7 +8,7 @@ import { KQueueyError } from "@kqueuey/contract";
 
 /** A shorter key could be guessed. */
 const TEXT_MIN = 32;
-const FORM = `${TEXT_MIN} characters or more, such as \`openssl rand -base64 32\` makes`;
+const FORM = `at least ${TEXT_MIN} characters; generate one with \`openssl rand -base64 32\``;
 const IV_BYTES = 12;
 const TAG_BYTES = 16;
 
@@ -23,9 +23,9 @@ export class SealingKey {
   }
 
   /** Encrypts a secret. `keyId` is authenticated with it, so the result decrypts only for that access key. */
-  seal(secret: string, about: string): string {
+  seal(secret: string, keyId: string): string {
     const iv = randomBytes(IV_BYTES);
-    const cipher = createCipheriv("aes-256-gcm", this.#key, iv).setAAD(Buffer.from(about));
+    const cipher = createCipheriv("aes-256-gcm", this.#key, iv).setAAD(Buffer.from(keyId));
     const sealed = [iv, cipher.update(secret, "utf8"), cipher.final(), cipher.getAuthTag()];
     return `${this.name}.${Buffer.concat(sealed).toString("base64")}`;
   }
@@ -34,12 +34,12 @@ export class SealingKey {
    * Decrypts a secret. Returns undefined if it was encrypted with another sealing key or for another access key, or has
    * been modified.
    */
-  open(sealed: string, about: string): string | undefined {
-    const [name, encoded = ""] = sealed.split(".");
+  open(sealed: string, keyId: string): string | undefined {
+    const [fingerprint, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");
-    if (name !== this.name || bytes.length < IV_BYTES + TAG_BYTES) return undefined;
+    if (fingerprint !== this.name || bytes.length < IV_BYTES + TAG_BYTES) return undefined;
     const decipher = createDecipheriv("aes-256-gcm", this.#key, bytes.subarray(0, IV_BYTES))
-      .setAAD(Buffer.from(about))
+      .setAAD(Buffer.from(keyId))
       .setAuthTag(bytes.subarray(-TAG_BYTES));
     try {
       const text = decipher.update(bytes.subarray(IV_BYTES, -TAG_BYTES));
@@ -60,12 +60,11 @@ export function parseSealingKeys(text: string, source: string): readonly Sealing
     .split("\n")
     .map((line) => line.trim())
     .filter((line) => line !== "" && !line.startsWith("#"));
-  if (lines.length === 0) throw invalid(`${source} has no sealing key: it must have ${FORM}`);
+  if (lines.length === 0)
+    throw invalid(`${source} contains no sealing key: a key must have ${FORM}`);
   const at = lines.findIndex((line) => line.length < TEXT_MIN);
   if (at < 0) return lines.map((line) => new SealingKey(line));
-  throw invalid(
-    `${source} has a sealing key that is too short, the ${at + 1}. one: it must have ${FORM}`,
-  );
+  throw invalid(`${source}: sealing key number ${at + 1} is too short: a key must have ${FORM}`);
 }
 
 function invalid(message: string): KQueueyError {

@@ -8,7 +8,7 @@ import type {
 } from "../broker/inspect-api.ts";
 
 /** The number of queues fetched per step. */
-const LOOK_AT = 1_000;
+const SCAN_PAGE_SIZE = 1_000;
 
 /** Lists the statistics of the queues for which `query.sees` is true. */
 export async function listSeenFigures(
@@ -17,18 +17,20 @@ export async function listSeenFigures(
   query: QueueStatsQuery & { readonly sees: (queue: string) => boolean },
 ): Promise<QueueStatsPage> {
   const { sees, offset, limit, ...order } = query;
-  const seen = async (only: Pick<QueueStatsQuery, "search" | "queues">): Promise<QueueStats[]> => {
+  const fetchVisible = async (
+    filter: Pick<QueueStatsQuery, "search" | "queues">,
+  ): Promise<QueueStats[]> => {
     const all: QueueStats[] = [];
-    for (let from = 0; ; from += LOOK_AT) {
-      const asked = { ...order, ...only, offset: from, limit: LOOK_AT };
-      const { queues } = await broker.listQueueFigures(context, asked);
-      for (const figures of queues) if (sees(figures.queue)) all.push(figures);
-      if (queues.length < LOOK_AT) return all;
+    for (let from = 0; ; from += SCAN_PAGE_SIZE) {
+      const pageQuery = { ...order, ...filter, offset: from, limit: SCAN_PAGE_SIZE };
+      const { queues } = await broker.listQueueFigures(context, pageQuery);
+      for (const stats of queues) if (sees(stats.queue)) all.push(stats);
+      if (queues.length < SCAN_PAGE_SIZE) return all;
     }
   };
-  const found = await seen(order);
+  const found = await fetchVisible(order);
   const isSearch = query.search !== "" || query.queues.length > 0;
-  const all = isSearch ? await seen({ search: "", queues: [] }) : found;
+  const all = isSearch ? await fetchVisible({ search: "", queues: [] }) : found;
   return {
     queues: found.slice(offset, offset + limit),
     found: found.length,
@@ -38,8 +40,8 @@ export async function listSeenFigures(
 }
 
 function totalOf(all: readonly QueueStats[]): QueueStats {
-  const sum = (of: (figures: QueueStats) => number): number =>
-    all.reduce((total, figures) => total + of(figures), 0);
+  const sum = (select: (stats: QueueStats) => number): number =>
+    all.reduce((total, stats) => total + select(stats), 0);
   return {
     queue: "",
     available: sum(({ available }) => available),

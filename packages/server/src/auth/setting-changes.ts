@@ -22,11 +22,11 @@ export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {
 }
 
 /** Memoizes `read` until `changes` returns a different number. */
-export function untilChanged<T>(changes: () => number, look: () => T): () => T {
-  let known: { readonly at: number; readonly value: T } | undefined;
+export function untilChanged<T>(changes: () => number, read: () => T): () => T {
+  let cached: { readonly at: number; readonly value: T } | undefined;
   return () => {
     const at = changes();
-    if (known?.at !== at) known = { at, value: look() };
-    return known.value;
+    if (cached?.at !== at) cached = { at, value: read() };
+    return cached.value;
   };
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { checkLimits, type KeyLimits, Throttle } from "./throttle.ts";
 
-test("a key has so many calls and bytes a second, and a second's worth at once", () => {
+test("a key is limited to its calls and bytes per second, with a burst of one second's worth", () => {
   let nowMs = 0;
   const throttle = new Throttle(() => nowMs);
   const limits = { callsPerSecond: 10, bytesPerSecond: 1_000 };
@@ -28,7 +28,7 @@ test("a key has so many calls and bytes a second, and a second's worth at once",
   expect(taken).toBeLessThanOrEqual(111);
 });
 
-test("a key that is made anew with a limit owes nothing for what it used without one", () => {
+test("a key that is recreated with a byte limit is not charged for earlier unlimited use", () => {
   const throttle = new Throttle(() => 0);
   const take = (limits: KeyLimits, bytes: number): boolean =>
     throttle.take("shop", limits, bytes) === undefined;
@@ -37,7 +37,7 @@ test("a key that is made anew with a limit owes nothing for what it used without
   expect(take({ bytesPerSecond: 1_000 }, 1)).toBe(true);
 });
 
-test("a limit is a whole number from 1", () => {
+test("a key limit must be a positive integer", () => {
   expect(() => checkLimits({})).not.toThrow();
   expect(() => checkLimits({ callsPerSecond: 0 })).toThrow("callsPerSecond is 0; it must be");
   expect(() => checkLimits({ bytesPerSecond: 1.5 })).toThrow("bytesPerSecond is 1.5; it must be");

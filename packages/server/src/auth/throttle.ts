@@ -25,7 +25,7 @@ export function checkLimits(limits: KeyLimits): void {
   for (const name of LIMIT_NAMES) {
     const { [name]: value = 1 } = limits;
     if (Number.isSafeInteger(value) && value >= 1 && value <= LIMIT_MAX) continue;
-    const text = `${name} is ${value}; it must be a whole number from 1 to ${LIMIT_MAX}`;
+    const text = `${name} is ${value}; it must be an integer from 1 to ${LIMIT_MAX}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 }
@@ -34,34 +34,37 @@ export function checkLimits(limits: KeyLimits): void {
  * A token bucket. Its balance may become negative, so one large message passes and later calls wait until it is paid
  * for.
  */
-class Bucket {
-  #left: number;
+class TokenBucket {
+  #tokens: number;
   #atMs: number;
 
   constructor(perSecond: number, nowMs: number) {
-    this.#left = perSecond;
+    this.#tokens = perSecond;
     this.#atMs = nowMs;
   }
 
   /** Refills the bucket and returns the time until it has tokens again, or 0 if it has some now. */
   waitMs(perSecond: number, nowMs: number): number {
-    this.#left = Math.min(perSecond, this.#left + ((nowMs - this.#atMs) * perSecond) / 1_000);
+    this.#tokens = Math.min(perSecond, this.#tokens + ((nowMs - this.#atMs) * perSecond) / 1_000);
     this.#atMs = nowMs;
-    return this.#left > 0 ? 0 : Math.ceil((-this.#left * 1_000) / perSecond) + 1;
+    return this.#tokens > 0 ? 0 : Math.ceil((-this.#tokens * 1_000) / perSecond) + 1;
   }
 
   take(amount: number): void {
-    this.#left -= amount;
+    this.#tokens -= amount;
   }
 }
 
 /** The maximum number of tracked keys. Only keys that were active within about a second need tracking. */
-const REMEMBERED_MAX = 10_000;
+const TRACKED_KEYS_MAX = 10_000;
 
 /** Enforces the call and byte rates of each access key. */
 export class Throttle {
   readonly #monotonicMs: () => number;
-  readonly #uses = new Map<string, { readonly calls: Bucket; readonly bytes: Bucket }>();
+  readonly #buckets = new Map<
+    string,
+    { readonly calls: TokenBucket; readonly bytes: TokenBucket }
+  >();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
@@ -71,25 +74,28 @@ export class Throttle {
   take(id: string, limits: KeyLimits, bytes: number): KQueueyError | undefined {
     const { callsPerSecond = Infinity, bytesPerSecond = Infinity } = limits;
     const nowMs = this.#monotonicMs();
-    let use = this.#uses.get(id);
-    if (use === undefined) {
-      if (this.#uses.size >= REMEMBERED_MAX) this.#uses.clear();
-      use = { calls: new Bucket(callsPerSecond, nowMs), bytes: new Bucket(bytesPerSecond, nowMs) };
-      this.#uses.set(id, use);
+    let buckets = this.#buckets.get(id);
+    if (buckets === undefined) {
+      if (this.#buckets.size >= TRACKED_KEYS_MAX) this.#buckets.clear();
+      buckets = {
+        calls: new TokenBucket(callsPerSecond, nowMs),
+        bytes: new TokenBucket(bytesPerSecond, nowMs),
+      };
+      this.#buckets.set(id, buckets);
     }
     const waits = [
-      callsPerSecond === Infinity ? 0 : use.calls.waitMs(callsPerSecond, nowMs),
-      bytesPerSecond === Infinity ? 0 : use.bytes.waitMs(bytesPerSecond, nowMs),
+      callsPerSecond === Infinity ? 0 : buckets.calls.waitMs(callsPerSecond, nowMs),
+      bytesPerSecond === Infinity ? 0 : buckets.bytes.waitMs(bytesPerSecond, nowMs),
     ];
     const retryAfterMs = Math.max(...waits);
     if (retryAfterMs === 0) {
       // Charge only the limited dimensions, so that a limit that is added later does not start in debt.
-      if (callsPerSecond !== Infinity) use.calls.take(1);
-      if (bytesPerSecond !== Infinity) use.bytes.take(bytes);
+      if (callsPerSecond !== Infinity) buckets.calls.take(1);
+      if (bytesPerSecond !== Infinity) buckets.bytes.take(bytes);
       return undefined;
     }
-    const most = waits[0] === 0 ? `${bytesPerSecond} bytes` : `${callsPerSecond} calls`;
-    const text = `the access key ${id} may have ${most} a second on each node: try again`;
+    const limit = waits[0] === 0 ? `${bytesPerSecond} bytes` : `${callsPerSecond} calls`;
+    const text = `the access key ${id} has exceeded its rate limit of ${limit} per second per node: retry later`;
     return new KQueueyError("THROTTLED", text, { details: { retryAfterMs } });
   }
 }

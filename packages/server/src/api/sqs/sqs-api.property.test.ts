@@ -82,7 +82,7 @@ const { members } = fc.letrec((tie) => ({
   members: fc.dictionary(fc.constantFrom(...MEMBERS), tie("value"), { maxKeys: 8 }),
 }));
 
-test("no members make a fault", async () => {
+test("arbitrary request members never cause an internal error", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.tuple(fc.constantFrom(...ACTIONS), members), { maxLength: 6 }),
@@ -104,7 +104,7 @@ test("no members make a fault", async () => {
   );
 });
 
-test("no bytes make a fault", async () => {
+test("arbitrary request bodies never cause an internal error", async () => {
   const sqs = new SqsCaller();
   await fc.assert(
     fc.asyncProperty(
@@ -125,7 +125,7 @@ test("no bytes make a fault", async () => {
   expect(sqs.faults).toEqual([]);
 });
 
-const STEPS = [
+const SEGMENTS = [
   "1",
   "2",
   "Attribute",
@@ -150,13 +150,13 @@ const STEPS = [
 
 const parameters = fc.array(
   fc.tuple(
-    fc.array(fc.constantFrom(...STEPS), { minLength: 1, maxLength: 5 }),
+    fc.array(fc.constantFrom(...SEGMENTS), { minLength: 1, maxLength: 5 }),
     leaf.map((value) => String(value)),
   ),
   { maxLength: 8 },
 );
 
-test("no parameters of the Query protocol make a fault, and every answer is XML", async () => {
+test("arbitrary Query protocol parameters never cause an internal error and always get an XML response", async () => {
   await fc.assert(
     fc.asyncProperty(fc.constantFrom(...ACTIONS), parameters, async (action, pairs) => {
       const sqs = new SqsCaller();
@@ -164,8 +164,8 @@ test("no parameters of the Query protocol make a fault, and every answer is XML"
       const form = new URLSearchParams([
         ["Action", action],
         ["QueueUrl", "q"],
-        ...pairs.map(([steps, value]): [string, string] => [
-          steps.join("."),
+        ...pairs.map(([segments, value]): [string, string] => [
+          segments.join("."),
           value.replaceAll(/\p{Surrogate}/gu, ""),
         ]),
       ]);

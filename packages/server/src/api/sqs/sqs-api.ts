@@ -60,19 +60,19 @@ export function isSqsRequest(head: RequestHead): boolean {
 }
 
 /** Creates the handler for SQS requests. */
-export function createSqsApi(ports: SqsPorts, given: Partial<SqsSettings> = {}): PlainHandler {
-  const settings = { ...SQS_SETTINGS, ...given };
+export function createSqsApi(deps: SqsPorts, overrides: Partial<SqsSettings> = {}): PlainHandler {
+  const settings = { ...SQS_SETTINGS, ...overrides };
   return {
     async handle(request) {
-      const requestId = callIdOf(request.header(CALL_ID_HEADER), ports.newRequestId);
+      const requestId = callIdOf(request.header(CALL_ID_HEADER), deps.newRequestId);
       const protocol = protocolOf(request);
       try {
-        const { authenticate } = ports;
+        const { authenticate } = deps;
         const principal = (authenticate && (await authenticate(request))) ?? senderOf(request);
         const call: SqsCall = {
-          broker: ports.broker,
+          broker: deps.broker,
           context: contextOf(request, principal, requestId),
-          digests: ports.digests,
+          digests: deps.digests,
           identity: settings,
           limits: settings.limits,
           origin: settings.publicUrl ?? request.origin,
@@ -80,17 +80,17 @@ export function createSqsApi(ports: SqsPorts, given: Partial<SqsSettings> = {}):
           protocol: protocol.name,
         };
         const { createsQueuesOnUse: creates } = settings;
-        return await answer(call, { request, protocol, requestId, creates });
+        return await runAction(call, { request, protocol, requestId, creates });
       } catch (error) {
-        const answered = sqsErrorOf(error);
-        if (answered.kind === "InternalFailure") {
-          ports.onFault?.(KQueueyError.from(error), requestId);
+        const sqsError = sqsErrorOf(error);
+        if (sqsError.kind === "InternalFailure") {
+          deps.onFault?.(KQueueyError.from(error), requestId);
         }
-        return protocol.writeError(answered, requestId, request);
+        return protocol.writeError(sqsError, requestId, request);
       }
     },
-    refuse(head, refusal) {
-      return protocolOf(head).writeError(refusalError(refusal), ports.newRequestId(), head);
+    refuse(head, rejection) {
+      return protocolOf(head).writeError(rejectionError(rejection), deps.newRequestId(), head);
     },
   };
 }
@@ -99,7 +99,7 @@ function protocolOf(head: RequestHead): Protocol {
   return isJsonProtocol(head) ? jsonProtocol : queryProtocol;
 }
 
-async function answer(
+async function runAction(
   call: SqsCall,
   asked: {
     readonly request: PlainRequest;
@@ -112,12 +112,12 @@ async function answer(
   const read = protocol.read(asked.request);
   const action = findAction(read.action);
   const input = read.members();
-  const to = { action: read.action, requestId, head: asked.request };
+  const target = { action: read.action, requestId, head: asked.request };
   try {
-    return writeAnswer(protocol, to, await action(call, input));
+    return toResponse(protocol, target, await action(call, input));
   } catch (error) {
-    if (asked.creates && (await createsMissing(call, read.action, { input, error }))) {
-      return writeAnswer(protocol, to, await action(call, input));
+    if (asked.creates && (await createIfMissing(call, read.action, { input, error }))) {
+      return toResponse(protocol, target, await action(call, input));
     }
     // A missing queue takes precedence over a validation error. The lookup happens only after validation has failed.
     if (error instanceof SqsError && (await namesMissingQueue(call, input))) {
@@ -128,15 +128,17 @@ async function answer(
 }
 
 /** Serializes an action's result. A result with leased messages also gets hooks that track its delivery. */
-function writeAnswer(protocol: Protocol, to: ResponseTarget, answer: SqsResult): PlainResponse {
-  const { output, json, delivery } = answer;
+function toResponse(protocol: Protocol, target: ResponseTarget, result: SqsResult): PlainResponse {
+  const { output, json, delivery } = result;
   const response =
-    json === undefined ? protocol.writeResponse(to, output) : serializedJsonResponse(to, json);
+    json === undefined
+      ? protocol.writeResponse(target, output)
+      : serializedJsonResponse(target, json);
   if (delivery === undefined) return response;
   return {
     handover: {
       stillFresh: () => delivery.stillFresh(),
-      stale: protocol.writeResponse(to, {}),
+      stale: protocol.writeResponse(target, {}),
       written: () => delivery.written(),
       undelivered: () => delivery.undelivered(),
     },
@@ -145,7 +147,7 @@ function writeAnswer(protocol: Protocol, to: ResponseTarget, answer: SqsResult):
 }
 
 /** The actions that can create a missing queue automatically. All others fail with QueueDoesNotExist. */
-const FIRST_USES: readonly string[] = [
+const AUTO_CREATING_ACTIONS: readonly string[] = [
   "GetQueueUrl",
   "ReceiveMessage",
   "SendMessage",
@@ -153,12 +155,13 @@ const FIRST_USES: readonly string[] = [
 ];
 
 /** If the action failed because its queue is missing, creates the queue with default attributes and returns true. */
-async function createsMissing(
+async function createIfMissing(
   call: SqsCall,
   action: string,
   { input, error }: { readonly input: Members; readonly error: unknown },
 ): Promise<boolean> {
-  if (!FIRST_USES.includes(action) || sqsErrorOf(error).kind !== "QueueDoesNotExist") return false;
+  if (!AUTO_CREATING_ACTIONS.includes(action) || sqsErrorOf(error).kind !== "QueueDoesNotExist")
+    return false;
   const name = action === "GetQueueUrl" ? optionalString(input, "QueueName") : queueNameOf(input);
   if (name === undefined) return false;
   const isFifo = isFifoQueueName(name);
@@ -200,14 +203,17 @@ function senderOf(request: PlainRequest): string {
   return credential?.[1] ?? "anonymous";
 }
 
-function refusalError(refusal: Refusal): SqsError {
-  switch (refusal.reason) {
+function rejectionError(rejection: Refusal): SqsError {
+  switch (rejection.reason) {
     case "too-large":
       return new SqsError(
         "RequestTooLarge",
-        `The request body must not be longer than ${refusal.bytesMax} bytes.`,
+        `The request body must not be longer than ${rejection.bytesMax} bytes.`,
       );
     case "busy":
-      return new SqsError("ServiceUnavailable", "Too many requests are being read. Try again.");
+      return new SqsError(
+        "ServiceUnavailable",
+        "The server is reading too many requests. Retry the request.",
+      );
   }
 }

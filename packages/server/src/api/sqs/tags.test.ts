@@ -24,8 +24,8 @@ async function listed(queue = "q"): Promise<unknown> {
   return (await sqs.call("ListQueueTags", { QueueUrl: queue })).output;
 }
 
-describe("tags", () => {
-  test("are added, overwritten, removed; none are no member", async () => {
+describe("queue tags", () => {
+  test("tags can be added, overwritten and removed, and Tags is omitted when there are none", async () => {
     expect(await listed()).toEqual({});
     expect((await tag({ team: "a", Team: "", __proto__: "p" })).text).toBe("");
     expect((await tag({ team: "b" })).status).toBe(200);
@@ -37,21 +37,21 @@ describe("tags", () => {
     expect(await listed()).toEqual({});
   });
 
-  test("of a new queue are there, and are not compared when it is created again", async () => {
+  test("CreateQueue sets the tags of a new queue and ignores them for an existing one", async () => {
     await sqs.call("CreateQueue", { QueueName: "r", tags: { a: "1" } });
     const again = await sqs.call("CreateQueue", { QueueName: "r", tags: { a: "2", b: "3" } });
     expect(again.status).toBe(200);
     expect(await listed("r")).toEqual({ Tags: { a: "1" } });
   });
 
-  test("go with their queue", async () => {
+  test("deleting a queue deletes its tags", async () => {
     await tag({ a: "1" });
     await sqs.call("DeleteQueue", { QueueUrl: "q" });
     await sqs.createQueue("q");
     expect(await listed()).toEqual({});
   });
 
-  test("fifty are the most, those that are there already counted", async () => {
+  test("a queue can have at most fifty tags, counting existing ones", async () => {
     expect((await tag(many(49))).status).toBe(200);
     expect((await tag(many(50))).status).toBe(200);
     expect((await tag({ k0: "again" })).status).toBe(200);
@@ -68,13 +68,16 @@ describe("tags", () => {
     [{ k: "v".repeat(257) }, 400],
     [{ k: "\u0000" }, 400],
     [{ "\ud800": "" }, 400],
-  ])("a key has 1 to 128 characters, a value 0 to 256: %j is %i", async (tags, status) => {
-    expect((await tag(tags)).status).toBe(status);
-    const created = await sqs.call("CreateQueue", { QueueName: "r", tags });
-    expect(created.status).toBe(status);
-  });
+  ])(
+    "tag keys need 1 to 128 and values at most 256 valid characters: %j gets status %i",
+    async (tags, status) => {
+      expect((await tag(tags)).status).toBe(status);
+      const created = await sqs.call("CreateQueue", { QueueName: "r", tags });
+      expect(created.status).toBe(status);
+    },
+  );
 
-  test("all of them have 24 KiB at most", async () => {
+  test("a queue's tags may total at most 24 KiB", async () => {
     // Each tag has 1 + 3 * 256 bytes plus 7 of overhead, so 31 tags have 24,056 bytes.
     const long = (count: number): Record<string, string> =>
       Object.fromEntries(
@@ -82,7 +85,7 @@ describe("tags", () => {
       );
     expect((await tag(long(31))).status).toBe(200);
     expect((await tag(long(32))).output).toEqual(
-      errorOutput(INVALID, "The tags of queue q must not be longer than 24576 bytes in all."),
+      errorOutput(INVALID, "The tags of queue q must not exceed 24576 bytes in total."),
     );
   });
 
@@ -90,7 +93,7 @@ describe("tags", () => {
     ["TagQueue", "Tags", {}],
     ["TagQueue", "Tags", { Tags: {} }],
     ["UntagQueue", "TagKeys", {}],
-  ])("%s needs %s: not %j", async (action, member, input) => {
+  ])("%s requires %s and rejects %j", async (action, member, input) => {
     const reply = await sqs.call(action, { QueueUrl: "q", ...input });
     expect(reply.output).toEqual(
       errorOutput(MISSING, `The request must contain the parameter ${member}.`),
@@ -98,14 +101,14 @@ describe("tags", () => {
   });
 
   test.each(["TagQueue", "UntagQueue", "ListQueueTags"])(
-    "%s: the queue must be there",
+    "%s fails for a missing queue",
     async (action) => {
       const reply = await sqs.call(action, { QueueUrl: "nowhere" });
       expect(reply.output["__type"]).toBe("com.amazonaws.sqs#QueueDoesNotExist");
     },
   );
 
-  test("the Query protocol has Tag.N.Key and TagKey.N", async () => {
+  test("the Query protocol accepts tags as Tag.N.Key and TagKey.N", async () => {
     const pairs = { "Tag.1.Key": "a", "Tag.1.Value": "1", "Tag.2.Key": "b", "Tag.2.Value": "" };
     const created = await sqs.query({ Action: "CreateQueue", QueueName: "r", ...pairs });
     expect(created.status).toBe(200);

@@ -65,7 +65,7 @@ export function checkAllTags(queue: string, tags: Readonly<Record<string, string
   if (bytesOfTags(entries) > TAG_LIMITS.bytes) {
     throw new SqsError(
       "InvalidParameterValue",
-      `The tags of queue ${queue} must not be longer than ${TAG_LIMITS.bytes} bytes in all.`,
+      `The tags of queue ${queue} must not exceed ${TAG_LIMITS.bytes} bytes in total.`,
     );
   }
 }

@@ -35,6 +35,6 @@ export function replaceForbidden(text: string): string {
 }
 
 /** Writes `<name>…</name>`, or `<name/>` if `content` is empty. `content` must already be XML. */
-export function element(name: string, inside: string): string {
-  return inside === "" ? `<${name}/>` : `<${name}>${inside}</${name}>`;
+export function element(name: string, content: string): string {
+  return content === "" ? `<${name}/>` : `<${name}>${content}</${name}>`;
 }
