@@ -1,41 +1,45 @@
 /**
- * Answers to what Node's parser does not take for a request. Its own have no words; and it closes while the client
- * still writes, which then sees a broken connection in the place of an answer.
+ * Responds to requests that Node's HTTP parser rejects. Node's default response has no explanation, and Node closes the
+ * socket while the client is still writing, so the client sees a connection reset instead of the response.
  */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { answerOn } from "./beginnings.ts";
 import type { HttpLimits } from "./limits.ts";
 
-/** How long a refused client may go on writing. */
+/** How long a rejected client may keep writing before it is disconnected. */
 const LINGER_MS = 2_000;
 
 type Answer = readonly [status: string, words: string];
 
+/** Installs the "clientError" handler on `server`. */
 export function answerBadRequests(server: Server, limits: HttpLimits): void {
   const refused = new WeakSet<Socket>();
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
-    // A client that is gone, or has ended its side since.
+    // The client has disconnected, or has closed its side after being rejected.
     if (error.code === "ECONNRESET" || refused.has(socket)) {
       socket.destroy();
       return;
     }
     refused.add(socket);
     socket.removeAllListeners("data");
-    // A listener of ours also takes the socket from the parser, which would read on.
+    // Adding a data listener also detaches the socket from the parser, which would otherwise keep reading.
     socket.on("data", () => undefined);
     refuseInTurn(socket, answerTo(error.code, limits));
   });
 }
 
-/** Whole requests that came before are carried out: a refusal in the place of their answers would say otherwise. */
+/**
+ * Sends the error after the responses to earlier pipelined requests. Those requests are executed, so an error in place
+ * of their responses would be misleading.
+ */
 function refuseInTurn(socket: Socket, [status, words]: Answer): void {
   const before = answerOn(socket);
   if (socket.writable && before?.req.complete === true) {
     before.once("close", () => refuseInTurn(socket, [status, words]));
     return;
   }
-  // What follows would become part of an answer that has begun.
+  // Anything written now would become part of a response that has already started.
   if (before?.headersSent === true) {
     socket.destroy();
     return;

@@ -1,17 +1,18 @@
 /**
- * Connections whose client is in the middle of a TLS handshake, or of the head of an HTTP/1.1 request. Nobody there
- * waits for an answer yet, so a listener that stops need not wait for them.
+ * Tracks connections that are in the middle of a TLS handshake or of the headers of an HTTP/1.1 request. Their clients
+ * are not waiting for a response yet, so a stopping listener can close them.
  */
 import { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 
+/** The connections that have no request in progress yet. */
 export class Beginnings {
-  /** By both ends of the connection, which it has in common with what is in it. */
+  /** Keyed by the connection's addresses, which a raw socket shares with the TLS socket that wraps it. */
   readonly #handshakes = new Map<string, Socket>();
   readonly #http1 = new Set<Duplex>();
 
-  /** A TLS handshake begins on `socket`. */
+  /** Records that a TLS handshake has started on `socket`. */
   shake(socket: Socket): void {
     const ends = endsOf(socket);
     this.#handshakes.set(ends, socket);
@@ -20,23 +21,23 @@ export class Beginnings {
     });
   }
 
-  /** A handshake is done, and `socket` is what is in its connection. */
+  /** Records that a handshake has completed. `socket` is the resulting TLS socket. */
   endShake(socket: Socket): void {
     this.#handshakes.delete(endsOf(socket));
   }
 
-  /** Requests of HTTP/1.1 come by `socket`. */
+  /** Starts tracking an HTTP/1.1 connection. */
   add(socket: Socket): void {
     this.#http1.add(socket);
     socket.once("close", () => this.#http1.delete(socket));
   }
 
-  /** Another protocol was agreed on. */
+  /** Stops tracking a connection that was upgraded to another protocol. */
   leave(socket: Duplex): void {
     this.#http1.delete(socket);
   }
 
-  /** Ends them all. */
+  /** Destroys every tracked connection that has no response in progress. */
   cut(): void {
     for (const socket of this.#handshakes.values()) socket.destroy();
     for (const socket of this.#http1) if (answerOn(socket) === undefined) socket.destroy();
@@ -47,7 +48,7 @@ function endsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
-/** What answers the request that came by `socket`: Node keeps it with the connection, and tells of it in no other way. */
+/** The response in progress on `socket`. Node exposes it only through a private property. */
 export function answerOn(socket: Duplex): ServerResponse | undefined {
   const answer: unknown = Reflect.get(socket, "_httpMessage");
   return answer instanceof ServerResponse ? answer : undefined;

@@ -1,3 +1,4 @@
+/** Tests the admission control for large request bodies. */
 import http from "node:http";
 import { afterEach, expect, test, vi } from "vitest";
 import { BodyTurns, type EndTurn } from "./body-turns.ts";
@@ -11,7 +12,10 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((listener) => listener.stop(0)));
 });
 
-/** A listener with room for two bodies of 100 KB, which are in hand until they are released. Small ones never are. */
+/**
+ * Starts a listener that admits two bodies of 100 KB. Their handlers block until the test releases them; small requests
+ * complete at once.
+ */
 async function start(limits: Partial<HttpLimits> = {}): Promise<{
   readonly port: number;
   readonly inHand: (() => void)[];

@@ -1,10 +1,11 @@
 /**
- * Large bodies one after another. What a large message costs a node is several times its length, from its arrival
- * until its answer: read, decoded, copied into the log. So only some are in hand at a time, and the senders of others
- * wait: their connections aren't read, which costs nothing. Whoever waits for too long is told to try again.
+ * Admission control for large request bodies. From its arrival until its response, a large message takes several times
+ * its size in memory, because it is read, decoded and copied into the Raft log. Only a bounded number of bytes is
+ * therefore admitted at a time. Other connections are simply not read, which costs no memory, and a request that waits
+ * too long is told to retry.
  */
 
-/** Ends a turn; further calls do nothing. */
+/** Releases a permit. Further calls do nothing. */
 export type EndTurn = () => void;
 
 interface Waiting {
@@ -13,6 +14,7 @@ interface Waiting {
   readonly timer: NodeJS.Timeout;
 }
 
+/** A first-in, first-out semaphore that counts bytes. */
 export class BodyTurns {
   readonly #bytesMax: number;
   readonly #waitMs: number;
@@ -20,13 +22,16 @@ export class BodyTurns {
   #isPassingOn = false;
   #bytes = 0;
 
-  /** At most `bytesMax` in hand, or one body; at most `waitMs` of waiting. */
+  /** Admits up to `bytesMax` bytes at a time, or a single body of any size. A request waits for at most `waitMs`. */
   constructor(bytesMax: number, waitMs: number) {
     this.#bytesMax = bytesMax;
     this.#waitMs = waitMs;
   }
 
-  /** Calls `begin` once: with what ends the turn, perhaps at once, or with nothing when it did not come in time. */
+  /**
+   * Calls `onResult` exactly once, possibly synchronously: with the function that releases the permit, or with
+   * undefined on timeout.
+   */
   ask(bytes: number, begin: (end: EndTurn | undefined) => void): void {
     if (this.#waiting.size === 0 && this.#hasRoom(bytes)) {
       begin(this.#begin(bytes));
@@ -35,7 +40,7 @@ export class BodyTurns {
     const timer = setTimeout(() => {
       this.#waiting.delete(waiting);
       begin(undefined);
-      // There may be room for those behind it.
+      // The requests behind this one may fit.
       this.#next();
     }, this.#waitMs);
     const waiting: Waiting = { bytes, begin, timer };
@@ -58,7 +63,8 @@ export class BodyTurns {
   }
 
   #next(): void {
-    // Who hung up ends his turn as it begins: thousands of such calls, each inside another, are too many.
+    // Avoid recursion: a disconnected client releases its permit inside the callback, and thousands of them would
+    // overflow the stack.
     if (this.#isPassingOn) return;
     this.#isPassingOn = true;
     try {

@@ -1,17 +1,20 @@
-/** Reading a request's body whole, within a bound of its own and one that all bodies share. */
+/** Reads a request body into memory, within a per-request limit and a budget that all requests share. */
 
 import type { BodyTurns, EndTurn } from "./body-turns.ts";
 import type { Refusal } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { NodeRequest } from "./node-types.ts";
 
-/** What became of a body. `gone`: the client hung up or broke the protocol; nobody waits for an answer. */
+/**
+ * The result of reading a body. `gone` means that the client disconnected or violated the protocol, so no response is
+ * needed.
+ */
 export type BodyResult =
   | { readonly kind: "read"; readonly bytes: Uint8Array; readonly endTurn?: EndTurn | undefined }
   | { readonly kind: "refused"; readonly refusal: Refusal }
   | { readonly kind: "gone" };
 
-/** Bytes of bodies in hand, over all connections. */
+/** Limits the total size of the request bodies in flight on all connections. */
 export class BodyBudget {
   readonly #bytesMax: number;
   #bytes = 0;
@@ -20,7 +23,7 @@ export class BodyBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** Takes `bytes`, or nothing and gives false. */
+  /** Reserves `bytes`. Returns false, and reserves nothing, if they do not fit. */
   take(bytes: number): boolean {
     if (this.#bytes + bytes > this.#bytesMax) return false;
     this.#bytes += bytes;
@@ -32,24 +35,25 @@ export class BodyBudget {
   }
 }
 
-/** What all bodies share. */
+/** The limits that all request bodies share. */
 export interface BodyRoom {
   readonly budget: BodyBudget;
   readonly turns: BodyTurns;
 }
 
-/** Larger bodies wait for their turn. */
+/** A larger body needs a permit from the semaphore. */
 const LARGE_BYTES = 65_536;
-/** What a body without a declared length is taken for, once it is large. */
+/** The size assumed for a large body without a Content-Length. */
 const UNDECLARED_BYTES = 1_048_576;
-/** A sender that pauses for so long has others read before it goes on. */
+/** A sender that stalls for this long loses its permit, so that it does not block others. */
 const STALLED_MS = 3_000;
 
 /**
- * Reads to the end of the body, and past `bodyBytesMax` only to throw away: a client that is still
- * writing would not see an answer. One that goes on for four times the bound is cut off ("gone").
- * The bytes read stay taken from the budget, and a large body's turn lasts: the caller gives `bytes.length` back and
- * ends the turn when it has answered.
+ * Reads the body to its end. Bytes beyond `bodyBytesMax` are read and discarded, because a client that is still writing
+ * would not see the response. A client that sends four times the limit is disconnected ("gone").
+ *
+ * A body that was read still holds its bytes in the budget and, if it is large, its permit. The caller must release
+ * `bytes.length` bytes and the permit after responding.
  */
 export function readBody(
   request: NodeRequest,
@@ -92,7 +96,7 @@ class BodyReading {
   start(): void {
     const request = this.#request;
     const declared = Number(request.headers["content-length"]);
-    // Both also come after "end".
+    // Both events can also follow "end", in which case they are ignored.
     request.on("error", () => this.#settle({ kind: "gone" }));
     request.on("close", () => this.#settle({ kind: "gone" }));
     request.on("end", () => this.#ended());
@@ -122,7 +126,7 @@ class BodyReading {
     }
   }
 
-  /** Nothing is read until it comes. */
+  /** Pauses the request until the permit is granted. */
   #askForTurn(bytes: number): void {
     const request = this.#request;
     this.#hasAsked = true;
@@ -158,7 +162,7 @@ class BodyReading {
   }
 
   #settle(result: BodyResult): void {
-    // A promise would settle once by itself, but tells the runtime of each further try.
+    // Resolving a promise twice is harmless, but the runtime reports each further attempt.
     if (this.#isSettled) return;
     this.#isSettled = true;
     clearTimeout(this.#stalled);
@@ -172,7 +176,7 @@ class BodyReading {
 
 const EMPTY_BODY: BodyResult = { kind: "read", bytes: new Uint8Array(0) };
 
-/** HTTP/1.1 says by its headers that nothing follows; HTTP/2 by a flag that shows as an ended stream. */
+/** Whether an HTTP/1.1 request's headers announce no body. HTTP/2 signals that by ending the stream instead. */
 function hasNoBody(request: NodeRequest): boolean {
   return (
     request.httpVersionMajor === 1 &&

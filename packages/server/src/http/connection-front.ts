@@ -1,28 +1,28 @@
 /**
- * One port, two versions of HTTP: a connection's first bytes tell them apart. gRPC speaks HTTP/2
- * without TLS by prior knowledge (RFC 9113, section 3.3), which begins with "PRI"; no HTTP/1.1 method
- * that we serve does. The bytes are put back and the socket is given to its server.
+ * Detects the protocol of a new connection from its first bytes, so that HTTP/1.1, HTTP/2 and TLS can share one port.
+ * gRPC uses plaintext HTTP/2 with prior knowledge (RFC 9113, section 3.3), which starts with "PRI"; no HTTP/1.1 method
+ * that we serve does. The bytes are pushed back before the socket is passed to its server.
  */
 import type { Socket } from "node:net";
 import { isTlsStart } from "../host/tls-start.ts";
 
 const PREFACE = "PRI";
 
-/** Where a connection goes, and how long it may be silent first. */
+/** The handler for each protocol, and how long a new connection may stay silent. */
 export interface ConnectionFront {
-  /** Where both are taken: gives back what is in it. */
+  /** Set if the port accepts TLS. The decrypted connection is then routed again. */
   readonly tls?: ((socket: Socket) => void) | undefined;
   readonly http1: (socket: Socket) => void;
   readonly http2: (socket: Socket) => void;
   readonly firstByteTimeoutMs: number;
 }
 
-/** Waits for a connection's first bytes and passes it on. */
+/** Waits for a connection's first bytes and passes it to the matching handler. */
 export function routeConnection(socket: Socket, front: ConnectionFront): void {
   const giveUp = (): void => {
     socket.destroy();
   };
-  // At most two bytes are held here: those of a preface that came in pieces.
+  // Holds at most two bytes between reads, when the preface arrives fragmented.
   let first: Buffer = Buffer.alloc(0);
   const onReadable = (): void => {
     const chunk: Buffer | null = socket.read();

@@ -1,76 +1,77 @@
 /**
- * An HTTP exchange as plain values: what the listener gives a handler and what it takes back. The
- * APIs see this and no socket, so they run in memory in tests as they do behind the network.
+ * HTTP requests and responses as plain values, the interface between the listener and its handlers. The APIs never see
+ * a socket, so they run in memory in tests exactly as they do on the network.
  */
 import type { CallSignal } from "../broker/call-signal.ts";
 
-/** What is looked at of the connection that a request came by, which it shares with others. */
+/** The part of a request's underlying connection that handlers may use. Several requests can share one. */
 export interface Connection {
-  /** It is over: nobody hears of its close any more. */
+  /** Whether the connection has already closed, in which case no "close" event will follow. */
   readonly destroyed: boolean;
   once(event: "close", listener: () => void): unknown;
   destroy(): unknown;
 }
 
-/** What is known of a request before its body is read. */
+/** The request line and headers, which are available before the body is read. */
 export interface RequestHead {
   /** Upper case, as sent. */
   readonly method: string;
-  /** The path as sent, still percent-encoded, without the query; begins with "/". */
+  /** The path as sent: percent-encoded, without the query, and starting with "/". */
   readonly path: string;
-  /** What follows "?", still percent-encoded; "" when there is none. */
+  /** The percent-encoded query string without "?", or "" if there is none. */
   readonly query: string;
-  /** A header's value by its lower-case name; of a repeated one, the values joined by ", ". */
+  /** Returns a header by its lower-case name. The values of a repeated header are joined by ", ". */
   header(name: string): string | undefined;
 }
 
-/** A request, read to its end. */
+/** A request with its complete body. */
 export interface PlainRequest extends RequestHead {
-  /** At most as many bytes as the listener reads. Valid during the call; keep a copy, not a slice. */
+  /** Bounded by the listener's body limit. Valid only during the call: to retain it, copy it instead of slicing it. */
   readonly body: Uint8Array;
   /**
-   * Scheme and host by which the client came, such as `https://queues.example.org`, and what a proxy cut off its path's
-   * beginning.
+   * The scheme and host that the client used, such as `https://queues.example.org`, followed by any path prefix that a
+   * proxy stripped.
    */
   readonly origin: string;
-  /** The address that the request came from, where it is known. */
+  /** The client's address, if known. */
   readonly from?: string | undefined;
-  /** Where there is one. */
+  /** Absent for requests that are made in memory. */
   readonly connection?: Connection | undefined;
-  /** Aborted when the client hangs up before the answer is out. */
+  /** Aborted if the client disconnects before the response is written. */
   readonly signal: CallSignal;
 }
 
+/** A complete response. */
 export interface PlainResponse {
   readonly status: number;
-  /** Content-Length is added by the listener. */
+  /** The listener adds Content-Length. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array;
-  /** There when it matters whether the client got the answer. */
+  /** Set if the handler must learn whether the response was written. */
   readonly handover?: Handover;
 }
 
-/** For an answer that carries leases: the listener calls exactly one of `written` and `undelivered`. */
+/** Tracks a response that carries leased messages. The listener calls exactly one of `written` and `undelivered`. */
 export interface Handover {
-  /** Asked right before writing; false makes the listener write `stale` in its place. */
+  /** Called right before writing. If it returns false, the listener writes `stale` instead. */
   stillFresh(): boolean;
   readonly stale: PlainResponse;
-  /** The bytes were handed to the socket. */
+  /** Called when the response has been handed to the socket. */
   written(): void;
-  /** The client hung up, the write failed, or the answer was stale. */
+  /** Called when the client has disconnected, the write has failed or the response was stale. */
   undelivered(): void;
 }
 
-/** Why the listener did not call a handler. */
+/** The reason why the listener rejected a request without calling its handler. */
 export type Refusal =
-  /** The body is larger than the listener reads. */
+  /** The body exceeds the size limit. */
   | { readonly reason: "too-large"; readonly bytesMax: number }
-  /** Too many body bytes are being read at once; the client should try again. */
+  /** Too many body bytes are in flight. The client should retry. */
   | { readonly reason: "busy" };
 
-/** Answers requests. A handler that throws is answered 500 by the listener and logged. */
+/** Handles requests. If it throws, the listener logs the error and responds with 500. */
 export interface PlainHandler {
   handle(request: PlainRequest): Promise<PlainResponse>;
-  /** The handler's own words for a request that the listener refuses; absent: a plain text. */
+  /** Formats a rejection by the listener in the handler's own protocol. Without it, the response is plain text. */
   refuse?(head: RequestHead, refusal: Refusal): PlainResponse;
 }

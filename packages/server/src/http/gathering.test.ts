@@ -1,7 +1,8 @@
+/** Tests how the request coalescer batches requests across event-loop iterations. */
 import { describe, expect, it } from "vitest";
 import { Gathering } from "./gathering.ts";
 
-/** Turns of an event loop, one by one. */
+/** An event loop that the test advances one iteration at a time. */
 class Turns {
   readonly gathering: Gathering;
   readonly handled: number[] = [];
@@ -16,7 +17,7 @@ class Turns {
     return this.#tasks.length === 0;
   }
 
-  /** A turn in which `count` requests come; resolves when those that are due were handled. */
+  /** Runs one iteration in which `count` requests arrive. Resolves once the requests that are due have been handled. */
   async next(count = 0): Promise<void> {
     for (let i = 0; i < count; i++) {
       const request = this.#requests++;

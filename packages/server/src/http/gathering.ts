@@ -1,27 +1,31 @@
 /**
- * Requests that come together are handled together. One that arrived waits for as long as each turn of the event loop
- * brings further ones, so that all of them go into one entry of the log instead of several; and the sockets' turn and
- * the requests' are apart, each with its code and data in the processor's caches.
+ * Coalesces requests that arrive close together. A request waits as long as each event-loop iteration brings more
+ * requests, so that they all go into one Raft log entry instead of several. This also separates socket I/O from request
+ * handling, so each runs with warm CPU caches.
  */
 
-/** The longest that a request waits, in turns of the event loop: without other work one takes 2.5 µs. */
+/** The longest that a request waits, in event-loop iterations. An idle iteration takes 2.5 µs. */
 const TURNS_MAX = 8;
-/** Handled in one go, some 5 ms of work; others wait for the next turn, and the engine gets its own in between. */
+/**
+ * The maximum batch, about 5 ms of work. Further requests wait for the next iteration, so that the engine can run in
+ * between.
+ */
 const TOGETHER_MAX = 64;
 
+/** Delays requests briefly and releases them in batches. */
 export class Gathering {
   readonly #nextTurn: (task: () => void) => void;
   readonly #waiting: (() => void)[] = [];
-  /** Of `#waiting`, how many were there at the end of the last turn. */
+  /** The length of `#waiting` at the end of the previous iteration. */
   #seen = 0;
   #turns = 0;
 
-  /** `nextTurn` runs a task once, after the sockets had their turn. */
+  /** `schedule` runs a task once, after the event loop has polled for I/O. */
   constructor(nextTurn: (task: () => void) => void = setImmediate) {
     this.#nextTurn = nextTurn;
   }
 
-  /** Resolves when the request is to be handled. */
+  /** Resolves when the request should be handled. */
   join(): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(resolve);

@@ -1,4 +1,4 @@
-/** Lets nobody through who does not show that he may: for routes that do not ask themselves. */
+/** Wraps routes with an authorization check, for handlers that do not authenticate their callers themselves. */
 import { STATUS_CODES } from "node:http";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { Connection, PlainRequest, PlainResponse } from "./exchange.ts";
@@ -7,20 +7,21 @@ import type { Origins } from "./origin.ts";
 import { refuseUpgrade } from "./respond.ts";
 import type { PlainRoute, RawRoute, UpgradeRoute } from "./router.ts";
 
-/** Who is at the door, as far as he says. */
+/** The unverified credentials of a request, with the context needed for auditing and limits. */
 export interface Knock {
   readonly authorization: string | undefined;
   readonly from: string | undefined;
-  /** The method and path that he asks for. */
+  /** The request's method and path. */
   readonly what: string;
   readonly isEncrypted?: boolean;
-  /** Absent: it was counted for him already. */
+  /** Omitted if the connection has already been counted against the key's limit. */
   readonly connection?: Connection | undefined;
 }
 
-/** Throws a KQueueyError that says why he may not pass. */
+/** Throws a `KQueueyError` if the caller may not proceed. */
 export type Guard = (knock: Knock) => void;
 
+/** Extracts the credentials of a Node request. */
 export function knockOf(request: NodeRequest, origins: Origins): Knock {
   const { headers, method, url } = request;
   return {
@@ -32,18 +33,18 @@ export function knockOf(request: NodeRequest, origins: Origins): Knock {
   };
 }
 
-/** Of HTTP/2 the session: each of its requests has a stand-in for a socket of its own. */
+/** A request's connection. For HTTP/2 this is the session, because each request has its own proxy socket. */
 export function connectionOf(request: NodeRequest): Connection {
   return ("stream" in request ? request.stream.session : undefined) ?? request.socket;
 }
 
-/** Without the connection, which is counted once, at the door. */
+/** Extracts the credentials of a plain request. The connection is omitted, because the route's guard counts it. */
 export function plainKnockOf(request: PlainRequest): Knock {
   const { from, method, path } = request;
   return { authorization: request.header("authorization"), from, what: `${method} ${path}` };
 }
 
-/** What a refusal with status 401 asks for. */
+/** The `WWW-Authenticate` challenge of a 401 response. */
 export const CHALLENGE = 'Basic realm="KQueuey", charset="UTF-8"';
 const TYPE = { "content-type": "text/plain; charset=utf-8" };
 
@@ -53,6 +54,7 @@ function refusalFor(error: unknown): PlainResponse {
   return { status: ERRORS[code].http, headers, body: `${message}\n` };
 }
 
+/** Wraps a plain route so that `guard` runs before its handler. */
 export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
   const { handler } = route;
   return {
@@ -71,6 +73,7 @@ export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
   };
 }
 
+/** Wraps a raw route so that `guard` runs before its handler. */
 export function guardRaw(route: RawRoute, guard: (request: NodeRequest) => void): RawRoute {
   return {
     ...route,
@@ -91,7 +94,10 @@ export function guardRaw(route: RawRoute, guard: (request: NodeRequest) => void)
 
 type Upgrade = Parameters<UpgradeRoute["handle"]>;
 
-/** Hands on who it is, as `identify` tells; what that throws is the answer. */
+/**
+ * Creates an upgrade route that passes the result of `identify` to `handle`. If `identify` throws, the upgrade is
+ * rejected with that error.
+ */
 export function guardUpgrade<Who>(
   path: string,
   identify: (request: Upgrade[0]) => Who,

@@ -1,7 +1,8 @@
+/** Converts the request line and headers of a Node request to plain values. */
 import type { RequestHead } from "./exchange.ts";
 import type { NodeRequest } from "./node-types.ts";
 
-/** A request's head as plain values. */
+/** Reads a request's method, path, query and headers. */
 export function readHead(request: NodeRequest): RequestHead {
   const target = pathOf(request.url ?? "/");
   const at = target.indexOf("?");
@@ -17,7 +18,7 @@ export function readHead(request: NodeRequest): RequestHead {
   };
 }
 
-/** A proxy may be sent the absolute form, "http://host/path": what counts is the path. */
+/** Reduces an absolute-form target ("http://host/path"), as sent to proxies, to its path. */
 function pathOf(target: string): string {
   if (target.startsWith("/")) return target;
   const scheme = target.indexOf("://");

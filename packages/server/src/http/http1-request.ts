@@ -1,19 +1,21 @@
 /**
- * An HTTP/1.1 request whose offer to change the protocol is ignored unless it is for a WebSocket. Some clients
- * (Java's) offer HTTP/2 with any request, on any connection. A server may ignore that (RFC 9110, section 7.8), but
- * Node's, when it takes upgrades at all, takes every one: it asks the request, which therefore answers for itself.
+ * An HTTP/1.1 request that ignores upgrade offers other than WebSocket. Some clients, such as Java's, offer HTTP/2 with
+ * every request. A server may ignore the offer (RFC 9110, section 7.8), but once Node's server has an upgrade listener,
+ * it takes every offer. Node decides by reading the request's `upgrade` property, so this class overrides it.
  */
 import { IncomingMessage } from "node:http";
 
 const WEBSOCKET = /(?:^|,)\s*websocket\s*(?:,|$)/i;
 
+/** An `IncomingMessage` whose `upgrade` is true only for WebSocket and CONNECT requests. */
 export class Http1Request extends IncomingMessage {
   /**
-   * As Node's parser found it. Made by the setter, which the parent's constructor calls before there are fields here.
+   * The value from Node's parser. It is only declared, because the parent constructor calls the setter before field
+   * initializers would run.
    */
   declare private offersUpgrade: boolean | null;
 
-  /** Asked by Node once the headers are there. */
+  /** Read by Node once the headers have been parsed. */
   get upgrade(): boolean | null {
     const { offersUpgrade } = this;
     if (offersUpgrade !== true || this.method === "CONNECT") return offersUpgrade;

@@ -1,17 +1,21 @@
-/** JSON as plain handlers take and give it. */
+/** JSON request and response bodies for plain handlers. */
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
 
+/** Creates an uncached JSON response. */
 export function json(status: number, value: unknown): PlainResponse {
   const headers = { "content-type": "application/json", "cache-control": "no-store" };
   return { status, headers, body: `${JSON.stringify(value)}\n` };
 }
 
-/** Browsers send it to strangers only after asking, so no page can change anything in a user's name. */
+/**
+ * Whether the request has a JSON content type. Browsers send it cross-origin only after a preflight request, so
+ * requiring it prevents cross-site request forgery.
+ */
 export function isJson(request: PlainRequest): boolean {
   return /^application\/json\b/i.test(request.header("content-type") ?? "");
 }
 
-/** Undefined for what is none. */
+/** Parses a UTF-8 JSON body. Returns undefined if it is invalid. */
 export function parseJson(body: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));

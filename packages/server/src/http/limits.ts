@@ -1,29 +1,30 @@
-/** What the listener bears. Everything that a stranger can make grow has a bound here. */
+/** The limits of the HTTP listener. Every resource that an unauthenticated client can consume is bounded here. */
 export interface HttpLimits {
-  /** Connections at once; one more is closed at once. */
+  /** The maximum number of open connections. Further ones are closed immediately. */
   readonly connectionsMax: number;
-  /** Bytes of one request's body; 8 MiB holds a 1 MiB message with every character escaped. */
+  /** The maximum size of one request body. 8 MiB holds a 1 MiB message with every character escaped. */
   readonly bodyBytesMax: number;
-  /** Bytes of all bodies that are being read or answered; past it new bodies are refused as "busy". */
+  /** The maximum total size of the bodies being read or handled. Beyond it, new bodies are rejected as "busy". */
   readonly bodyBytesInFlightMax: number;
-  /** Bytes of large bodies in hand, from their first byte to their answer; the senders of others wait. */
+  /** The maximum total size of large bodies, counted from their first byte until their response. Further ones wait. */
   readonly largeBodyBytesMax: number;
-  /** How long they wait before they are refused as "busy". */
+  /** How long a large body waits before it is rejected as "busy". */
   readonly largeBodyWaitMs: number;
-  /** Bytes of one request's header lines. */
+  /** The maximum size of one request's headers. */
   readonly headerBytesMax: number;
-  /** From connecting, or from a request's first byte, until its headers are complete. */
+  /** The time from connecting, or from a request's first byte, until its headers must be complete. */
   readonly headersTimeoutMs: number;
-  /** From a request's first byte until its body is complete. */
+  /** The time from a request's first byte until its body must be complete. */
   readonly requestTimeoutMs: number;
-  /** How long a client may take nothing of an answer that waits for it. */
+  /** How long a client may leave a pending response unread. */
   readonly writeTimeoutMs: number;
-  /** How long an idle connection is kept; longer than the SDKs' own, so that they close first. */
+  /** How long an idle connection stays open. It is longer than the SDKs' idle timeouts, so that they close first. */
   readonly keepAliveMs: number;
-  /** Requests at once on one HTTP/2 connection. */
+  /** The maximum number of concurrent requests on one HTTP/2 connection. */
   readonly streamsPerConnectionMax: number;
 }
 
+/** The default limits. */
 export const HTTP_LIMITS: HttpLimits = {
   connectionsMax: 10_000,
   bodyBytesMax: 8 * 1_048_576,

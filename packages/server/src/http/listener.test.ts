@@ -1,4 +1,4 @@
-/** The listener over real loopback sockets: what it passes on, what it refuses, how it stops. */
+/** Tests the HTTP listener over loopback sockets: routing, limits, delivery tracking and shutdown. */
 import http from "node:http";
 import http2 from "node:http2";
 import net from "node:net";
@@ -38,7 +38,7 @@ function text(body: string): PlainResponse {
   return { status: 200, headers: { "Content-Type": "text/plain" }, body };
 }
 
-/** Sends bytes as they are and gives all that came back until the server closed. */
+/** Sends raw bytes and returns everything received until the server closes the connection. */
 function exchangeBytes(port: number, bytes: string | Buffer): Promise<string> {
   return new Promise((resolve) => {
     let received = "";
@@ -498,7 +498,7 @@ describe("handing over on HTTP/2", () => {
     stream.resume();
     await entered.promise;
     if (ends === "call") stream.close(http2.constants.NGHTTP2_CANCEL);
-    // All that the system does for a process that is gone.
+    // This is all that the operating system does when the client's process exits.
     if (ends === "connection") socket.end();
     expect(await told.promise).toBe(expected);
     session.close();
@@ -539,7 +539,7 @@ describe("stopping", () => {
   test("a kept-alive connection ends after its last answer, not after the grace", async () => {
     const entered = deferred();
     const going = deferred();
-    // A handler of Node's own responses, which does not say "Connection: close".
+    // A raw handler, which does not send "Connection: close".
     const route = pathPrefix("/", (_request, response) => {
       entered.resolve();
       void going.promise.then(() => response.end("done"));

@@ -1,10 +1,10 @@
 /**
- * The one listener on the client port: SQS, the native API over Connect and gRPC, health, and the
- * WebSocket upgrade of the stream. It turns Node's HTTP into plain values and back, and bounds what a
- * stranger can make grow: connections, header and body bytes, time.
+ * The HTTP listener on the client port. It serves SQS, the native API over Connect and gRPC, the health endpoints and
+ * the stream's WebSocket upgrade. It converts between Node's HTTP objects and plain values, and bounds what an
+ * unauthenticated client can consume: connections, header bytes, body bytes and time.
  *
- * Stopping: no new connection is accepted, idle ones are closed, answers say "Connection: close"; what
- * is left after the grace period is cut.
+ * During a graceful shutdown it accepts no new connections, closes idle ones and sends "Connection: close" with each
+ * response. Connections that remain after the grace period are destroyed.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttp2Server, type Http2Server, type Http2Session } from "node:http2";
@@ -31,51 +31,56 @@ import { QueuedAnswers } from "./queued-answers.ts";
 import { isGone, refuseUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
 
+/** Options for `createListener`. */
 export interface ListenerOptions {
   readonly host: string;
-  /** 0 takes a free port. */
+  /** 0 picks a free port. */
   readonly port: number;
   readonly limits?: Partial<HttpLimits>;
-  /** Whose word on a client's scheme and host counts; nobody's unless given. */
+  /** The proxies whose forwarding headers are trusted. None by default. */
   readonly trustedProxies?: readonly AddressRange[];
-  /** Connections are by TLS alone, with this certificate. */
+  /** If set, connections must use TLS with this certificate. */
   readonly certificate?: Certificate;
-  /** Connections in clear text are taken all the same. */
+  /** Also accepts plaintext connections when a certificate is set. */
   readonly takesClearText?: boolean;
-  /** A handler threw: a fault of ours, answered 500. Wants a line in the log. */
+  /** Called when a handler throws, which the client sees as a 500. The callback should log it. */
   readonly onFailure?: (error: unknown, head: RequestHead) => void;
-  /** More connections than may be: one was refused. */
+  /** Called when a connection is dropped because of the connection limit. */
   readonly onConnectionRefused?: () => void;
-  /** A connection could not be accepted, for want of descriptors, say; the next one may be. */
+  /** Called when accepting a connection fails, for example for lack of file descriptors. The listener keeps running. */
   readonly onAcceptError?: (error: Error) => void;
 }
 
+/** A TLS certificate and its private key, in PEM format. */
 export interface Certificate {
   readonly cert: Buffer;
   readonly key: Buffer;
 }
 
+/** A listening socket with its connections. */
 export interface Listener {
-  /** Starts accepting; throws CONFIG_INVALID when the address is taken or not ours. */
+  /** Starts accepting connections. Throws CONFIG_INVALID if the address is in use or is not local. */
   listen(): Promise<{ readonly host: string; readonly port: number }>;
-  /** Drains, then cuts what is left after `graceMs`; another call may cut sooner. */
+  /**
+   * Drains the connections and destroys those that remain after `graceMs`. A later call can shorten the grace period.
+   */
   stop(graceMs: number): Promise<void>;
-  /** New connections are shown this one. */
+  /** Uses `certificate` for new connections. */
   renew(certificate: Certificate): void;
-  /** Open connections, upgraded ones included. */
+  /** The number of open connections, including upgraded ones. */
   readonly connections: number;
 }
 
-/** A listener for `routes`; it accepts nothing before `listen()`. */
+/** Creates a listener for `routes`. It accepts no connections until `listen()` is called. */
 export function createListener(options: ListenerOptions, routes: Routes): Listener {
   return new HttpListener(options, routes);
 }
 
-/** How often a listener that stops looks for connections that became idle. */
+/** How often a stopping listener closes connections that have become idle. */
 const IDLE_SWEEP_MS = 50;
-/** How long it waits for the rest of what a client has begun to ask. */
+/** How long a stopping listener waits for a partially received handshake or request head. */
 const BEGINNINGS_MS = 1_000;
-/** How long a client of HTTP/2 may take to close its end, once ours is closed. */
+/** How long an HTTP/2 client may take to close its side after the server has closed its own. */
 const LINGER_MS = 2_000;
 
 class HttpListener implements Listener {
@@ -86,13 +91,13 @@ class HttpListener implements Listener {
   readonly #room: BodyRoom;
   readonly #gathering = new Gathering();
   readonly #queued = new QueuedAnswers();
-  /** The one that listens. */
+  /** The only server that listens on the port. */
   readonly #http1: Server;
   readonly #http2: Http2Server;
-  /** Never listens: it is given connections, and gives back what is in them. */
+  /** Does not listen itself: it is handed raw connections and emits the decrypted ones. */
   readonly #tls: TlsServer | undefined;
   readonly #sockets = new Set<Socket>();
-  /** Connections that have not said a byte yet: no server knows them. */
+  /** Connections that have not sent a byte yet, and so belong to no server. */
   readonly #silent = new Set<Socket>();
   readonly #beginnings = new Beginnings();
   readonly #sessions = new Set<Http2Session>();
@@ -159,7 +164,7 @@ class HttpListener implements Listener {
         clearInterval(sweep);
         resolve();
       });
-      // Connections that are idle now are closed by that; those whose last answer is still to come, by this.
+      // `close` closes the connections that are idle now. The sweep closes those that become idle later.
       const beganMs = performance.now();
       const sweep = setInterval(() => {
         this.#http1.closeIdleConnections();
@@ -176,14 +181,14 @@ class HttpListener implements Listener {
     for (const socket of this.#silent) socket.destroy();
   }
 
-  /** The server that listens: it counts connections and gives each to the server of its kind. */
+  /** Creates the listening server, which counts connections and passes each to the server for its protocol. */
   #makeFront(): Server {
     const server = this.#makeHttp1();
     server.maxConnections = this.#limits.connectionsMax;
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
       this.#onUpgrade(request, socket, head),
     );
-    // Node's own reader of connections stays in charge, after the first bytes told the version.
+    // Node's own connection listener still serves HTTP/1.1, but only after the protocol has been detected.
     const [serveHttp1] = server.listeners("connection");
     server.removeAllListeners("connection");
     const front: ConnectionFront = {
@@ -194,9 +199,9 @@ class HttpListener implements Listener {
       },
       http2: (socket) => {
         this.#silent.delete(socket);
-        // Node's reader of HTTP/1.1 ends its side when the client does; that of HTTP/2 leaves it to the socket.
+        // Node's HTTP/1.1 server closes its side when the client does. Its HTTP/2 server leaves that to the socket.
         socket.allowHalfOpen = false;
-        // Some never do, and Node would wait for as long.
+        // Some clients never close their side, and Node would wait indefinitely.
         socket.once("finish", () => setTimeout(() => socket.destroy(), LINGER_MS).unref());
         this.#http2.emit("connection", socket);
       },
@@ -212,7 +217,7 @@ class HttpListener implements Listener {
       this.#beginnings.shake(socket);
       this.#tls?.emit("connection", socket);
     };
-    // What is no TLS ends by itself.
+    // Node closes a connection whose handshake fails, so the error needs no handling.
     this.#tls
       ?.on("secureConnection", (socket) => {
         this.#beginnings.endShake(socket);
@@ -221,7 +226,8 @@ class HttpListener implements Listener {
       .on("tlsClientError", () => undefined);
     const isStrict = this.#tls !== undefined && this.#options.takesClearText !== true;
     const mixed = this.#tls === undefined ? front : { ...front, tls: shake };
-    // Whatever comes is for TLS to judge. Who says nothing, as health checks do, is nobody's yet, here too.
+    // In TLS-only mode, any bytes go to the TLS server. A connection that sends nothing, such as a TCP health check,
+    // stays with protocol detection.
     const outer = isStrict ? { ...mixed, http1: shake, http2: shake } : mixed;
     server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);
@@ -260,7 +266,7 @@ class HttpListener implements Listener {
       },
       (request, response) => {
         request.stream.setTimeout(limits.requestTimeoutMs, () => {
-          // Only while the body is awaited: a waiting poll is silent for longer.
+          // The timeout applies only while the body is incomplete, because a long poll is idle for longer.
           if (!request.complete) request.stream.close();
         });
         this.#onRequest(request, response);
@@ -332,7 +338,7 @@ class HttpListener implements Listener {
   }
 
   #fail(response: NodeResponse, error: unknown, head: RequestHead): void {
-    // A caller that hung up gets no answer, and its end is no fault.
+    // A cancellation means that the client disconnected, which is not an internal error.
     if (KQueueyError.is(error) && error.code === "CANCELLED") {
       if (!response.headersSent) this.#respond(response, CANCELLED);
       return;

@@ -1,10 +1,16 @@
-/** Node's request and response, of HTTP/1.1 and of HTTP/2 alike, as Connect's Node adapter takes them. */
+/**
+ * Types for Node's request and response that cover both HTTP/1.1 and HTTP/2, as Connect's Node adapter defines them.
+ */
 import type { connectNodeAdapter } from "@connectrpc/connect-node";
 
-/** What `connectNodeAdapter` gives; any handler of Node's own objects has this form. */
+/** A handler of Node's own request and response objects, such as the one that `connectNodeAdapter` returns. */
 export type NodeHandler = ReturnType<typeof connectNodeAdapter>;
 
+/** An HTTP/1.1 or HTTP/2 request. */
 export type NodeRequest = Parameters<NodeHandler>[0];
 
-/** The two versions declare `write` and `writeHead` unlike for the same thing: this has what both take. */
+/**
+ * An HTTP/1.1 or HTTP/2 response. The two declare `write` and `writeHead` differently; this type has the overloads they
+ * share.
+ */
 export type NodeResponse = Parameters<NodeHandler>[1];

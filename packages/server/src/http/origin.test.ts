@@ -1,3 +1,4 @@
+/** Tests how a request's origin and client address are derived from the headers of trusted and untrusted proxies. */
 import { expect, test } from "vitest";
 import { parseRanges } from "../config/parse.ts";
 import { Origins } from "./origin.ts";

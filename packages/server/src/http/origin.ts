@@ -1,23 +1,23 @@
 /**
- * The URL by which a client reached this node, so that the URLs it is given are ones it can reach. The client says the
- * host itself. A proxy that ends TLS, or that asks under another name, says scheme and host: in `Forwarded` (RFC 7239)
- * or in `X-Forwarded-Proto` and `X-Forwarded-Host`; one that cuts off the beginning of paths says it in
- * `X-Forwarded-Prefix`. Anybody can write these, so they count from trusted proxies alone.
+ * Determines the URL by which a client reached this node, so that the URLs in responses are reachable for that client.
+ * The host normally comes from the Host header. A proxy that terminates TLS or rewrites the host reports the originals
+ * in `Forwarded` (RFC 7239) or in `X-Forwarded-Proto` and `X-Forwarded-Host`, and a stripped path prefix in
+ * `X-Forwarded-Prefix`. Any client can forge these headers, so they are honoured only from trusted proxies.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, isIPv6, type Socket } from "node:net";
 import type { AddressRange } from "../config/parse.ts";
 
-/** What is looked at of a request, of either version of HTTP. */
+/** The parts of an HTTP/1.1 or HTTP/2 request that this module reads. */
 export interface Addressed {
   readonly headers: IncomingHttpHeaders;
   readonly socket: Pick<Socket, "remoteAddress" | "localAddress" | "localPort"> & {
-    /** By TLS. */
+    /** True on a TLS socket. */
     readonly encrypted?: boolean;
   };
 }
 
-/** What a trusted proxy says of its client's request. */
+/** What a trusted proxy reports about the original request. */
 interface Forwarded {
   readonly proto?: string | undefined;
   readonly host?: string | undefined;
@@ -26,10 +26,11 @@ interface Forwarded {
 
 const PREFIX = /^(?:\/[\w.~%-]+)+$/;
 const HOST = /^[\w.:[\]-]{1,255}$/;
-/** The first of several proxies, which is the one that the client reached. A comma in quotes parts nothing. */
+/** Matches the first element of `Forwarded`, from the proxy nearest the client. A quoted comma is not a separator. */
 const FIRST_ELEMENT = /^(?:[^",]|"[^"]*")*/;
 const PARAMETER = /(?:^|;)\s*(proto|host)=(?:"([^"]*)"|([^\s;"]*))/gi;
 
+/** Resolves a request's origin, scheme and client address, taking trusted proxies into account. */
 export class Origins {
   readonly #proxies = new BlockList();
 
@@ -39,7 +40,9 @@ export class Origins {
     }
   }
 
-  /** Such as `https://queues.example.org`, with the path below which a proxy serves this node: `…/queues`. */
+  /**
+   * The request's origin, such as `https://queues.example.org`, followed by the proxy's path prefix if there is one.
+   */
   of(request: Addressed): string {
     const { headers } = request;
     const said = this.#forwarded(request);
@@ -51,7 +54,10 @@ export class Origins {
     return schemeOf(request, this.#forwarded(request)) === "https";
   }
 
-  /** The client's address: behind trusted proxies the last one that none of them has. */
+  /**
+   * The client's address. Behind trusted proxies, it is the last address in `X-Forwarded-For` that is not a trusted
+   * proxy.
+   */
   callerOf(request: Addressed): string | undefined {
     const { remoteAddress } = request.socket;
     const said = request.headers["x-forwarded-for"];
@@ -61,7 +67,7 @@ export class Origins {
     const addresses = String(said)
       .split(",")
       .map((each) => each.trim());
-    // What is before it, anybody may have written.
+    // Entries before that one may be forged.
     const last = addresses.findLast((each) => isIP(each) === 0 || !this.#trusts(each));
     return last === undefined || isIP(last) === 0 ? remoteAddress : last;
   }
@@ -93,7 +99,7 @@ function schemeOf({ socket }: Addressed, said: Forwarded): "http" | "https" {
   return (said.proto ?? own).toLowerCase() === "https" ? "https" : "http";
 }
 
-/** Each proxy adds what it cut off, the one that the client reached first. */
+/** Joins the prefixes that the proxies stripped, starting with the proxy nearest the client. */
 function prefixOf(list: string): string | undefined {
   const cuts = list.split(",").map((each) => each.trim().replace(/\/+$/, ""));
   const prefix = cuts.join("");
@@ -120,7 +126,7 @@ function familyOf(address: string): "ipv4" | "ipv6" {
   return isIPv6(address) ? "ipv6" : "ipv4";
 }
 
-/** For a client that names no host, as HTTP/1.0 allows. */
+/** The local address, for a client that sends no Host header, as HTTP/1.0 allows. */
 function addressReached({ socket }: Addressed): string {
   const { localAddress = "localhost", localPort = 80 } = socket;
   const address = localAddress.replace(/^::ffff:(?=\d+\.)/, "");

@@ -1,4 +1,4 @@
-/** Requests that a client sent without waiting for the answers before, and then hung up. */
+/** Tests pipelined HTTP/1.1 requests, including those whose client disconnects. */
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
 import type { CallSignal } from "../broker/call-signal.ts";
@@ -15,7 +15,7 @@ interface Asked {
   readonly answer: (response: PlainResponse) => void;
 }
 
-/** Room for 40 bytes of bodies; answers are given by the test. */
+/** Starts a listener with a body budget of 40 bytes. The test supplies the responses. */
 async function start(): Promise<{ readonly port: number; readonly asked: Asked[] }> {
   const asked: Asked[] = [];
   const handle = ({ signal }: { readonly signal: CallSignal }): Promise<PlainResponse> =>
@@ -46,7 +46,7 @@ async function until(isSo: () => boolean): Promise<void> {
 
 test("every call of a client that hung up ends, and its bytes and messages are given back", async () => {
   const { port, asked } = await start();
-  // Room that is not given back is gone after the first.
+  // A leak would exhaust the budget after the first round.
   for (let round = 0; round < 3; round++) {
     const socket = net.connect(port, "127.0.0.1", () => socket.write(REQUEST.repeat(3)));
     await until(() => asked.length === 3);

@@ -1,15 +1,16 @@
 /**
- * Requests that a client sends without waiting for the answers before. Node tells an answer that its connection is over
- * only once it is that answer's turn: the others would wait, and hold what is theirs, for ever. Here they are told.
+ * Closes the responses of pipelined HTTP/1.1 requests when their connection closes. Node notifies only the response
+ * that currently owns the socket. The queued ones would otherwise wait, and hold their resources, forever.
  */
 import { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { NodeRequest, NodeResponse } from "./node-types.ts";
 
+/** Tracks the responses that are queued behind another on their connection. */
 export class QueuedAnswers {
   readonly #ofSockets = new WeakMap<Socket, Set<ServerResponse>>();
 
-  /** To be called with each request as it comes. */
+  /** Call this for every incoming request. */
   watch({ socket }: NodeRequest, response: NodeResponse): void {
     if (!(response instanceof ServerResponse) || response.socket !== null) return;
     const queued = this.#ofSockets.get(socket) ?? this.#begin(socket);
@@ -22,7 +23,7 @@ export class QueuedAnswers {
     this.#ofSockets.set(socket, queued);
     socket.once("close", () => {
       for (const response of queued) {
-        // Whoever has the socket hears of it from Node.
+        // Node itself notifies the response that owns the socket.
         if (response.socket !== null) continue;
         response.destroy();
         response.emit("close");

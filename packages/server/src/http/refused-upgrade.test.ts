@@ -1,4 +1,4 @@
-/** Offers of a WebSocket that are not taken, from clients that leave their end of the connection open. */
+/** Tests rejected WebSocket upgrades from clients that keep their side of the connection open. */
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { guardUpgrade } from "./guard.ts";

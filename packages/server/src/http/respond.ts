@@ -1,17 +1,18 @@
-/** Writing a plain answer, and telling its handler whether the client can have got it. */
+/** Writes a plain response, and reports to its handler whether the client can have received it. */
 
 import type { Duplex } from "node:stream";
 import type { PlainResponse } from "./exchange.ts";
 import type { NodeResponse } from "./node-types.ts";
 
+/** Options for `respond`. */
 export interface RespondOptions {
-  /** Asks the client to connect anew, as a node does that is stopping. */
+  /** Asks the client to close the connection, as a stopping node does. */
   readonly lastOnConnection: boolean;
-  /** A client that takes nothing for so long is cut off. */
+  /** A client that reads nothing for this long is disconnected. */
   readonly writeTimeoutMs: number;
 }
 
-/** Writes `answer`; a stale one is replaced. */
+/** Writes `result`, or its replacement if it has become stale. */
 export function respond(
   response: NodeResponse,
   answer: PlainResponse,
@@ -25,7 +26,7 @@ export function respond(
   if (handover === undefined) {
     write(response, answer, options);
   } else if (isQueued(response)) {
-    // Answers to earlier requests of its connection go first, and may take longer than it stays fresh.
+    // Responses to earlier pipelined requests go first, and this one may become stale in the meantime.
     inItsTurn(response, () => respond(response, answer, options));
   } else if (handover.stillFresh()) {
     settleHandover(response, handover);
@@ -36,22 +37,22 @@ export function respond(
   }
 }
 
-/** The connection, or the HTTP/2 stream, is over: nobody will see an answer. */
+/** Whether the connection or HTTP/2 stream has closed, so that no response can be delivered. */
 export function isGone(response: NodeResponse): boolean {
   return "stream" in response ? response.stream.destroyed : response.destroyed;
 }
 
-/** HTTP/1.1 gives a connection's answers the socket one after another. */
+/** Whether an HTTP/1.1 response is still waiting for the socket behind earlier pipelined responses. */
 function isQueued(response: NodeResponse): boolean {
   return !("stream" in response) && response.socket === null;
 }
 
-/** Calls `run` when the answer has the socket, or when there will be none any more. */
+/** Calls `run` once the response is assigned the socket or has closed. */
 function inItsTurn(response: NodeResponse, run: () => void): void {
   const begin = (): void => {
     response.off("socket", begin);
     response.off("close", begin);
-    // Node is not done with handing it over.
+    // Node has not finished assigning the socket yet.
     process.nextTick(run);
   };
   response.on("socket", begin);
@@ -59,8 +60,8 @@ function inItsTurn(response: NodeResponse, run: () => void): void {
 }
 
 /**
- * The last word on the socket of an upgrade that is refused. No server looks after such a socket any more: it would
- * stay for as long as its client does.
+ * Writes the response to a rejected upgrade and destroys the socket. No server manages such a socket, so it would
+ * otherwise stay open as long as the client wishes.
  */
 export function refuseUpgrade(socket: Duplex, answer: string): void {
   socket.once("finish", () => socket.destroy());
@@ -71,17 +72,17 @@ function write(response: NodeResponse, answer: PlainResponse, options: RespondOp
   const { body } = answer;
   const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
   const headers: Record<string, string | number> = { "Content-Length": length, ...answer.headers };
-  // HTTP/2 has no such header: there the session says that it is going.
+  // HTTP/2 has no Connection header; the session sends GOAWAY instead.
   if (options.lastOnConnection && response.req.httpVersionMajor === 1)
     headers["Connection"] = "close";
   response.writeHead(answer.status, headers);
   if (length === 0) response.end();
   else response.end(body);
-  // What the operating system took at once needs no watching.
+  // A response that the operating system accepted completely needs no write timeout.
   if (waitingBytes(response) > 0) limitWaiting(response, options.writeTimeoutMs);
 }
 
-/** Cuts a client off that takes nothing, for so long, of an answer that waits for it. */
+/** Disconnects a client that leaves a pending response unread for `timeoutMs`. */
 export function limitWaiting(response: NodeResponse, timeoutMs: number): void {
   response.setTimeout(timeoutMs, () => {
     if (waitingBytes(response) > 0) response.destroy();
@@ -93,8 +94,9 @@ function waitingBytes(response: NodeResponse): number {
 }
 
 /**
- * "finish" comes when all bytes were handed to the operating system, but also when the socket died
- * over them: then it is destroyed already. Our listener goes first, since Node's own closes the socket.
+ * Reports the outcome of the write. "finish" fires when all bytes were handed to the operating system, but also when
+ * the socket failed, in which case it is already destroyed. The listener is prepended because Node's own listener
+ * closes the socket.
  */
 function settleHandover(
   response: NodeResponse,
@@ -116,6 +118,6 @@ function isOut(response: NodeResponse): boolean {
     const { socket } = response;
     return socket !== null && !socket.destroyed && socket.errored === null;
   }
-  // HTTP/2 tells "finish" at the stream's close, however it came about: 0 is a stream that ended well.
+  // HTTP/2 emits "finish" whenever the stream closes. A reset code of 0 means that it ended normally.
   return response.stream.writableFinished && response.stream.rstCode === 0;
 }

@@ -1,17 +1,17 @@
-/** Which handler answers a request: an ordered list of routes, the first that matches wins. */
+/** Routes requests to handlers. Routes are tried in order, and the first match wins. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { PlainHandler, RequestHead } from "./exchange.ts";
 import type { NodeHandler } from "./node-types.ts";
 
-/** A handler of plain values: the listener reads the body, bounded, and writes the answer. */
+/** A route whose handler works on plain values. The listener reads the bounded body and writes the response. */
 export interface PlainRoute {
   readonly kind: "plain";
   readonly matches: (head: RequestHead) => boolean;
   readonly handler: PlainHandler;
 }
 
-/** A handler of Node's own request and response (HTTP/1.1 and HTTP/2), which bounds what it reads itself. */
+/** A route whose handler works on Node's own request and response, and must bound what it reads itself. */
 export interface RawRoute {
   readonly kind: "raw";
   readonly matches: (head: RequestHead) => boolean;
@@ -24,18 +24,19 @@ export interface UpgradeRoute {
   readonly handle: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 }
 
+/** All routes of a listener. */
 export interface Routes {
-  /** Asked in this order. */
+  /** Tried in this order. */
   readonly requests: readonly (PlainRoute | RawRoute)[];
   readonly upgrades: readonly UpgradeRoute[];
 }
 
-/** Requests whose path is exactly `path`. */
+/** A plain route for exactly `path`. */
 export function exactPath(path: string, handler: PlainHandler): PlainRoute {
   return { kind: "plain", matches: (head) => head.path === path, handler };
 }
 
-/** Requests whose path begins with `prefix`, such as "/kqueuey.v1.". */
+/** A raw route for all paths that start with `prefix`, such as "/kqueuey.v1.". */
 export function pathPrefix(prefix: string, handle: NodeHandler): RawRoute {
   return { kind: "raw", matches: (head) => head.path.startsWith(prefix), handle };
 }

@@ -1,4 +1,4 @@
-/** Clients that are in the middle of something, and go no further, when a listener stops. */
+/** Tests that stalled clients do not delay the listener's shutdown. */
 import net from "node:net";
 import { expect, test } from "vitest";
 import { createListener } from "./listener.ts";
@@ -6,7 +6,7 @@ import { createListener } from "./listener.ts";
 const ASKED = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
 const HTTP2_GREETING = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
-  // Empty SETTINGS (RFC 9113, section 6.5).
+  // An empty SETTINGS frame (RFC 9113, section 6.5).
   Buffer.from("000000040000000000", "hex"),
 ]);
 
@@ -25,7 +25,7 @@ test.each([
     const client = net.connect({ host: "127.0.0.1", port, allowHalfOpen: true });
     client.on("error", () => undefined);
     client.write(bytes);
-    // The node has read it all.
+    // Once data comes back, the server has read everything.
     await new Promise((resolve) => client.once("data", resolve));
     await listener.stop(60_000);
     while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));

@@ -1,10 +1,10 @@
-/** Connections to a listener that takes TLS alone, from clients that have not begun with it. */
+/** Tests connections to a TLS listener whose clients never complete a handshake. */
 import { generateKeyPairSync, sign } from "node:crypto";
 import net from "node:net";
 import { expect, test } from "vitest";
 import { type Certificate, createListener } from "./listener.ts";
 
-/** A value of ASN.1 in DER (X.690), below 64 KiB. */
+/** Encodes an ASN.1 value of less than 64 KiB in DER (X.690). */
 function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   const value = Buffer.concat(parts);
   const { length } = value;
@@ -14,7 +14,7 @@ function der(tag: number, ...parts: readonly Buffer[]): Buffer {
 
 const SEQUENCE = 0x30;
 
-/** Signed by itself, for nobody: nothing is shown to clients here. */
+/** Creates a self-signed certificate with an empty subject. No client in these tests ever sees it. */
 function makeCertificate(): Certificate {
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const ecdsaWithSha256 = der(SEQUENCE, Buffer.from("06082a8648ce3d040302", "hex"));
@@ -69,9 +69,9 @@ test("a client that stops half-way in its handshake keeps no node from stopping"
   const { port } = await listener.listen();
   const client = net.connect(port, "127.0.0.1");
   const closed = new Promise((resolve) => client.once("close", resolve));
-  // The beginning of a record of the handshake.
+  // The first bytes of a handshake record.
   await new Promise<void>((resolve) => client.write(Buffer.of(0x16, 3, 1), () => resolve()));
-  // Another one's answer comes after that was read.
+  // Once this response arrives, the server has also read those bytes.
   expect((await fetch(`http://127.0.0.1:${port}`)).status).toBe(404);
   await listener.stop(60_000);
   await closed;
