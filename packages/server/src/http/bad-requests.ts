@@ -10,22 +10,22 @@ import type { HttpLimits } from "./limits.ts";
 /** How long a rejected client may keep writing before it is disconnected. */
 const LINGER_MS = 2_000;
 
-type Answer = readonly [status: string, words: string];
+type ErrorResponse = readonly [status: string, words: string];
 
 /** Installs the "clientError" handler on `server`. */
 export function answerBadRequests(server: Server, limits: HttpLimits): void {
-  const refused = new WeakSet<Socket>();
+  const rejected = new WeakSet<Socket>();
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
     // The client has disconnected, or has closed its side after being rejected.
-    if (error.code === "ECONNRESET" || refused.has(socket)) {
+    if (error.code === "ECONNRESET" || rejected.has(socket)) {
       socket.destroy();
       return;
     }
-    refused.add(socket);
+    rejected.add(socket);
     socket.removeAllListeners("data");
     // Adding a data listener also detaches the socket from the parser, which would otherwise keep reading.
     socket.on("data", () => undefined);
-    refuseInTurn(socket, answerTo(error.code, limits));
+    rejectAfterPending(socket, responseFor(error.code, limits));
   });
 }
 
@@ -33,33 +33,33 @@ export function answerBadRequests(server: Server, limits: HttpLimits): void {
  * Sends the error after the responses to earlier pipelined requests. Those requests are executed, so an error in place
  * of their responses would be misleading.
  */
-function refuseInTurn(socket: Socket, [status, words]: Answer): void {
-  const before = answerOn(socket);
-  if (socket.writable && before?.req.complete === true) {
-    before.once("close", () => refuseInTurn(socket, [status, words]));
+function rejectAfterPending(socket: Socket, [status, message]: ErrorResponse): void {
+  const pending = answerOn(socket);
+  if (socket.writable && pending?.req.complete === true) {
+    pending.once("close", () => rejectAfterPending(socket, [status, message]));
     return;
   }
   // Anything written now would become part of a response that has already started.
-  if (before?.headersSent === true) {
+  if (pending?.headersSent === true) {
     socket.destroy();
     return;
   }
   if (socket.writable) {
     const head = `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8`;
-    socket.end(`${head}\r\nContent-Length: ${Buffer.byteLength(words)}\r\n\r\n${words}`);
+    socket.end(`${head}\r\nContent-Length: ${Buffer.byteLength(message)}\r\n\r\n${message}`);
   }
   setTimeout(() => socket.destroy(), LINGER_MS).unref();
 }
 
-function answerTo(code: string | undefined, limits: HttpLimits): Answer {
+function responseFor(code: string | undefined, limits: HttpLimits): ErrorResponse {
   if (code === "HPE_HEADER_OVERFLOW") {
     return [
       "431 Request Header Fields Too Large",
-      `The URL and the headers of a request may have ${limits.headerBytesMax} bytes together: send long parameters in the body of a POST.\n`,
+      `The URL and headers of a request may have at most ${limits.headerBytesMax} bytes in total: send long parameters in the body of a POST.\n`,
     ];
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    return ["408 Request Timeout", "The request did not come to its end in time.\n"];
+    return ["408 Request Timeout", "The request was not received completely before the timeout.\n"];
   }
-  return ["400 Bad Request", "This is no HTTP request.\n"];
+  return ["400 Bad Request", "The request is not valid HTTP.\n"];
 }

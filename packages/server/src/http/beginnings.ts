@@ -14,16 +14,16 @@ export class Beginnings {
 
   /** Records that a TLS handshake has started on `socket`. */
   shake(socket: Socket): void {
-    const ends = endsOf(socket);
-    this.#handshakes.set(ends, socket);
+    const key = addressKey(socket);
+    this.#handshakes.set(key, socket);
     socket.once("close", () => {
-      if (this.#handshakes.get(ends) === socket) this.#handshakes.delete(ends);
+      if (this.#handshakes.get(key) === socket) this.#handshakes.delete(key);
     });
   }
 
   /** Records that a handshake has completed. `socket` is the resulting TLS socket. */
   endShake(socket: Socket): void {
-    this.#handshakes.delete(endsOf(socket));
+    this.#handshakes.delete(addressKey(socket));
   }
 
   /** Starts tracking an HTTP/1.1 connection. */
@@ -44,12 +44,12 @@ export class Beginnings {
   }
 }
 
-function endsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+function addressKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
 /** The response in progress on `socket`. Node exposes it only through a private property. */
 export function answerOn(socket: Duplex): ServerResponse | undefined {
-  const answer: unknown = Reflect.get(socket, "_httpMessage");
-  return answer instanceof ServerResponse ? answer : undefined;
+  const response: unknown = Reflect.get(socket, "_httpMessage");
+  return response instanceof ServerResponse ? response : undefined;
 }

@@ -18,20 +18,20 @@ afterEach(async () => {
  */
 async function start(limits: Partial<HttpLimits> = {}): Promise<{
   readonly port: number;
-  readonly inHand: (() => void)[];
+  readonly inFlight: (() => void)[];
 }> {
-  const inHand: (() => void)[] = [];
+  const inFlight: (() => void)[] = [];
   const handle = ({ body }: PlainRequest): Promise<PlainResponse> =>
     new Promise((resolve) => {
       if (body.length < 1_000) resolve(OK);
-      else inHand.push(() => resolve(OK));
+      else inFlight.push(() => resolve(OK));
     });
   const listener = createListener(
     { host: "127.0.0.1", port: 0, limits: { largeBodyBytesMax: 250_000, ...limits } },
     { requests: [{ kind: "plain", matches: () => true, handler: { handle } }], upgrades: [] },
   );
   open.push(listener);
-  return { port: (await listener.listen()).port, inHand };
+  return { port: (await listener.listen()).port, inFlight };
 }
 
 function send(port: number, bytes: number, headers = {}): Promise<number | undefined> {
@@ -45,62 +45,64 @@ function send(port: number, bytes: number, headers = {}): Promise<number | undef
   });
 }
 
-async function until(isSo: () => boolean): Promise<void> {
-  while (!isSo()) await new Promise((resolve) => setImmediate(resolve));
+async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-test("more large bodies than fit come one after another, and small ones pass them", async () => {
-  const { port, inHand } = await start();
+test("large bodies beyond the limit wait for a permit, while small ones pass", async () => {
+  const { port, inFlight } = await start();
   const sent = Array.from({ length: 8 }, (_, i) =>
     send(port, 100_000, i % 2 === 0 ? {} : { "transfer-encoding": "chunked" }),
   );
-  const answered = Promise.all(sent);
-  let most = 0;
+  const statuses = Promise.all(sent);
+  let maxInFlight = 0;
   for (let i = 0; i < sent.length; i++) {
-    await until(() => inHand.length > 0);
+    await until(() => inFlight.length > 0);
     expect(await send(port, 100)).toBe(200);
-    most = Math.max(most, inHand.length);
-    inHand.shift()?.();
+    maxInFlight = Math.max(maxInFlight, inFlight.length);
+    inFlight.shift()?.();
   }
-  expect(await answered).toEqual(sent.map(() => 200));
-  expect(most).toBeLessThanOrEqual(2);
+  expect(await statuses).toEqual(sent.map(() => 200));
+  expect(maxInFlight).toBeLessThanOrEqual(2);
 });
 
-test("who waits for too long is told to try again", async () => {
-  const { port, inHand } = await start({ largeBodyWaitMs: 20 });
+test("a large body that waits too long for a permit gets a 503", async () => {
+  const { port, inFlight } = await start({ largeBodyWaitMs: 20 });
   const first = [send(port, 100_000), send(port, 100_000)];
-  await until(() => inHand.length === 2);
+  await until(() => inFlight.length === 2);
   expect(await send(port, 100_000)).toBe(503);
-  for (const release of inHand) release();
+  for (const release of inFlight) release();
   expect(await Promise.all(first)).toEqual([200, 200]);
 });
 
-test("who waits behind one that gave up has his turn as soon as there is room for him", () => {
+test("when a waiter times out, a smaller request behind it is admitted immediately", () => {
   vi.useFakeTimers();
-  const turns = new BodyTurns(10, 20);
-  const told: string[] = [];
-  const ask = (name: string, bytes: number): void =>
-    turns.ask(bytes, (end) => told.push(end === undefined ? `no ${name}` : name));
-  ask("first", 8);
-  ask("large", 8);
+  const semaphore = new BodyTurns(10, 20);
+  const events: string[] = [];
+  const acquire = (name: string, bytes: number): void =>
+    semaphore.ask(bytes, (release) =>
+      events.push(release === undefined ? `${name} timed out` : name),
+    );
+  acquire("first", 8);
+  acquire("large", 8);
   vi.advanceTimersByTime(10);
-  ask("small", 2);
+  acquire("small", 2);
   vi.advanceTimersByTime(10);
   vi.useRealTimers();
-  expect(told).toEqual(["first", "no large", "small"]);
+  expect(events).toEqual(["first", "large timed out", "small"]);
 });
 
-test("thousands who hung up while they waited keep nobody behind them from his turn", () => {
-  const turns = new BodyTurns(10, 60_000);
-  let endFirst: EndTurn | undefined;
-  turns.ask(10, (end) => {
-    endFirst = end;
+test("thousands of disconnected waiters do not block the next request or overflow the stack", () => {
+  const semaphore = new BodyTurns(10, 60_000);
+  let releaseFirst: EndTurn | undefined;
+  semaphore.ask(10, (release) => {
+    releaseFirst = release;
   });
-  for (let i = 0; i < 10_000; i++) turns.ask(10, (end) => end?.());
-  let isLastTurn = false;
-  turns.ask(10, () => {
-    isLastTurn = true;
+  for (let i = 0; i < 10_000; i++) semaphore.ask(10, (release) => release?.());
+  let isLastAdmitted = false;
+  semaphore.ask(10, () => {
+    isLastAdmitted = true;
   });
-  endFirst?.();
-  expect(isLastTurn).toBe(true);
+  releaseFirst?.();
+  expect(isLastAdmitted).toBe(true);
 });

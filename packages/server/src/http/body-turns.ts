@@ -8,9 +8,9 @@
 /** Releases a permit. Further calls do nothing. */
 export type EndTurn = () => void;
 
-interface Waiting {
+interface Waiter {
   readonly bytes: number;
-  readonly begin: (end: EndTurn | undefined) => void;
+  readonly begin: (release: EndTurn | undefined) => void;
   readonly timer: NodeJS.Timeout;
 }
 
@@ -18,8 +18,8 @@ interface Waiting {
 export class BodyTurns {
   readonly #bytesMax: number;
   readonly #waitMs: number;
-  readonly #waiting = new Set<Waiting>();
-  #isPassingOn = false;
+  readonly #waiting = new Set<Waiter>();
+  #isGranting = false;
   #bytes = 0;
 
   /** Admits up to `bytesMax` bytes at a time, or a single body of any size. A request waits for at most `waitMs`. */
@@ -32,50 +32,50 @@ export class BodyTurns {
    * Calls `onResult` exactly once, possibly synchronously: with the function that releases the permit, or with
    * undefined on timeout.
    */
-  ask(bytes: number, begin: (end: EndTurn | undefined) => void): void {
-    if (this.#waiting.size === 0 && this.#hasRoom(bytes)) {
-      begin(this.#begin(bytes));
+  ask(bytes: number, onResult: (release: EndTurn | undefined) => void): void {
+    if (this.#waiting.size === 0 && this.#fits(bytes)) {
+      onResult(this.#grant(bytes));
       return;
     }
     const timer = setTimeout(() => {
       this.#waiting.delete(waiting);
-      begin(undefined);
+      onResult(undefined);
       // The requests behind this one may fit.
-      this.#next();
+      this.#grantWaiting();
     }, this.#waitMs);
-    const waiting: Waiting = { bytes, begin, timer };
+    const waiting: Waiter = { bytes, begin: onResult, timer };
     this.#waiting.add(waiting);
   }
 
-  #hasRoom(bytes: number): boolean {
+  #fits(bytes: number): boolean {
     return this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax;
   }
 
-  #begin(bytes: number): EndTurn {
+  #grant(bytes: number): EndTurn {
     this.#bytes += bytes;
-    let isOver = false;
+    let isReleased = false;
     return () => {
-      if (isOver) return;
-      isOver = true;
+      if (isReleased) return;
+      isReleased = true;
       this.#bytes -= bytes;
-      this.#next();
+      this.#grantWaiting();
     };
   }
 
-  #next(): void {
+  #grantWaiting(): void {
     // Avoid recursion: a disconnected client releases its permit inside the callback, and thousands of them would
     // overflow the stack.
-    if (this.#isPassingOn) return;
-    this.#isPassingOn = true;
+    if (this.#isGranting) return;
+    this.#isGranting = true;
     try {
       for (const waiting of this.#waiting) {
-        if (!this.#hasRoom(waiting.bytes)) return;
+        if (!this.#fits(waiting.bytes)) return;
         this.#waiting.delete(waiting);
         clearTimeout(waiting.timer);
-        waiting.begin(this.#begin(waiting.bytes));
+        waiting.begin(this.#grant(waiting.bytes));
       }
     } finally {
-      this.#isPassingOn = false;
+      this.#isGranting = false;
     }
   }
 }

@@ -10,8 +10,12 @@ import type { NodeRequest } from "./node-types.ts";
  * needed.
  */
 export type BodyResult =
-  | { readonly kind: "read"; readonly bytes: Uint8Array; readonly endTurn?: EndTurn | undefined }
-  | { readonly kind: "refused"; readonly refusal: Refusal }
+  | {
+      readonly kind: "read";
+      readonly bytes: Uint8Array;
+      readonly releasePermit?: EndTurn | undefined;
+    }
+  | { readonly kind: "rejected"; readonly rejection: Refusal }
   | { readonly kind: "gone" };
 
 /** Limits the total size of the request bodies in flight on all connections. */
@@ -58,38 +62,38 @@ const STALLED_MS = 3_000;
 export function readBody(
   request: NodeRequest,
   limits: HttpLimits,
-  room: BodyRoom,
+  shared: BodyRoom,
 ): Promise<BodyResult> {
   const declared = request.headers["content-length"];
   if (declared === "0" || hasNoBody(request)) {
     request.resume();
     return Promise.resolve(EMPTY_BODY);
   }
-  return new Promise((resolve) => new BodyReading(request, limits, { room, resolve }).start());
+  return new Promise((resolve) => new BodyReader(request, limits, { shared, resolve }).start());
 }
 
-class BodyReading {
+class BodyReader {
   readonly #request: NodeRequest;
   readonly #limits: HttpLimits;
-  readonly #room: BodyRoom;
+  readonly #shared: BodyRoom;
   readonly #resolve: (result: BodyResult) => void;
   readonly #chunks: Buffer[] = [];
-  #seen = 0;
-  #taken = 0;
-  #refusal: Refusal | undefined;
+  #bytesSeen = 0;
+  #bytesReserved = 0;
+  #rejection: Refusal | undefined;
   #isSettled = false;
-  #hasAsked = false;
-  #endTurn: EndTurn | undefined;
-  #stalled: NodeJS.Timeout | undefined;
+  #hasRequestedPermit = false;
+  #releasePermit: EndTurn | undefined;
+  #stallTimer: NodeJS.Timeout | undefined;
 
   constructor(
     request: NodeRequest,
     limits: HttpLimits,
-    rest: { readonly room: BodyRoom; readonly resolve: (result: BodyResult) => void },
+    rest: { readonly shared: BodyRoom; readonly resolve: (result: BodyResult) => void },
   ) {
     this.#request = request;
     this.#limits = limits;
-    this.#room = rest.room;
+    this.#shared = rest.shared;
     this.#resolve = rest.resolve;
   }
 
@@ -100,8 +104,8 @@ class BodyReading {
     request.on("error", () => this.#settle({ kind: "gone" }));
     request.on("close", () => this.#settle({ kind: "gone" }));
     request.on("end", () => this.#ended());
-    if (declared > this.#limits.bodyBytesMax) this.#refuse(this.#tooLarge);
-    else if (declared > LARGE_BYTES) this.#askForTurn(declared);
+    if (declared > this.#limits.bodyBytesMax) this.#reject(this.#tooLarge);
+    else if (declared > LARGE_BYTES) this.#acquirePermit(declared);
     request.on("data", (chunk: Buffer) => this.#read(chunk));
   }
 
@@ -110,54 +114,55 @@ class BodyReading {
   }
 
   #read(chunk: Buffer): void {
-    this.#seen += chunk.length;
+    this.#bytesSeen += chunk.length;
     const { bodyBytesMax } = this.#limits;
-    if (this.#seen > bodyBytesMax * 4) this.#request.destroy();
-    if (this.#refusal !== undefined) return;
-    this.#stalled?.refresh();
-    if (this.#seen > bodyBytesMax) {
-      this.#refuse(this.#tooLarge);
-    } else if (this.#room.budget.take(chunk.length)) {
-      this.#taken += chunk.length;
+    if (this.#bytesSeen > bodyBytesMax * 4) this.#request.destroy();
+    if (this.#rejection !== undefined) return;
+    this.#stallTimer?.refresh();
+    if (this.#bytesSeen > bodyBytesMax) {
+      this.#reject(this.#tooLarge);
+    } else if (this.#shared.budget.take(chunk.length)) {
+      this.#bytesReserved += chunk.length;
       this.#chunks.push(chunk);
-      if (this.#seen > LARGE_BYTES && !this.#hasAsked) this.#askForTurn(UNDECLARED_BYTES);
+      if (this.#bytesSeen > LARGE_BYTES && !this.#hasRequestedPermit)
+        this.#acquirePermit(UNDECLARED_BYTES);
     } else {
-      this.#refuse({ reason: "busy" });
+      this.#reject({ reason: "busy" });
     }
   }
 
   /** Pauses the request until the permit is granted. */
-  #askForTurn(bytes: number): void {
+  #acquirePermit(bytes: number): void {
     const request = this.#request;
-    this.#hasAsked = true;
+    this.#hasRequestedPermit = true;
     let isWaiting = true;
-    this.#room.turns.ask(bytes, (end) => {
+    this.#shared.turns.ask(bytes, (release) => {
       isWaiting = false;
       if (this.#isSettled) {
-        end?.();
+        release?.();
         return;
       }
-      if (end === undefined) this.#refuse({ reason: "busy" });
+      if (release === undefined) this.#reject({ reason: "busy" });
       else {
-        this.#endTurn = end;
-        this.#stalled = setTimeout(end, STALLED_MS);
+        this.#releasePermit = release;
+        this.#stallTimer = setTimeout(release, STALLED_MS);
       }
       request.resume();
     });
     if (isWaiting) request.pause();
   }
 
-  #refuse(why: Refusal): void {
-    this.#refusal = why;
+  #reject(rejection: Refusal): void {
+    this.#rejection = rejection;
     this.#chunks.length = 0;
   }
 
   #ended(): void {
-    const refusal = this.#refusal;
-    if (refusal !== undefined) this.#settle({ kind: "refused", refusal });
+    const rejection = this.#rejection;
+    if (rejection !== undefined) this.#settle({ kind: "rejected", rejection });
     else {
-      const bytes = joined(this.#chunks, this.#seen);
-      this.#settle({ kind: "read", bytes, endTurn: this.#endTurn });
+      const bytes = joined(this.#chunks, this.#bytesSeen);
+      this.#settle({ kind: "read", bytes, releasePermit: this.#releasePermit });
     }
   }
 
@@ -165,10 +170,10 @@ class BodyReading {
     // Resolving a promise twice is harmless, but the runtime reports each further attempt.
     if (this.#isSettled) return;
     this.#isSettled = true;
-    clearTimeout(this.#stalled);
+    clearTimeout(this.#stallTimer);
     if (result.kind !== "read") {
-      this.#room.budget.give(this.#taken);
-      this.#endTurn?.();
+      this.#shared.budget.give(this.#bytesReserved);
+      this.#releasePermit?.();
     }
     this.#resolve(result);
   }

@@ -18,8 +18,8 @@ export interface ConnectionFront {
 }
 
 /** Waits for a connection's first bytes and passes it to the matching handler. */
-export function routeConnection(socket: Socket, front: ConnectionFront): void {
-  const giveUp = (): void => {
+export function routeConnection(socket: Socket, handlers: ConnectionFront): void {
+  const close = (): void => {
     socket.destroy();
   };
   // Holds at most two bytes between reads, when the preface arrives fragmented.
@@ -31,18 +31,18 @@ export function routeConnection(socket: Socket, front: ConnectionFront): void {
     const start = first.toString("latin1", 0, PREFACE.length);
     if (start.length < PREFACE.length && PREFACE.startsWith(start)) return;
     socket.setTimeout(0);
-    socket.off("timeout", giveUp);
-    socket.off("error", giveUp);
-    socket.off("end", giveUp);
+    socket.off("timeout", close);
+    socket.off("error", close);
+    socket.off("end", close);
     socket.off("readable", onReadable);
     socket.unshift(first);
-    if (isTlsStart(first) && front.tls !== undefined) front.tls(socket);
-    else if (start === PREFACE) front.http2(socket);
-    else front.http1(socket);
+    if (isTlsStart(first) && handlers.tls !== undefined) handlers.tls(socket);
+    else if (start === PREFACE) handlers.http2(socket);
+    else handlers.http1(socket);
   };
-  socket.setTimeout(front.firstByteTimeoutMs);
-  socket.on("timeout", giveUp);
-  socket.on("error", giveUp);
-  socket.on("end", giveUp);
+  socket.setTimeout(handlers.firstByteTimeoutMs);
+  socket.on("timeout", close);
+  socket.on("error", close);
+  socket.on("end", close);
   socket.on("readable", onReadable);
 }

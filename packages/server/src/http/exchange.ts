@@ -73,5 +73,5 @@ export type Refusal =
 export interface PlainHandler {
   handle(request: PlainRequest): Promise<PlainResponse>;
   /** Formats a rejection by the listener in the handler's own protocol. Without it, the response is plain text. */
-  refuse?(head: RequestHead, refusal: Refusal): PlainResponse;
+  refuse?(head: RequestHead, rejection: Refusal): PlainResponse;
 }

@@ -3,14 +3,14 @@ import { describe, expect, it } from "vitest";
 import { Gathering } from "./gathering.ts";
 
 /** An event loop that the test advances one iteration at a time. */
-class Turns {
-  readonly gathering: Gathering;
+class FakeEventLoop {
+  readonly coalescer: Gathering;
   readonly handled: number[] = [];
   #tasks: (() => void)[] = [];
   #requests = 0;
 
   constructor() {
-    this.gathering = new Gathering((task) => this.#tasks.push(task));
+    this.coalescer = new Gathering((task) => this.#tasks.push(task));
   }
 
   get idle(): boolean {
@@ -21,52 +21,52 @@ class Turns {
   async next(count = 0): Promise<void> {
     for (let i = 0; i < count; i++) {
       const request = this.#requests++;
-      void this.gathering.join().then(() => this.handled.push(request));
+      void this.coalescer.join().then(() => this.handled.push(request));
     }
     for (const task of this.#tasks.splice(0)) task();
     await Promise.resolve();
   }
 }
 
-describe("requests that come together", () => {
-  it("has a lone request wait for one turn without another", async () => {
-    const turns = new Turns();
-    await turns.next(1);
-    expect(turns.handled).toEqual([]);
-    await turns.next();
-    expect(turns.handled).toEqual([0]);
-    expect(turns.idle).toBe(true);
+describe("RequestCoalescer", () => {
+  it("a single request is handled after one iteration without new requests", async () => {
+    const loop = new FakeEventLoop();
+    await loop.next(1);
+    expect(loop.handled).toEqual([]);
+    await loop.next();
+    expect(loop.handled).toEqual([0]);
+    expect(loop.idle).toBe(true);
   });
 
-  it("gathers while each turn brings more, and keeps their order", async () => {
-    const turns = new Turns();
+  it("requests are held while each iteration brings more, then handled in order", async () => {
+    const loop = new FakeEventLoop();
     for (const count of [2, 1, 3]) {
-      await turns.next(count);
-      expect(turns.handled).toEqual([]);
+      await loop.next(count);
+      expect(loop.handled).toEqual([]);
     }
-    await turns.next();
-    expect(turns.handled).toEqual([0, 1, 2, 3, 4, 5]);
+    await loop.next();
+    expect(loop.handled).toEqual([0, 1, 2, 3, 4, 5]);
   });
 
-  it("keeps nobody waiting for more than eight turns", async () => {
-    const turns = new Turns();
-    for (let turn = 0; turn < 7; turn++) {
-      await turns.next(1);
-      expect(turns.handled).toEqual([]);
+  it("no request waits for more than eight iterations", async () => {
+    const loop = new FakeEventLoop();
+    for (let iteration = 0; iteration < 7; iteration++) {
+      await loop.next(1);
+      expect(loop.handled).toEqual([]);
     }
-    await turns.next(1);
-    expect(turns.handled).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
+    await loop.next(1);
+    expect(loop.handled).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
   });
 
-  it("handles no more than 64 in one go, and the others in the next turns", async () => {
-    const turns = new Turns();
-    await turns.next(150);
-    expect(turns.handled).toHaveLength(64);
-    await turns.next();
-    expect(turns.handled).toHaveLength(128);
-    await turns.next();
-    await turns.next();
-    expect(turns.handled).toEqual(Array.from({ length: 150 }, (_, at) => at));
-    expect(turns.idle).toBe(true);
+  it("at most 64 requests are handled per iteration, and the rest follow in later ones", async () => {
+    const loop = new FakeEventLoop();
+    await loop.next(150);
+    expect(loop.handled).toHaveLength(64);
+    await loop.next();
+    expect(loop.handled).toHaveLength(128);
+    await loop.next();
+    await loop.next();
+    expect(loop.handled).toEqual(Array.from({ length: 150 }, (_, at) => at));
+    expect(loop.idle).toBe(true);
   });
 });

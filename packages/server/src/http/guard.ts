@@ -19,7 +19,7 @@ export interface Knock {
 }
 
 /** Throws a `KQueueyError` if the caller may not proceed. */
-export type Guard = (knock: Knock) => void;
+export type Guard = (credentials: Knock) => void;
 
 /** Extracts the credentials of a Node request. */
 export function knockOf(request: NodeRequest, origins: Origins): Knock {
@@ -48,7 +48,7 @@ export function plainKnockOf(request: PlainRequest): Knock {
 export const CHALLENGE = 'Basic realm="KQueuey", charset="UTF-8"';
 const TYPE = { "content-type": "text/plain; charset=utf-8" };
 
-function refusalFor(error: unknown): PlainResponse {
+function errorResponse(error: unknown): PlainResponse {
   const { code, message } = KQueueyError.from(error);
   const headers = code === "UNAUTHENTICATED" ? { ...TYPE, "www-authenticate": CHALLENGE } : TYPE;
   return { status: ERRORS[code].http, headers, body: `${message}\n` };
@@ -65,7 +65,7 @@ export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
         try {
           guard({ ...plainKnockOf(request), connection: request.connection });
         } catch (error) {
-          return refusalFor(error);
+          return errorResponse(error);
         }
         return handler.handle(request);
       },
@@ -81,7 +81,7 @@ export function guardRaw(route: RawRoute, guard: (request: NodeRequest) => void)
       try {
         guard(request);
       } catch (error) {
-        const { status, headers, body } = refusalFor(error);
+        const { status, headers, body } = errorResponse(error);
         request.resume();
         response.writeHead(status, headers);
         response.end(body);
@@ -98,26 +98,26 @@ type Upgrade = Parameters<UpgradeRoute["handle"]>;
  * Creates an upgrade route that passes the result of `identify` to `handle`. If `identify` throws, the upgrade is
  * rejected with that error.
  */
-export function guardUpgrade<Who>(
+export function guardUpgrade<Caller>(
   path: string,
-  identify: (request: Upgrade[0]) => Who,
-  handle: (who: Who, ...upgrade: Upgrade) => void,
+  identify: (request: Upgrade[0]) => Caller,
+  handle: (caller: Caller, ...upgrade: Upgrade) => void,
 ): UpgradeRoute {
   return {
     path,
     handle: (request, socket, head) => {
-      let who: Who;
+      let caller: Caller;
       try {
-        who = identify(request);
+        caller = identify(request);
       } catch (error) {
-        const { status, headers, body } = refusalFor(error);
+        const { status, headers, body } = errorResponse(error);
         const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
         const first = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
         const last = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
         refuseUpgrade(socket, `${first}${lines.join("")}${last}${String(body)}`);
         return;
       }
-      handle(who, request, socket, head);
+      handle(caller, request, socket, head);
     },
   };
 }

@@ -67,8 +67,8 @@ function deferredText(): { promise: Promise<string>; resolve: (value: string) =>
   return { promise, resolve };
 }
 
-describe("requests", () => {
-  test("a handler sees method, path, query, headers and body; the client sees its answer", async () => {
+describe("listener requests", () => {
+  test("a handler receives the method, path, query, headers and body, and the client receives its response", async () => {
     const { base } = await start(
       plain(async (request) =>
         text(
@@ -92,16 +92,16 @@ describe("requests", () => {
     expect(response.headers.get("content-type")).toBe("text/plain");
   });
 
-  test("a chunked body of many pieces arrives whole", async () => {
+  test("a body of many chunks reaches the handler complete", async () => {
     const { port } = await start(plain(async (request) => text(String(request.body.length))));
     const chunk = `400\r\n${"x".repeat(1024)}\r\n`;
     const head =
       "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n";
-    const answer = await exchangeBytes(port, `${head}${chunk.repeat(300)}0\r\n\r\n`);
-    expect(answer).toMatch(/\r\n\r\n307200$/);
+    const reply = await exchangeBytes(port, `${head}${chunk.repeat(300)}0\r\n\r\n`);
+    expect(reply).toMatch(/\r\n\r\n307200$/);
   });
 
-  test("a request whose first bytes come one by one is read whole", async () => {
+  test("a request whose first bytes arrive one at a time is parsed correctly", async () => {
     const { port } = await start(plain(async (request) => text(request.method)));
     const socket = net.connect(port, "127.0.0.1");
     socket.setNoDelay(true);
@@ -114,27 +114,27 @@ describe("requests", () => {
     expect(received).toMatch(/\r\n\r\nPROPFIND$/);
   });
 
-  test("pipelined requests of one connection are answered in order", async () => {
+  test("pipelined requests get their responses in order", async () => {
     const { port } = await start(plain(async (request) => text(request.path)));
     const one = (path: string, last = ""): string =>
       `GET ${path} HTTP/1.1\r\nHost: a\r\n${last}\r\n`;
-    const answer = await exchangeBytes(
+    const reply = await exchangeBytes(
       port,
       one("/1") + one("/2") + one("/3", "Connection: close\r\n"),
     );
-    expect(answer.match(/\r\n\r\n\/\d/g)).toEqual(["\r\n\r\n/1", "\r\n\r\n/2", "\r\n\r\n/3"]);
+    expect(reply.match(/\r\n\r\n\/\d/g)).toEqual(["\r\n\r\n/1", "\r\n\r\n/2", "\r\n\r\n/3"]);
   });
 
-  test("the first route that matches answers; none is 404", async () => {
-    const answers = (body: string): PlainHandler => ({ handle: async () => text(body) });
+  test("the first matching route handles a request, and no match is a 404", async () => {
+    const replies = (body: string): PlainHandler => ({ handle: async () => text(body) });
     const { base } = await start({
       requests: [
-        exactPath("/healthz", answers("fine")),
+        exactPath("/healthz", replies("fine")),
         pathPrefix("/kqueuey.v1.", (_request, response) => {
           response.writeHead(200);
           response.end("raw");
         }),
-        exactPath("/kqueuey.v1.never", answers("shadowed")),
+        exactPath("/kqueuey.v1.never", replies("shadowed")),
       ],
     });
     const get = async (path: string): Promise<[number, string]> => {
@@ -143,10 +143,10 @@ describe("requests", () => {
     };
     expect(await get("/healthz?verbose=1")).toEqual([200, "fine"]);
     expect(await get("/kqueuey.v1.never")).toEqual([200, "raw"]);
-    expect(await get("/healthz/")).toEqual([404, "Nothing is served here.\n"]);
+    expect(await get("/healthz/")).toEqual([404, "Not found.\n"]);
   });
 
-  test("HTTP/2 by prior knowledge reaches the same handlers on the same port", async () => {
+  test("HTTP/2 with prior knowledge reaches the same handlers on the same port", async () => {
     const { base } = await start(
       plain(async (request) => text(`${request.method} ${request.path} ${request.body.length}`)),
     );
@@ -159,14 +159,14 @@ describe("requests", () => {
     session.close();
   });
 
-  test("Connect's handler plugs in", async () => {
+  test("Connect's Node adapter works as a raw route", async () => {
     const { base } = await start({
       requests: [pathPrefix("/kqueuey.v1.", connectNodeAdapter({ routes: () => undefined }))],
     });
     expect((await fetch(`${base}/kqueuey.v1.Nothing/There`, { method: "POST" })).status).toBe(404);
   });
 
-  test("a handler that throws is answered 500 and reported, and the node goes on", async () => {
+  test("a handler that throws causes a 500 and a report, and the listener keeps serving", async () => {
     const { base, failures } = await start(
       plain(async (request) => {
         if (request.path === "/bad") throw new Error("boom");
@@ -178,7 +178,7 @@ describe("requests", () => {
     expect(await (await fetch(`${base}/good`)).text()).toBe("ok");
   });
 
-  test("an upgrade goes to the handler of its path; another path is 404", async () => {
+  test("an upgrade goes to the route for its path, and an unknown path is a 404", async () => {
     const { port } = await start({
       upgrades: [
         {
@@ -194,33 +194,35 @@ describe("requests", () => {
   });
 
   test.each(["h2c", "h2,h2c", "TLS/1.2"])(
-    "an offer of %s in any request, in any pieces, is ignored: all are answered in HTTP/1.1",
+    "an upgrade offer of %s is ignored and served as HTTP/1.1, however the request is fragmented",
     async (offered) => {
       const { port } = await start({
         ...plain(async (request) => text(`${request.method} ${request.body.length}.`)),
         upgrades: [{ path: "/", handle: (_request, socket) => socket.end("taken over") }],
       });
       const offer = `Connection: Upgrade, HTTP2-Settings\r\nUpgrade: ${offered}\r\nHTTP2-Settings: AAEAAEAA\r\n`;
-      const pieces = [
+      const requests = [
         "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nab",
         `POST / HTTP/1.1\r\nHost: a\r\n${offer}Content-Length: 4\r\n\r\nbody`,
         `GET / HTTP/1.1\r\nHost: a\r\n${offer}\r\n`,
         `GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`,
       ];
       const socket = net.connect(port, "127.0.0.1");
-      let answers = "";
+      let replies = "";
       const next = (): void => {
-        const piece = pieces.shift();
-        if (piece === undefined) return;
-        const cut = piece.indexOf("Upgrade:");
-        socket.write(piece.slice(0, cut), () => setImmediate(() => socket.write(piece.slice(cut))));
+        const request = requests.shift();
+        if (request === undefined) return;
+        const splitAt = request.indexOf("Upgrade:");
+        socket.write(request.slice(0, splitAt), () =>
+          setImmediate(() => socket.write(request.slice(splitAt))),
+        );
       };
       next();
       for await (const chunk of socket) {
-        answers += String(chunk);
-        if (answers.endsWith(".")) next();
+        replies += String(chunk);
+        if (replies.endsWith(".")) next();
       }
-      expect(answers.match(/(?:POST|GET) \d\./g)).toEqual([
+      expect(replies.match(/(?:POST|GET) \d\./g)).toEqual([
         "POST 2.",
         "POST 4.",
         "GET 0.",
@@ -230,11 +232,11 @@ describe("requests", () => {
   );
 });
 
-describe("bounds", () => {
+describe("listener limits", () => {
   test.each([
     [1000, 200],
     [1001, 413],
-  ])("a body of %i bytes where 1000 are read is answered %i", async (bytes, status) => {
+  ])("with a limit of 1000 bytes, a body of %i bytes gets status %i", async (bytes, status) => {
     const { base } = await start(
       plain(async () => text("ok")),
       { bodyBytesMax: 1000 },
@@ -243,19 +245,19 @@ describe("bounds", () => {
     expect(response.status).toBe(status);
   });
 
-  test("a chunked body past the bound is refused in the handler's words", async () => {
+  test("a chunked body over the limit is rejected in the handler's own format", async () => {
     const handler: PlainHandler = {
       handle: async () => text("ok"),
-      refuse: (_head, refusal) => ({ status: 400, headers: {}, body: refusal.reason }),
+      refuse: (_head, rejection) => ({ status: 400, headers: {}, body: rejection.reason }),
     };
     const { port } = await start({ requests: [exactPath("/", handler)] }, { bodyBytesMax: 1000 });
     const head =
       "POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n";
-    const answer = await exchangeBytes(port, `${head}3e9\r\n${"x".repeat(1001)}\r\n0\r\n\r\n`);
-    expect(answer).toMatch(/^HTTP\/1.1 400 [\s\S]*too-large$/);
+    const reply = await exchangeBytes(port, `${head}3e9\r\n${"x".repeat(1001)}\r\n0\r\n\r\n`);
+    expect(reply).toMatch(/^HTTP\/1.1 400 [\s\S]*too-large$/);
   });
 
-  test("a body without end is cut off", async () => {
+  test("a body far beyond the limit causes a disconnect", async () => {
     const { port } = await start(
       plain(async () => text("ok")),
       { bodyBytesMax: 1000 },
@@ -265,7 +267,7 @@ describe("bounds", () => {
     expect(await exchangeBytes(port, head + chunk.repeat(5))).toBe("");
   });
 
-  test("bodies over the shared bound are refused as busy, and the room comes back", async () => {
+  test("bodies over the shared budget are rejected as busy, and the budget is released afterwards", async () => {
     const gate = deferred();
     const entered = deferred();
     const { base } = await start(
@@ -289,18 +291,18 @@ describe("bounds", () => {
     ["header line", `GET / HTTP/1.1\r\nHost: a\r\nX-Long: ${"x".repeat(3000)}\r\n\r\n`],
     ["URL", `GET /?a=${"x".repeat(1_000_000)} HTTP/1.1\r\nHost: a\r\n\r\n`],
   ])(
-    "a too long %s is answered 431 with the limit, however much follows",
+    "an oversized %s gets a 431 that states the limit, however much data follows",
     async (_what, request) => {
       const { port } = await start(
         plain(async () => text("ok")),
         { headerBytesMax: 2000 },
       );
-      const answer = await exchangeBytes(port, request);
-      expect(answer).toMatch(/^HTTP\/1.1 431 [\s\S]*may have 2000 bytes together/);
+      const reply = await exchangeBytes(port, request);
+      expect(reply).toMatch(/^HTTP\/1.1 431 [\s\S]*may have at most 2000 bytes in total/);
     },
   );
 
-  test("one connection too many is closed at once", async () => {
+  test("a connection beyond the limit is closed immediately", async () => {
     const { port, listener } = await start(
       plain(async () => text("ok")),
       { connectionsMax: 1 },
@@ -315,18 +317,21 @@ describe("bounds", () => {
 
   test.each([
     ["nothing at all", "", ""],
-    ["the beginning of a preface", "PR", ""],
+    ["a partial HTTP/2 preface", "PR", ""],
     ["half a header", "GET / HTTP/1.1\r\nHo", "408"],
-  ])("a client that sends %s is cut after the header timeout", async (_what, bytes, status) => {
-    const { port } = await start(
-      plain(async () => text("ok")),
-      { headersTimeoutMs: 150 },
-    );
-    const answer = await exchangeBytes(port, bytes);
-    expect(answer).toContain(status);
-  });
+  ])(
+    "a client that sends %s is disconnected after the header timeout",
+    async (_what, bytes, status) => {
+      const { port } = await start(
+        plain(async () => text("ok")),
+        { headersTimeoutMs: 150 },
+      );
+      const reply = await exchangeBytes(port, bytes);
+      expect(reply).toContain(status);
+    },
+  );
 
-  test("a body that does not come is answered 408", async () => {
+  test("an incomplete body gets a 408 after the request timeout", async () => {
     const { port } = await start(
       plain(async () => text("ok")),
       {
@@ -334,25 +339,28 @@ describe("bounds", () => {
         requestTimeoutMs: 200,
       },
     );
-    const answer = await exchangeBytes(
+    const reply = await exchangeBytes(
       port,
       "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nabc",
     );
-    expect(answer).toContain("408");
+    expect(reply).toContain("408");
   });
 
   test.each([
     ["one request", 1, "keep-alive", ["200", "400"]],
-    ["three that do not wait for each other", 3, "keep-alive", ["200", "200", "200", "400"]],
+    ["three pipelined requests", 3, "keep-alive", ["200", "200", "200", "400"]],
     ["the last request of a connection", 1, "close", ["200"]],
-  ])("bytes after %s take no answer away", async (_title, count, connection, statuses) => {
-    const { port } = await start(plain(async () => text("stored")));
-    const request = `POST / HTTP/1.1\r\nHost: a\r\nConnection: ${connection}\r\nContent-Length: 2\r\n\r\n{}`;
-    const answers = await exchangeBytes(port, `${request.repeat(count)}\0\0 more`);
-    expect(answers.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(statuses);
-  });
+  ])(
+    "garbage after %s does not suppress any response",
+    async (_title, count, connection, statuses) => {
+      const { port } = await start(plain(async () => text("stored")));
+      const request = `POST / HTTP/1.1\r\nHost: a\r\nConnection: ${connection}\r\nContent-Length: 2\r\n\r\n{}`;
+      const replies = await exchangeBytes(port, `${request.repeat(count)}\0\0 more`);
+      expect(replies.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(statuses);
+    },
+  );
 
-  test("random bytes never stop it", async () => {
+  test("random bytes cause no internal error, and the listener keeps serving", async () => {
     const { base, port, failures } = await start(plain(async () => text("ok")));
     let state = 12345;
     const garbage = (): Buffer =>
@@ -377,40 +385,44 @@ describe("bounds", () => {
   });
 });
 
-describe("handing over", () => {
-  function handover(fresh: boolean): { told: string[]; settled: Promise<void>; value: Handover } {
-    const told: string[] = [];
+describe("delivery tracking on HTTP/1.1", () => {
+  function handover(fresh: boolean): {
+    outcomes: string[];
+    settled: Promise<void>;
+    value: Handover;
+  } {
+    const outcomes: string[] = [];
     const done = deferred();
-    const tell = (what: string) => () => {
-      told.push(what);
+    const record = (what: string) => () => {
+      outcomes.push(what);
       done.resolve();
     };
     const value: Handover = {
       stillFresh: () => fresh,
       stale: text("stale"),
-      written: tell("written"),
-      undelivered: tell("undelivered"),
+      written: record("written"),
+      undelivered: record("undelivered"),
     };
-    return { told, settled: done.promise, value };
+    return { outcomes, settled: done.promise, value };
   }
 
-  test("an answer that went out is told as written", async () => {
-    const { told, settled, value } = handover(true);
+  test("a response that was sent is reported as written", async () => {
+    const { outcomes, settled, value } = handover(true);
     const { base } = await start(plain(async () => ({ ...text("fresh"), handover: value })));
     expect(await (await fetch(base)).text()).toBe("fresh");
     await settled;
-    expect(told).toEqual(["written"]);
+    expect(outcomes).toEqual(["written"]);
   });
 
-  test("a stale answer is replaced and told as undelivered", async () => {
-    const { told, value } = handover(false);
+  test("a stale response is replaced and reported as undelivered", async () => {
+    const { outcomes, value } = handover(false);
     const { base } = await start(plain(async () => ({ ...text("fresh"), handover: value })));
     expect(await (await fetch(base)).text()).toBe("stale");
-    expect(told).toEqual(["undelivered"]);
+    expect(outcomes).toEqual(["undelivered"]);
   });
 
-  test("a client that hangs up aborts the signal, and its answer is undelivered", async () => {
-    const { told, settled, value } = handover(true);
+  test("a disconnect aborts the request's signal, and the response is reported as undelivered", async () => {
+    const { outcomes, settled, value } = handover(true);
     const entered = deferred();
     const { port } = await start(
       plain(async (request) => {
@@ -427,15 +439,15 @@ describe("handing over", () => {
     await entered.promise;
     socket.destroy();
     await settled;
-    expect(told).toEqual(["undelivered"]);
+    expect(outcomes).toEqual(["undelivered"]);
   });
 
-  test("a client that never reads: what the kernel did not take is undelivered", async () => {
-    const { told, settled, value } = handover(true);
-    const answered = deferred();
+  test("a response that exceeds the socket buffers is reported as undelivered if the client disconnects without reading", async () => {
+    const { outcomes, settled, value } = handover(true);
+    const responded = deferred();
     const { port } = await start(
       plain(async () => {
-        answered.resolve();
+        responded.resolve();
         return { ...text("x".repeat(64 * 1_048_576)), handover: value };
       }),
     );
@@ -443,14 +455,14 @@ describe("handing over", () => {
       socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n"),
     );
     socket.pause();
-    await answered.promise;
+    await responded.promise;
     socket.destroy();
     await settled;
-    expect(told).toEqual(["undelivered"]);
+    expect(outcomes).toEqual(["undelivered"]);
   });
 
-  test("a client that takes nothing of its answer is cut off", async () => {
-    const { told, settled, value } = handover(true);
+  test("a client that does not read its response is disconnected after the write timeout", async () => {
+    const { outcomes, settled, value } = handover(true);
     const { port } = await start(
       plain(async () => ({ ...text("x".repeat(64 * 1_048_576)), handover: value })),
       { writeTimeoutMs: 100 },
@@ -461,18 +473,22 @@ describe("handing over", () => {
     socket.on("error", () => undefined);
     socket.pause();
     await settled;
-    expect(told).toEqual(["undelivered"]);
+    expect(outcomes).toEqual(["undelivered"]);
     socket.destroy();
   });
 });
 
-describe("handing over on HTTP/2", () => {
+describe("delivery tracking on HTTP/2", () => {
   test.each([
-    ["an answer that went out is written", "nothing", "written"],
-    ["a call that is cancelled is undelivered", "call", "undelivered"],
-    ["a call of a process that ended is undelivered", "connection", "undelivered"],
+    ["an HTTP/2 response that was sent is reported as written", "nothing", "written"],
+    ["the response to a cancelled HTTP/2 stream is reported as undelivered", "call", "undelivered"],
+    [
+      "the response on a closed HTTP/2 connection is reported as undelivered",
+      "connection",
+      "undelivered",
+    ],
   ])("%s", async (_title, ends, expected) => {
-    const told = deferredText();
+    const outcomes = deferredText();
     const entered = deferred();
     const { base, port, listener } = await start(
       plain(async (request) => {
@@ -485,8 +501,8 @@ describe("handing over on HTTP/2", () => {
         const handover: Handover = {
           stillFresh: () => true,
           stale: text("stale"),
-          written: () => told.resolve("written"),
-          undelivered: () => told.resolve("undelivered"),
+          written: () => outcomes.resolve("written"),
+          undelivered: () => outcomes.resolve("undelivered"),
         };
         return { ...text("answer"), handover };
       }),
@@ -500,14 +516,14 @@ describe("handing over on HTTP/2", () => {
     if (ends === "call") stream.close(http2.constants.NGHTTP2_CANCEL);
     // This is all that the operating system does when the client's process exits.
     if (ends === "connection") socket.end();
-    expect(await told.promise).toBe(expected);
+    expect(await outcomes.promise).toBe(expected);
     session.close();
     while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
   });
 });
 
-describe("stopping", () => {
-  test("a request in hand is answered, with Connection: close; idle and silent ones are closed", async () => {
+describe("listener shutdown", () => {
+  test("shutdown completes in-flight requests with Connection: close, and closes idle and silent connections", async () => {
     const gate = deferred();
     const entered = deferred();
     const { port, base, listener } = await start(
@@ -536,24 +552,24 @@ describe("stopping", () => {
     agent.destroy();
   });
 
-  test("a kept-alive connection ends after its last answer, not after the grace", async () => {
+  test("during shutdown a keep-alive connection closes after its last response, before the grace period ends", async () => {
     const entered = deferred();
-    const going = deferred();
+    const proceed = deferred();
     // A raw handler, which does not send "Connection: close".
     const route = pathPrefix("/", (_request, response) => {
       entered.resolve();
-      void going.promise.then(() => response.end("done"));
+      void proceed.promise.then(() => response.end("done"));
     });
     const { port, listener } = await start({ requests: [route] });
     const exchange = exchangeBytes(port, "GET / HTTP/1.1\r\nHost: a\r\n\r\n");
     await entered.promise;
     const stopped = listener.stop(60_000);
-    going.resolve();
+    proceed.resolve();
     await stopped;
     expect(await exchange).toContain("done");
   });
 
-  test("what is left after the grace is cut", async () => {
+  test("connections that remain after the grace period are destroyed", async () => {
     const entered = deferred();
     const { port, listener } = await start(
       plain(async () => {
@@ -568,7 +584,7 @@ describe("stopping", () => {
     expect(await hanging).toBe("");
   });
 
-  test("an address in use is a clear error", async () => {
+  test("listening on an address in use fails with a clear error", async () => {
     const { port } = await start({});
     const second = createListener({ host: "127.0.0.1", port }, { requests: [], upgrades: [] });
     await expect(second.listen()).rejects.toMatchObject({

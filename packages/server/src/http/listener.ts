@@ -79,7 +79,7 @@ export function createListener(options: ListenerOptions, routes: Routes): Listen
 /** How often a stopping listener closes connections that have become idle. */
 const IDLE_SWEEP_MS = 50;
 /** How long a stopping listener waits for a partially received handshake or request head. */
-const BEGINNINGS_MS = 1_000;
+const PENDING_GRACE_MS = 1_000;
 /** How long an HTTP/2 client may take to close its side after the server has closed its own. */
 const LINGER_MS = 2_000;
 
@@ -88,9 +88,9 @@ class HttpListener implements Listener {
   readonly #limits: HttpLimits;
   readonly #routes: Routes;
   readonly #origins: Origins;
-  readonly #room: BodyRoom;
-  readonly #gathering = new Gathering();
-  readonly #queued = new QueuedAnswers();
+  readonly #bodyLimits: BodyRoom;
+  readonly #coalescer = new Gathering();
+  readonly #pipelined = new QueuedAnswers();
   /** The only server that listens on the port. */
   readonly #http1: Server;
   readonly #http2: Http2Server;
@@ -99,7 +99,7 @@ class HttpListener implements Listener {
   readonly #sockets = new Set<Socket>();
   /** Connections that have not sent a byte yet, and so belong to no server. */
   readonly #silent = new Set<Socket>();
-  readonly #beginnings = new Beginnings();
+  readonly #pending = new Beginnings();
   readonly #sessions = new Set<Http2Session>();
   #draining = false;
   #drained: Promise<void> | undefined;
@@ -110,19 +110,21 @@ class HttpListener implements Listener {
     this.#routes = routes;
     this.#origins = new Origins(options.trustedProxies ?? []);
     const { bodyBytesInFlightMax, largeBodyBytesMax, largeBodyWaitMs } = this.#limits;
-    this.#room = {
+    this.#bodyLimits = {
       budget: new BodyBudget(bodyBytesInFlightMax),
       turns: new BodyTurns(largeBodyBytesMax, largeBodyWaitMs),
     };
     this.#http2 = this.#makeHttp2();
     const { certificate } = options;
-    const shaking = {
+    const handshakeOptions = {
       ALPNProtocols: ["h2", "http/1.1"],
       handshakeTimeout: this.#limits.headersTimeoutMs,
     };
     this.#tls =
-      certificate === undefined ? undefined : createTlsServer({ ...certificate, ...shaking });
-    this.#http1 = this.#makeFront();
+      certificate === undefined
+        ? undefined
+        : createTlsServer({ ...certificate, ...handshakeOptions });
+    this.#http1 = this.#makeListeningServer();
   }
 
   renew({ cert, key }: Certificate): void {
@@ -149,12 +151,12 @@ class HttpListener implements Listener {
   }
 
   async stop(graceMs: number): Promise<void> {
-    const cut = setTimeout(() => {
+    const graceTimer = setTimeout(() => {
       for (const socket of this.#sockets) socket.destroy();
     }, graceMs);
     this.#drained ??= this.#drain();
     await this.#drained;
-    clearTimeout(cut);
+    clearTimeout(graceTimer);
   }
 
   #drain(): Promise<void> {
@@ -165,24 +167,24 @@ class HttpListener implements Listener {
         resolve();
       });
       // `close` closes the connections that are idle now. The sweep closes those that become idle later.
-      const beganMs = performance.now();
+      const startMs = performance.now();
       const sweep = setInterval(() => {
         this.#http1.closeIdleConnections();
-        if (performance.now() - beganMs < BEGINNINGS_MS) return;
-        this.#beginnings.cut();
-        this.#cutSilent();
+        if (performance.now() - startMs < PENDING_GRACE_MS) return;
+        this.#pending.cut();
+        this.#destroySilent();
       }, IDLE_SWEEP_MS);
-      this.#cutSilent();
+      this.#destroySilent();
       for (const session of this.#sessions) session.close();
     });
   }
 
-  #cutSilent(): void {
+  #destroySilent(): void {
     for (const socket of this.#silent) socket.destroy();
   }
 
   /** Creates the listening server, which counts connections and passes each to the server for its protocol. */
-  #makeFront(): Server {
+  #makeListeningServer(): Server {
     const server = this.#makeHttp1();
     server.maxConnections = this.#limits.connectionsMax;
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) =>
@@ -191,10 +193,10 @@ class HttpListener implements Listener {
     // Node's own connection listener still serves HTTP/1.1, but only after the protocol has been detected.
     const [serveHttp1] = server.listeners("connection");
     server.removeAllListeners("connection");
-    const front: ConnectionFront = {
+    const plaintext: ConnectionFront = {
       http1: (socket) => {
         this.#silent.delete(socket);
-        this.#beginnings.add(socket);
+        this.#pending.add(socket);
         serveHttp1?.call(server, socket);
       },
       http2: (socket) => {
@@ -207,28 +209,28 @@ class HttpListener implements Listener {
       },
       firstByteTimeoutMs: this.#limits.headersTimeoutMs,
     };
-    const route = (socket: Socket, to: ConnectionFront): void => {
+    const route = (socket: Socket, handlers: ConnectionFront): void => {
       this.#silent.add(socket);
       socket.once("close", () => this.#silent.delete(socket));
-      routeConnection(socket, to);
+      routeConnection(socket, handlers);
     };
-    const shake = (socket: Socket): void => {
+    const startTls = (socket: Socket): void => {
       this.#silent.delete(socket);
-      this.#beginnings.shake(socket);
+      this.#pending.shake(socket);
       this.#tls?.emit("connection", socket);
     };
     // Node closes a connection whose handshake fails, so the error needs no handling.
     this.#tls
       ?.on("secureConnection", (socket) => {
-        this.#beginnings.endShake(socket);
-        route(socket, front);
+        this.#pending.endShake(socket);
+        route(socket, plaintext);
       })
       .on("tlsClientError", () => undefined);
     const isStrict = this.#tls !== undefined && this.#options.takesClearText !== true;
-    const mixed = this.#tls === undefined ? front : { ...front, tls: shake };
+    const mixed = this.#tls === undefined ? plaintext : { ...plaintext, tls: startTls };
     // In TLS-only mode, any bytes go to the TLS server. A connection that sends nothing, such as a TCP health check,
     // stays with protocol detection.
-    const outer = isStrict ? { ...mixed, http1: shake, http2: shake } : mixed;
+    const outer = isStrict ? { ...mixed, http1: startTls, http2: startTls } : mixed;
     server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);
       socket.once("close", () => this.#sockets.delete(socket));
@@ -284,14 +286,14 @@ class HttpListener implements Listener {
   }
 
   #onRequest(request: NodeRequest, response: NodeResponse): void {
-    this.#queued.watch(request, response);
+    this.#pipelined.watch(request, response);
     const head = readHead(request);
     const route = findRoute(this.#routes, head);
     if (route === undefined) {
       request.resume();
       this.#respond(response, NOT_FOUND);
     } else if (route.kind === "plain") {
-      this.#answer(request, response, { route, head }).catch((error: unknown) =>
+      this.#handlePlain(request, response, { route, head }).catch((error: unknown) =>
         this.#fail(response, error, head),
       );
     } else {
@@ -299,42 +301,42 @@ class HttpListener implements Listener {
     }
   }
 
-  async #answer(
+  async #handlePlain(
     request: NodeRequest,
     response: NodeResponse,
     matched: { readonly route: PlainRoute; readonly head: RequestHead },
   ): Promise<void> {
     const { handler } = matched.route;
     const { head } = matched;
-    const body = await readBody(request, this.#limits, this.#room);
+    const body = await readBody(request, this.#limits, this.#bodyLimits);
     if (body.kind === "gone") return;
-    if (body.kind === "refused") {
-      const refused = handler.refuse?.(head, body.refusal) ?? plainRefusal(body.refusal);
-      this.#respond(response, refused);
+    if (body.kind === "rejected") {
+      const rejection = handler.refuse?.(head, body.rejection) ?? plainRejection(body.rejection);
+      this.#respond(response, rejection);
       return;
     }
-    await this.#gathering.join();
-    const { bytes, endTurn } = body;
+    await this.#coalescer.join();
+    const { bytes, releasePermit } = body;
     if (isGone(response)) {
-      this.#room.budget.give(bytes.length);
-      endTurn?.();
+      this.#bodyLimits.budget.give(bytes.length);
+      releasePermit?.();
       return;
     }
     const signal = new CallAborter();
-    let answered = false;
+    let hasResponded = false;
     response.once("close", () => {
-      this.#room.budget.give(bytes.length);
-      endTurn?.();
-      if (!answered) signal.abort();
+      this.#bodyLimits.budget.give(bytes.length);
+      releasePermit?.();
+      if (!hasResponded) signal.abort();
     });
     const { method, path, query, header } = head;
     const origin = this.#origins.of(request);
     const from = this.#origins.callerOf(request);
     const connection = connectionOf(request);
     const plain = { method, path, query, header, body: bytes, origin, from, connection, signal };
-    const answer = await handler.handle(plain);
-    answered = true;
-    this.#respond(response, answer);
+    const result = await handler.handle(plain);
+    hasResponded = true;
+    this.#respond(response, result);
   }
 
   #fail(response: NodeResponse, error: unknown, head: RequestHead): void {
@@ -348,13 +350,13 @@ class HttpListener implements Listener {
     else this.#respond(response, FAILED);
   }
 
-  #respond(response: NodeResponse, answer: PlainResponse): void {
+  #respond(response: NodeResponse, result: PlainResponse): void {
     const { writeTimeoutMs } = this.#limits;
-    respond(response, answer, { lastOnConnection: this.#draining, writeTimeoutMs });
+    respond(response, result, { lastOnConnection: this.#draining, writeTimeoutMs });
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    this.#beginnings.leave(socket);
+    this.#pending.leave(socket);
     socket.on("error", () => socket.destroy());
     const { path } = readHead(request);
     const route = this.#routes.upgrades.find((candidate) => candidate.path === path);
@@ -369,21 +371,21 @@ class HttpListener implements Listener {
 }
 
 const TEXT = { "Content-Type": "text/plain; charset=utf-8" };
-const NOT_FOUND: PlainResponse = { status: 404, headers: TEXT, body: "Nothing is served here.\n" };
-const FAILED: PlainResponse = { status: 500, headers: TEXT, body: "An internal fault.\n" };
+const NOT_FOUND: PlainResponse = { status: 404, headers: TEXT, body: "Not found.\n" };
+const FAILED: PlainResponse = { status: 500, headers: TEXT, body: "Internal server error.\n" };
 const CANCELLED: PlainResponse = { status: 499, headers: TEXT, body: "The call was cancelled.\n" };
 
-function plainRefusal(refusal: Refusal): PlainResponse {
-  switch (refusal.reason) {
+function plainRejection(rejection: Refusal): PlainResponse {
+  switch (rejection.reason) {
     case "too-large": {
-      const body = `The body is larger than ${refusal.bytesMax} bytes.\n`;
+      const body = `The body is larger than ${rejection.bytesMax} bytes.\n`;
       return { status: 413, headers: TEXT, body };
     }
     case "busy":
       return {
         status: 503,
         headers: { ...TEXT, "Retry-After": "1" },
-        body: "Too many bytes are being read at once; try again.\n",
+        body: "Too many request bytes are in flight; retry later.\n",
       };
   }
 }
@@ -394,13 +396,13 @@ function isAddressInfo(address: AddressInfo | string | null): address is Address
 
 function listenError(host: string, port: number, error: Error): KQueueyError {
   const code = "code" in error ? error.code : undefined;
-  const why =
+  const reason =
     code === "EADDRINUSE"
-      ? "is already in use: end what listens there, or choose another with --client-listen"
+      ? "is already in use: stop the process that listens on it, or choose another address with --client-listen"
       : code === "EADDRNOTAVAIL"
         ? "is not an address of this machine"
-        : `can't be listened on: ${error.message}`;
-  return new KQueueyError("CONFIG_INVALID", `The client address ${host}:${port} ${why}.`, {
+        : `cannot be listened on: ${error.message}`;
+  return new KQueueyError("CONFIG_INVALID", `The client address ${host}:${port} ${reason}.`, {
     details: { host, port },
     cause: error,
   });

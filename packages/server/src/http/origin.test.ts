@@ -22,11 +22,11 @@ function originOf(
 const FORWARDED = { "x-forwarded-proto": "https", "x-forwarded-host": "queues.test" };
 
 test.each<[string, string, string]>([
-  ["10.255.0.1", "https://queues.test", "a proxy of the list"],
-  ["::ffff:10.0.0.1", "https://queues.test", "the same on a socket for IPv6 and IPv4"],
-  ["fd12::1", "https://queues.test", "one with an IPv6 address"],
-  ["11.0.0.1", "http://node:9324", "a stranger"],
-])("%s is told %s: %s", (remote, origin) => {
+  ["10.255.0.1", "https://queues.test", "a trusted proxy"],
+  ["::ffff:10.0.0.1", "https://queues.test", "a trusted proxy on a dual-stack socket"],
+  ["fd12::1", "https://queues.test", "a trusted IPv6 proxy"],
+  ["11.0.0.1", "http://node:9324", "an untrusted client"],
+])("forwarding headers from %s yield the origin %s (%s)", (remote, origin) => {
   expect(originOf({ host: "node:9324", ...FORWARDED }, remote)).toBe(origin);
 });
 
@@ -43,7 +43,7 @@ test.each<[Record<string, string>, string]>([
   [{ "x-forwarded-prefix": "/" }, "http://node:9324"],
   [{ "x-forwarded-prefix": "//elsewhere.test" }, "http://node:9324"],
   [{ "x-forwarded-prefix": "queues?" }, "http://node:9324"],
-])("%j means %s", (headers, origin) => {
+])("the headers %j from a trusted proxy yield the origin %s", (headers, origin) => {
   const local = { localAddress: "::ffff:10.0.0.9", localPort: 9324 };
   expect(originOf({ host: "node:9324", ...headers }, "10.1.2.3", local)).toBe(origin);
 });
@@ -55,12 +55,15 @@ test.each<[string | undefined, string, string]>([
   ["6.6.6.6, 1.2.3.4:5678", "10.1.2.3", "10.1.2.3"],
   ["10.9.9.9", "10.1.2.3", "10.1.2.3"],
   ["1.2.3.4", "11.0.0.1", "11.0.0.1"],
-])("x-forwarded-for %s from %s: the caller is %s", (said, remoteAddress, caller) => {
-  const headers = said === undefined ? {} : { "x-forwarded-for": said };
-  expect(originsOf().callerOf({ headers, socket: { remoteAddress } })).toBe(caller);
-});
+])(
+  "x-forwarded-for %s from %s yields the client address %s",
+  (forwardedFor, remoteAddress, caller) => {
+    const headers = forwardedFor === undefined ? {} : { "x-forwarded-for": forwardedFor };
+    expect(originsOf().callerOf({ headers, socket: { remoteAddress } })).toBe(caller);
+  },
+);
 
-test("a client that names no host is given the address that it reached", () => {
+test("a request without a Host header gets the local address as its origin", () => {
   const local = { localAddress: "fd00::9", localPort: 9324 };
   expect(originOf({}, "10.1.2.3", local)).toBe("http://[fd00::9]:9324");
 });

@@ -45,9 +45,9 @@ export class Origins {
    */
   of(request: Addressed): string {
     const { headers } = request;
-    const said = this.#forwarded(request);
-    const host = usable(said.host) ?? usable(headers.host ?? headers[":authority"]);
-    return `${schemeOf(request, said)}://${host ?? addressReached(request)}${said.prefix ?? ""}`;
+    const reported = this.#forwarded(request);
+    const host = usable(reported.host) ?? usable(headers.host ?? headers[":authority"]);
+    return `${schemeOf(request, reported)}://${host ?? localAuthority(request)}${reported.prefix ?? ""}`;
   }
 
   isEncrypted(request: Addressed): boolean {
@@ -60,11 +60,11 @@ export class Origins {
    */
   callerOf(request: Addressed): string | undefined {
     const { remoteAddress } = request.socket;
-    const said = request.headers["x-forwarded-for"];
-    if (remoteAddress === undefined || said === undefined || !this.#trusts(remoteAddress)) {
+    const reported = request.headers["x-forwarded-for"];
+    if (remoteAddress === undefined || reported === undefined || !this.#trusts(remoteAddress)) {
       return remoteAddress;
     }
-    const addresses = String(said)
+    const addresses = String(reported)
       .split(",")
       .map((each) => each.trim());
     // Entries before that one may be forged.
@@ -94,15 +94,15 @@ export class Origins {
   }
 }
 
-function schemeOf({ socket }: Addressed, said: Forwarded): "http" | "https" {
+function schemeOf({ socket }: Addressed, reported: Forwarded): "http" | "https" {
   const own = socket.encrypted === true ? "https" : "http";
-  return (said.proto ?? own).toLowerCase() === "https" ? "https" : "http";
+  return (reported.proto ?? own).toLowerCase() === "https" ? "https" : "http";
 }
 
 /** Joins the prefixes that the proxies stripped, starting with the proxy nearest the client. */
 function prefixOf(list: string): string | undefined {
-  const cuts = list.split(",").map((each) => each.trim().replace(/\/+$/, ""));
-  const prefix = cuts.join("");
+  const prefixes = list.split(",").map((each) => each.trim().replace(/\/+$/, ""));
+  const prefix = prefixes.join("");
   return PREFIX.test(prefix) ? prefix : undefined;
 }
 
@@ -127,7 +127,7 @@ function familyOf(address: string): "ipv4" | "ipv6" {
 }
 
 /** The local address, for a client that sends no Host header, as HTTP/1.0 allows. */
-function addressReached({ socket }: Addressed): string {
+function localAuthority({ socket }: Addressed): string {
   const { localAddress = "localhost", localPort = 80 } = socket;
   const address = localAddress.replace(/^::ffff:(?=\d+\.)/, "");
   return `${isIPv6(address) ? `[${address}]` : address}:${localPort}`;

@@ -8,19 +8,19 @@ import type { NodeRequest, NodeResponse } from "./node-types.ts";
 
 /** Tracks the responses that are queued behind another on their connection. */
 export class QueuedAnswers {
-  readonly #ofSockets = new WeakMap<Socket, Set<ServerResponse>>();
+  readonly #bySocket = new WeakMap<Socket, Set<ServerResponse>>();
 
   /** Call this for every incoming request. */
   watch({ socket }: NodeRequest, response: NodeResponse): void {
     if (!(response instanceof ServerResponse) || response.socket !== null) return;
-    const queued = this.#ofSockets.get(socket) ?? this.#begin(socket);
+    const queued = this.#bySocket.get(socket) ?? this.#track(socket);
     queued.add(response);
     response.once("close", () => queued.delete(response));
   }
 
-  #begin(socket: Socket): Set<ServerResponse> {
+  #track(socket: Socket): Set<ServerResponse> {
     const queued = new Set<ServerResponse>();
-    this.#ofSockets.set(socket, queued);
+    this.#bySocket.set(socket, queued);
     socket.once("close", () => {
       for (const response of queued) {
         // Node itself notifies the response that owns the socket.

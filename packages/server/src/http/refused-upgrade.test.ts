@@ -12,28 +12,31 @@ afterEach(async () => {
 test.each([
   ["/nothing", "404 Not Found"],
   ["/guarded", "500 Internal Server Error"],
-])("one of %s is answered, and its connection ends", async (path, status) => {
-  const guarded = guardUpgrade(
-    "/guarded",
-    () => {
-      throw new Error("nobody may");
-    },
-    () => undefined,
-  );
-  const options = { host: "127.0.0.1", port: 0 };
-  const listener = createListener(options, { requests: [], upgrades: [guarded] });
-  open.push(listener);
-  const { port } = await listener.listen();
-  const client = net.connect({ ...options, port, allowHalfOpen: true });
-  client.write(
-    `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`,
-  );
-  let answer = "";
-  client.on("data", (chunk) => {
-    answer += String(chunk);
-  });
-  await new Promise((resolve) => client.once("end", resolve));
-  expect(answer).toContain(status);
-  while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
-  client.destroy();
-});
+])(
+  "a rejected upgrade of %s gets a response, and the server closes the connection",
+  async (path, status) => {
+    const guarded = guardUpgrade(
+      "/guarded",
+      () => {
+        throw new Error("authentication failed");
+      },
+      () => undefined,
+    );
+    const options = { host: "127.0.0.1", port: 0 };
+    const listener = createListener(options, { requests: [], upgrades: [guarded] });
+    open.push(listener);
+    const { port } = await listener.listen();
+    const client = net.connect({ ...options, port, allowHalfOpen: true });
+    client.write(
+      `GET ${path} HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`,
+    );
+    let response = "";
+    client.on("data", (chunk) => {
+      response += String(chunk);
+    });
+    await new Promise((resolve) => client.once("end", resolve));
+    expect(response).toContain(status);
+    while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
+    client.destroy();
+  },
+);

@@ -15,22 +15,22 @@ export interface RespondOptions {
 /** Writes `result`, or its replacement if it has become stale. */
 export function respond(
   response: NodeResponse,
-  answer: PlainResponse,
+  result: PlainResponse,
   options: RespondOptions,
 ): void {
-  const { handover } = answer;
+  const { handover } = result;
   if (isGone(response) || response.writableEnded) {
     handover?.undelivered();
     return;
   }
   if (handover === undefined) {
-    write(response, answer, options);
+    write(response, result, options);
   } else if (isQueued(response)) {
     // Responses to earlier pipelined requests go first, and this one may become stale in the meantime.
-    inItsTurn(response, () => respond(response, answer, options));
+    whenSocketAssigned(response, () => respond(response, result, options));
   } else if (handover.stillFresh()) {
-    settleHandover(response, handover);
-    write(response, answer, options);
+    trackDelivery(response, handover);
+    write(response, result, options);
   } else {
     handover.undelivered();
     write(response, handover.stale, options);
@@ -48,7 +48,7 @@ function isQueued(response: NodeResponse): boolean {
 }
 
 /** Calls `run` once the response is assigned the socket or has closed. */
-function inItsTurn(response: NodeResponse, run: () => void): void {
+function whenSocketAssigned(response: NodeResponse, run: () => void): void {
   const begin = (): void => {
     response.off("socket", begin);
     response.off("close", begin);
@@ -63,33 +63,33 @@ function inItsTurn(response: NodeResponse, run: () => void): void {
  * Writes the response to a rejected upgrade and destroys the socket. No server manages such a socket, so it would
  * otherwise stay open as long as the client wishes.
  */
-export function refuseUpgrade(socket: Duplex, answer: string): void {
+export function refuseUpgrade(socket: Duplex, result: string): void {
   socket.once("finish", () => socket.destroy());
-  socket.end(answer);
+  socket.end(result);
 }
 
-function write(response: NodeResponse, answer: PlainResponse, options: RespondOptions): void {
-  const { body } = answer;
+function write(response: NodeResponse, result: PlainResponse, options: RespondOptions): void {
+  const { body } = result;
   const length = typeof body === "string" ? Buffer.byteLength(body) : body.length;
-  const headers: Record<string, string | number> = { "Content-Length": length, ...answer.headers };
+  const headers: Record<string, string | number> = { "Content-Length": length, ...result.headers };
   // HTTP/2 has no Connection header; the session sends GOAWAY instead.
   if (options.lastOnConnection && response.req.httpVersionMajor === 1)
     headers["Connection"] = "close";
-  response.writeHead(answer.status, headers);
+  response.writeHead(result.status, headers);
   if (length === 0) response.end();
   else response.end(body);
   // A response that the operating system accepted completely needs no write timeout.
-  if (waitingBytes(response) > 0) limitWaiting(response, options.writeTimeoutMs);
+  if (bufferedBytes(response) > 0) limitWaiting(response, options.writeTimeoutMs);
 }
 
 /** Disconnects a client that leaves a pending response unread for `timeoutMs`. */
 export function limitWaiting(response: NodeResponse, timeoutMs: number): void {
   response.setTimeout(timeoutMs, () => {
-    if (waitingBytes(response) > 0) response.destroy();
+    if (bufferedBytes(response) > 0) response.destroy();
   });
 }
 
-function waitingBytes(response: NodeResponse): number {
+function bufferedBytes(response: NodeResponse): number {
   return "stream" in response ? response.stream.writableLength : response.writableLength;
 }
 
@@ -98,7 +98,7 @@ function waitingBytes(response: NodeResponse): number {
  * the socket failed, in which case it is already destroyed. The listener is prepended because Node's own listener
  * closes the socket.
  */
-function settleHandover(
+function trackDelivery(
   response: NodeResponse,
   handover: NonNullable<PlainResponse["handover"]>,
 ): void {
@@ -109,11 +109,11 @@ function settleHandover(
     if (written) handover.written();
     else handover.undelivered();
   };
-  response.prependListener("finish", () => settle(isOut(response)));
+  response.prependListener("finish", () => settle(wasWritten(response)));
   response.prependListener("close", () => settle(false));
 }
 
-function isOut(response: NodeResponse): boolean {
+function wasWritten(response: NodeResponse): boolean {
   if (!("stream" in response)) {
     const { socket } = response;
     return socket !== null && !socket.destroyed && socket.errored === null;

@@ -3,18 +3,18 @@ import net from "node:net";
 import { expect, test } from "vitest";
 import { createListener } from "./listener.ts";
 
-const ASKED = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
-const HTTP2_GREETING = Buffer.concat([
+const REQUEST = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
+const HTTP2_PREFACE = Buffer.concat([
   Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
   // An empty SETTINGS frame (RFC 9113, section 6.5).
   Buffer.from("000000040000000000", "hex"),
 ]);
 
 test.each([
-  ["sends half of a request's head", `${ASKED}GET / HTTP/1.1\r\nHo`],
-  ["never closes its end of an HTTP/2 connection", HTTP2_GREETING],
+  ["sends incomplete request headers", `${REQUEST}GET / HTTP/1.1\r\nHo`],
+  ["never closes its side of an HTTP/2 connection", HTTP2_PREFACE],
 ])(
-  "a client that %s keeps no node from stopping",
+  "a client that %s does not block shutdown",
   async (_title, bytes) => {
     const handler = { handle: async () => ({ status: 200, headers: {}, body: "ok" }) };
     const listener = createListener(

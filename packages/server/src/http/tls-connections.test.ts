@@ -18,15 +18,15 @@ const SEQUENCE = 0x30;
 function makeCertificate(): Certificate {
   const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const ecdsaWithSha256 = der(SEQUENCE, Buffer.from("06082a8648ce3d040302", "hex"));
-  const nobody = der(SEQUENCE);
+  const emptyName = der(SEQUENCE);
   const times = ["200101000000Z", "490101000000Z"].map((time) => der(0x17, Buffer.from(time)));
   const content = der(
     SEQUENCE,
     der(0x02, Buffer.of(1)),
     ecdsaWithSha256,
-    nobody,
+    emptyName,
     der(SEQUENCE, ...times),
-    nobody,
+    emptyName,
     publicKey.export({ type: "spki", format: "der" }),
   );
   const signature = der(0x03, Buffer.of(0), sign("sha256", content, privateKey));
@@ -39,9 +39,9 @@ function makeCertificate(): Certificate {
 }
 
 test.each([
-  ["that only looked whether the port is open ends with its client", true],
-  ["that says nothing keeps no node from stopping", false],
-])("a connection %s", async (_title, ends) => {
+  ["that only probes the port closes when its client does", true],
+  ["that sends nothing does not block shutdown", false],
+])("a connection to a TLS listener %s", async (_title, ends) => {
   const listener = createListener(
     { host: "127.0.0.1", port: 0, certificate: makeCertificate() },
     { requests: [], upgrades: [] },
@@ -61,7 +61,7 @@ test.each([
   expect(listener.connections).toBe(0);
 });
 
-test("a client that stops half-way in its handshake keeps no node from stopping", async () => {
+test("a client that stalls in the TLS handshake does not block shutdown", async () => {
   const listener = createListener(
     { host: "127.0.0.1", port: 0, certificate: makeCertificate(), takesClearText: true },
     { requests: [], upgrades: [] },
