@@ -1,4 +1,7 @@
-/** Calls by every door of a node, as strangers, thieves and owners of a key make them, and what each is told. */
+/**
+ * Makes calls through each of a node's APIs, with or without an access key, and classifies the responses for access
+ * control tests.
+ */
 import { create, type DescMethod, fromJson, type JsonObject, toBinary } from "@bufbuild/protobuf";
 import {
   authorizationOf,
@@ -20,7 +23,7 @@ import { WebSocket } from "ws";
 import { dateOf } from "../auth/signature.ts";
 import { signHeader } from "./request-signer.ts";
 
-/** `who`: a key is asked for; `denied`: the key may not do this; `throttled`: not so often; `passes`: whatever else the answer is. */
+/** How access control treated a call. `allowed` covers every other response, including unrelated errors. */
 export type Verdict = "who" | "denied" | "throttled" | "passes";
 
 export interface Shown {
@@ -28,10 +31,10 @@ export interface Shown {
   readonly secret: string;
 }
 
-/** Makes one call; a door is a way to make it. */
+/** Makes one specific call through one specific API. */
 export type Door = (url: string, key: Shown | undefined) => Promise<Verdict>;
 
-/** Signed now, or as long ago as `agoMs` says. */
+/** An SQS call over the JSON protocol, signed `agoMs` in the past. */
 export function sqsJson(
   action: string,
   input: JsonObject,
@@ -54,7 +57,7 @@ export function sqsQuery(action: string, input: JsonObject): Door {
     askSqs(url, key, { headers: { "content-type": type }, body: form.toString() });
 }
 
-/** Lists are `Name.1`, and maps `Name.1.Name` with `Name.1.Value`, as the protocol has them. */
+/** Adds a member in the Query protocol's form: `Name.1` for lists, and `Name.1.Name` with `Name.1.Value` for maps. */
 function addMembers(form: URLSearchParams, name: string, value: unknown): void {
   if (typeof value !== "object" || value === null) {
     form.set(name, String(value));
@@ -152,13 +155,13 @@ async function askPlain(url: string, key: Shown | undefined, body?: string): Pro
   return response.status === 401 ? "who" : response.status === 403 ? "denied" : "passes";
 }
 
-/** Calls whose answers go on, with the call of which each part is an answer. */
+/** The streaming methods, each with the unary method whose results it streams. */
 export const WATCHED: {
   readonly watchQueueFigures: "listQueueFigures";
   readonly watchStatus: "clusterStatus";
 } = { watchQueueFigures: "listQueueFigures", watchStatus: "clusterStatus" };
 
-/** Names of the schema's calls whose answers go on. */
+/** The names of the server-streaming methods in the schema. */
 export function lastingCalls(): readonly string[] {
   const all: readonly DescMethod[] = [QueueService, LookService, ClusterService].flatMap(
     (service): readonly DescMethod[] => service.methods,
@@ -166,7 +169,7 @@ export function lastingCalls(): readonly string[] {
   return all.filter(({ methodKind }) => methodKind !== "unary").map(({ localName }) => localName);
 }
 
-/** What each part of such an answer says, until it ends. */
+/** Yields the outcome of each message of a watch stream until the stream ends. */
 export async function* watch(
   call: keyof typeof WATCHED,
   url: string,
@@ -180,7 +183,7 @@ export async function* watch(
       "content-type": "application/connect+json",
       ...(key === undefined ? {} : { authorization: authorizationOf(key) }),
     },
-    // Flags, the length, and a request that asks for nothing in particular.
+    // A Connect envelope: flags, length and the empty JSON request "{}".
     body: new Uint8Array([0, 0, 0, 0, 2, 0x7b, 0x7d]),
   });
   if (response.status === 401) {
@@ -219,7 +222,7 @@ export function stream(name: MethodName, body: JsonObject): Door {
   };
 }
 
-/** Undefined when the node does not let the key in. */
+/** Opens a stream and completes its handshake. Returns undefined if authentication fails. */
 export function openStream(url: string, key: Shown | undefined): Promise<WebSocket | undefined> {
   const headers = key === undefined ? {} : { authorization: authorizationOf(key) };
   const socket = new WebSocket(url.replace("http", "ws") + STREAM_PATH, { headers });

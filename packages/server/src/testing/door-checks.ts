@@ -1,6 +1,6 @@
 /**
- * What holds at a node's doors, as checks that throw: for the tests of the guards, and for those that take a guard away
- * and want to see that it is missed.
+ * Access control checks that throw on failure. `authorization.test.ts` runs them on the real server, and
+ * `mutants.test.ts` runs them with a guard removed and expects them to fail.
  */
 import assert from "node:assert/strict";
 import type { JsonObject } from "@bufbuild/protobuf";
@@ -24,7 +24,7 @@ import {
 import { ACTIONS, NATIVE, type Needs, RIGHTS } from "./door-table.ts";
 import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
 
-/** A node with a key of every kind, and the queues that the calls are about. */
+/** A node with a key for every combination of rights, and the queues that the calls use. */
 export class Doors implements AsyncDisposable {
   readonly node: GuardedNode;
   readonly #secrets = new Map<string, string>();
@@ -42,7 +42,7 @@ export class Doors implements AsyncDisposable {
     return doors;
   }
 
-  /** In the place of another one of that name. */
+  /** Creates a key, replacing any existing key with that id. */
   async makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<Shown> {
     const { keys } = this.node;
     if (this.#secrets.has(id)) await keys.revoke(id).catch(() => undefined);
@@ -59,7 +59,7 @@ export class Doors implements AsyncDisposable {
     return door(this.node.url, this.key(id));
   }
 
-  /** One call of the native API, and its answer. */
+  /** Calls the native API and returns the response body. */
   async call(method: string, id: string, body: JsonObject): Promise<Readonly<JsonObject>> {
     const authorization = authorizationOf(this.key(id));
     const headers = { "content-type": "application/json", authorization };
@@ -75,7 +75,7 @@ export class Doors implements AsyncDisposable {
     await this.call("SetQueueAttributes", "owner", { queue: "source", attributes });
   }
 
-  /** Whether the call is told the right thing whatever key is shown. */
+  /** Asserts that the call has the right outcome for each kind of credential. */
   async check(door: Door, needs: Needs): Promise<void> {
     const { url } = this.node;
     const action = ACTIONS.find((each) => each === needs);
@@ -93,7 +93,7 @@ export class Doors implements AsyncDisposable {
     assert.deepEqual(told, { ...strangers, another: other, lacking: other, right: "passes" });
   }
 
-  /** Has `use` use a stream that the key opened. */
+  /** Runs `use` on a stream that was opened with `key`. */
   async onStream(key: Shown, use: (socket: WebSocket) => Promise<void>): Promise<void> {
     const socket = await openStream(this.node.url, key);
     assert.ok(socket, "the key opened no stream");
@@ -235,7 +235,7 @@ export const CHECKS: Readonly<Record<string, (doors: Doors) => Promise<void>>> =
   },
 
   "who joins the cluster shows a token of it": async ({ node }) => {
-    // Not over HTTP: whoever was let in by mistake would be a member from then on.
+    // Not over HTTP, because a node that a mutant admitted would remain a cluster member.
     const { settings } = node.cluster.node;
     const invitations = new Invitations({ clusterId: "test", settings, wallMs: Date.now });
     const endsMs = Date.now() + 60_000;

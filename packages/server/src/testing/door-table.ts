@@ -1,9 +1,12 @@
-/** Each call of a node with what it needs, for tests of who may do what. */
+/** The expected permission and a sample input for every call and path of a node, for access control tests. */
 import type { JsonObject } from "@bufbuild/protobuf";
 import type { MethodName } from "@kqueuey/contract";
 import type { GuardedPath } from "../auth/needs.ts";
 
-/** What a call needs, as users are told: not read from the code that is tested. */
+/**
+ * The permission that a call requires according to the documentation. It is deliberately not derived from the code
+ * under test.
+ */
 export type Needs =
   | "send"
   | "receive"
@@ -49,7 +52,7 @@ export const SQS: Readonly<Record<string, Row>> = {
   StartMessageMoveTask: ["manage", { SourceArn: ARN }],
   TagQueue: ["manage", { ...QUEUE, Tags: { a: "b" } }],
   UntagQueue: ["manage", { ...QUEUE, TagKeys: ["a"] }],
-  // The last one: it leaves nothing for the others.
+  // Last, because the other actions need the queue.
   DeleteQueue: ["manage", QUEUE],
 };
 
@@ -91,12 +94,15 @@ export const PATHS: Readonly<Record<GuardedPath, Row>> = {
 
 export const ACTIONS = ["send", "receive", "manage", "watch", "admin"] as const;
 
-/** On `q`, and for what is no queue's, on the cluster. */
+/** The right to `action` on the queue `q`, or on the whole cluster for `admin` and `watch`. */
 function right(action: string): string {
   return action === "admin" || action === "watch" ? action : `${action}:q`;
 }
 
-/** A key that may do this alone, and one that may do everything else. All see the queue whose dead letters `q` has. */
+/**
+ * The test keys: for each action, one with only that right and one with all other rights. Every key can see `source`,
+ * whose dead-letter queue is `q`.
+ */
 export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
   ...Object.fromEntries(
     ACTIONS.map((action) => [`may_${action}`, [right(action), "watch:source"]]),

@@ -1,4 +1,4 @@
-/** A node's client port as it stands before clients, over an engine in memory, for tests of who may do what. */
+/** Starts a node's real client port on an in-memory engine, for access control tests. */
 import type { KeyAdmin } from "../auth/key-admin.ts";
 import { NodeAccess } from "../auth/node-access.ts";
 import { loadConfig } from "../config/load.ts";
@@ -13,11 +13,11 @@ export interface GuardedNode extends AsyncDisposable {
   readonly url: string;
   readonly keys: KeyAdmin;
   readonly cluster: MemoryCluster;
-  /** What it logged: one JSON object each. */
+  /** The node's log output, one JSON object per line. */
   readonly lines: readonly string[];
 }
 
-/** Asks everybody for a key, unless `changes` say otherwise. */
+/** Starts a node that requires an access key from every caller, unless `changes` overrides that. */
 export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Promise<GuardedNode> {
   const flags = { clientListen: "127.0.0.1:0" };
   const loaded = loadConfig({ flags, env: {}, readFile: () => "" });

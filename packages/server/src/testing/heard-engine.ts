@@ -1,8 +1,8 @@
-/** Listens to what a broker asks its engine, and answers in the engine's place where a test says so. */
+/** A test spy that records the requests a broker sends to its engine and can stub their replies. */
 import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 
 export class HeardEngine {
-  /** Undefined: the engine answers itself. */
+  /** Returns a stubbed reply, or undefined to let the real engine reply. */
   answer: (request: EngineRequest) => EngineReply | undefined = () => undefined;
   readonly #asked: EngineRequest[] = [];
 
@@ -17,14 +17,14 @@ export class HeardEngine {
     };
   }
 
-  /** The kinds of what was asked since the last look, in their order. */
+  /** Removes the recorded requests and returns their kinds in order, separated by spaces. */
   takeKinds(): string {
     return this.take()
       .map(({ kind }) => kind)
       .join(" ");
   }
 
-  /** What was asked since the last look. */
+  /** Removes and returns the recorded requests. */
   take(): readonly EngineRequest[] {
     return this.#asked.splice(0);
   }

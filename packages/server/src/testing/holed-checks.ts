@@ -1,15 +1,18 @@
-/** The checks of `door-checks.ts` over a server whose guards can be taken away, one at a time. */
+/**
+ * Bundles the checks in `access-checks.ts` with a server whose guards can be disabled one at a time, for mutation
+ * testing.
+ */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 
-/** A check of the code, and what would stand there without it. */
+/** A guard expression in the server's source, and the expression that replaces it. */
 export interface Hole {
-  /** Below `packages/server/src/`. */
+  /** Relative to `packages/server/src/`. */
   readonly file: string;
-  /** An expression that stands there once. */
+  /** An expression that occurs exactly once in the file. */
   readonly guard: string;
   readonly without: string;
 }
@@ -17,16 +20,16 @@ export interface Hole {
 type Checks = typeof import("./door-checks.ts");
 
 export interface HoledChecks extends Pick<Checks, "CHECKS" | "Doors">, AsyncDisposable {
-  /** Opens that hole and closes the one before. */
+  /** Activates `mutant` and deactivates the previous one. */
   open(hole: Hole | undefined): void;
 }
 
 const SOURCE = fileURLToPath(new URL("..", import.meta.url));
-/** Some libraries are CommonJS and ask for Node's own modules at run time. */
+/** Some dependencies are CommonJS and require Node's built-in modules at run time. */
 const REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
-/** One bundle for all: each guard asks which hole is open. */
+/** Builds one bundle for all mutants. Each guard checks at run time whether its mutant is active. */
 export async function bundleHoles(holes: readonly Hole[]): Promise<HoledChecks> {
   const folder = await mkdtemp(join(tmpdir(), "kqueuey-holes-"));
   const outfile = join(folder, "checks.mjs");
@@ -71,7 +74,7 @@ function holing(holes: readonly Hole[]): Plugin {
   };
 }
 
-/** Throws unless the guard stands there once. */
+/** Makes the guard switchable. Throws unless it occurs exactly once. */
 function withHole(source: string, { file, guard, without }: Hole, at: number): string {
   const parts = source.split(guard);
   if (parts.length !== 2) {

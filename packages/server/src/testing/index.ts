@@ -1,4 +1,6 @@
-/** The real engine in the process of whoever tests, with its doors: what `@kqueuey/client/testing` stands on. */
+/**
+ * Exports an in-process cluster on the real engine, with its API endpoints. `@kqueuey/client/testing` is built on it.
+ */
 export type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 export type { MemoryClusterOptions } from "./memory-cluster.ts";
 export { MemoryCluster } from "./memory-cluster.ts";

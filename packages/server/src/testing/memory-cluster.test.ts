@@ -1,4 +1,4 @@
-/** Time in a memory cluster is the test's, and the engine's promises hold under it. */
+/** Tests that the test controls time in an in-memory cluster, and that the engine's guarantees hold under that time. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";

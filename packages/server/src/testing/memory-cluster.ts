@@ -1,8 +1,8 @@
 /**
- * The real engine without a process, a disk, a network or a clock of its own: one node, or some that talk to each
- * other, for tests of everything that stands on a broker. Files are in memory, frames arrive at once, and time stands
- * still until it is moved on, so that a test is as quick as its work and the same at every run. Where time stands still
- * a follower's copy stays old, too: it hears of a change with the leader's next heartbeat.
+ * An in-process cluster of one or more nodes on the real engine, for testing everything that is built on a broker.
+ * Files are kept in memory, frames are delivered immediately, and time advances only when the test advances it, so
+ * tests are fast and deterministic. While time is frozen, a follower's replica stays stale, because it learns of a
+ * commit only with the leader's next heartbeat.
  */
 import {
   assert,
@@ -22,34 +22,36 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { MemoryNode, testEngineConfig } from "./memory-node.ts";
 import { MemoryTime } from "./memory-time.ts";
 
+/** Options for `MemoryCluster`. */
 export interface MemoryClusterOptions {
-  /** 1 by default. */
+  /** The number of nodes. Defaults to 1. */
   readonly nodes?: number;
-  /** What the wall clock shows when the constructor returns, ms; more where votes were split at first. */
+  /** The wall-clock time when the constructor returns. It is later if the first election had a split vote. */
   readonly startMs?: number;
-  /** Whatever is left to chance follows from it; 1 by default. */
+  /** The seed of all random decisions. Defaults to 1. */
   readonly seed?: number;
-  /** Where clients reach a node; nowhere by default. */
+  /** The client URL of each node. Defaults to "". */
   readonly clientUrl?: (node: number) => string;
-  /** How long a call waits for a leader; longer than any test by default. */
+  /** How long a call waits for a leader. The default is longer than any test. */
   readonly requestTimeoutMs?: number;
-  /** Told of requests that a node answered for another one, if they have an id. */
+  /** Called for each request with an id that a node served on behalf of another node. */
   readonly served?: (node: number, call: ServedCall) => void;
 }
 
 const TICK_MS = 10;
-/** Enough for most nodes to elect a leader, and for all to hear what it did first. */
+/** Usually long enough to elect a leader and to replicate its first entries to every node. */
 const ELECTION_MS = 2_000;
-/** A heartbeat apart. */
+/** One heartbeat interval. */
 const FIRST_STEP_MS = 100;
 const CHANGE_MS_MAX = 60_000;
-/** A jump is made in so many steps at most, so that most of what falls due on the way happens in its order. */
+/** The maximum number of steps in one time jump. Stepping keeps most of the events on the way in their proper order. */
 const STEPS_MAX = 500;
-/** Followers that hear nothing for longer call an election. */
+/** The longest step for a cluster of several nodes. After a longer silence, followers would start an election. */
 const STEP_OF_SEVERAL_MS = 200;
-/** Far more turns than any call needs: the engine turns on the spot. */
+/** Far more iterations than any call needs. Reaching it means that the engine is in a livelock. */
 const TURNS_MAX = 100_000;
 
+/** Runs the nodes, their network and their clock. */
 export class MemoryCluster {
   readonly nodes: readonly MemoryNode[];
   readonly time: MemoryTime = new MemoryTime();
@@ -58,7 +60,7 @@ export class MemoryCluster {
   #isAwake = false;
   #isTurning = false;
 
-  /** It leads, and answers, when the constructor returns. */
+  /** When the constructor returns, the cluster has a leader and serves calls. */
   constructor(options: MemoryClusterOptions = {}) {
     const { nodes: count = 1, startMs = 1_700_000_000_000, seed = 1 } = options;
     this.#startMs = startMs - ELECTION_MS;
@@ -72,12 +74,12 @@ export class MemoryCluster {
     }
   }
 
-  /** The first node's. */
+  /** The first node's broker. */
   get broker(): Broker {
     return this.node.broker;
   }
 
-  /** The first node: there always is one. */
+  /** The first node. */
   get node(): MemoryNode {
     return must(this.nodes[0], "a cluster has a node");
   }
@@ -89,7 +91,7 @@ export class MemoryCluster {
     );
   }
 
-  /** One that does not lead. */
+  /** Any node that is not the leader. */
   get follower(): MemoryNode {
     return must(
       this.nodes.find((node) => !node.leads),
@@ -97,7 +99,7 @@ export class MemoryCluster {
     );
   }
 
-  /** Every node that is up follows the same leader, and has what it needs to answer. */
+  /** Whether every running node follows the same leader and has the state that it needs to serve calls. */
   get hasLeader(): boolean {
     const up = this.nodes.filter((node) => node.isUp);
     const leader = up.find((node) => node.leads);
@@ -107,12 +109,12 @@ export class MemoryCluster {
     });
   }
 
-  /** Wall clock, ms. */
+  /** The simulated wall clock. */
   nowMs(): number {
     return this.#wallMs();
   }
 
-  /** Moves time on. What fell due by then has happened when it returns. */
+  /** Advances time. Everything that is due by then has happened when it returns. */
   advance(ms: number): void {
     assert(ms >= 0, "time does not go back");
     const untilMs = this.time.nowMs + ms;
@@ -120,13 +122,16 @@ export class MemoryCluster {
     while (this.time.nowMs < untilMs) this.step(untilMs, stepMs);
   }
 
-  /** How far apart steps may be on a way of so many ms. */
+  /** The step size to use for advancing by `ms`. */
   stepFor(ms: number): number {
     const even = Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX));
     return this.nodes.length === 1 ? even : Math.min(even, STEP_OF_SEVERAL_MS);
   }
 
-  /** Moves time on to the next timer, by `stepMs` and to `untilMs` at most; gives how many timers ran. */
+  /**
+   * Advances to the next timer, but by at most `stepMs` and not beyond `untilMs`. Returns the number of timers that
+   * ran.
+   */
   step(untilMs: number, stepMs: number = TICK_MS): number {
     const { nowMs, nextMs = untilMs } = this.time;
     const count = this.time.moveTo(Math.max(nowMs, Math.min(nowMs + stepMs, nextMs, untilMs)));
@@ -134,7 +139,10 @@ export class MemoryCluster {
     return count;
   }
 
-  /** The leader hands over, as a slow one does: another leads when it returns, and the old one follows. */
+  /**
+   * Transfers leadership, as an overloaded leader does. When it returns, another node is the leader and the old one is
+   * a follower.
+   */
   changeLeader(): void {
     const before = this.leader;
     const untilMs = this.time.nowMs + CHANGE_MS_MAX;
@@ -145,7 +153,7 @@ export class MemoryCluster {
     }
   }
 
-  /** The node's process ends at once; the others see its connections close. */
+  /** Crashes the node's process. The other nodes see its connections close. */
   crash(node: MemoryNode): void {
     node.crash();
     for (const other of this.nodes) {
@@ -154,7 +162,7 @@ export class MemoryCluster {
     this.#wake();
   }
 
-  /** The node's process starts again on what its disk holds. */
+  /** Restarts the node's process from the contents of its disk. */
   restart(node: MemoryNode): void {
     node.start();
     node.engine.open(this.#monotonicMs(), this.#wallMs());
@@ -172,7 +180,7 @@ export class MemoryCluster {
     }
   }
 
-  /** Runs disks, network and engines until nothing is left to do at this moment. */
+  /** Runs the disks, the network and the engines until there is no more work at the current time. */
   #turn(): void {
     if (this.#isTurning) return;
     this.#isTurning = true;
@@ -194,7 +202,7 @@ export class MemoryCluster {
     return this.nodes.some(({ disk }) => disk.pending > 0);
   }
 
-  /** Calls of one turn of the event loop are worked off together, as in a node. */
+  /** Schedules a run. As in a real node, the calls of one event-loop iteration are processed together. */
   #wake(): void {
     if (this.#isAwake) return;
     this.#isAwake = true;
@@ -240,7 +248,7 @@ export class MemoryCluster {
         if (receiver === undefined) return false;
         const frame = new Uint8Array(Buffer.concat(chunks));
         this.#frames.push(() => {
-          // A process that started meanwhile has connections of its own.
+          // Drop the frame if the receiver has restarted, because a new process has new connections.
           if (this.#engine(to) === receiver) receiver.onFrame(nodeId(number), channel, frame);
         });
         return true;
@@ -248,7 +256,7 @@ export class MemoryCluster {
     });
   }
 
-  /** Of the node's process, if there is one. */
+  /** The node's engine, or undefined while the node is down. */
   #engine(id: NodeId): NodeEngine | undefined {
     const node = must(this.nodes[id - 1], "nodes are numbered from 1");
     return node.isUp ? node.engine : undefined;

@@ -1,4 +1,4 @@
-/** The doors of a cluster in memory: each node's stream and its SQS API, as clients of a real cluster find them. */
+/** The client endpoints of an in-memory cluster: each node's stream and SQS API, with optional fault injection. */
 import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../api/sqs/sqs-api.ts";
 import type { Broker } from "../broker/broker.ts";
@@ -12,37 +12,39 @@ import { MemorySqs, networkError } from "./memory-sqs.ts";
 import { MemoryStreams, type StreamEnd, type StreamEvents } from "./memory-stream.ts";
 import { MemoryWire } from "./memory-wire.ts";
 
+/** Options for `MemoryEndpoints`. */
 export interface MemoryDoorsOptions {
   readonly faults: FaultRates;
   readonly seed: number;
-  /** Where clients reach a node, by its number. */
+  /** The client URL of the node with this number. */
   clientUrl(node: number): string;
-  /** Something went wrong, or is well again. */
+  /** Called with a description of each injected fault and each recovery. */
   onEvent(what: string): void;
-  /** A call begins. */
+  /** Called when a broker call starts. */
   onCall(): void;
-  /** A handler failed in a way that it must not. */
+  /** Called when a handler fails with an internal error. */
   onFault(error: unknown): void;
 }
 
-/** What one process of a node has open. */
+/** The endpoints of one running node. */
 interface Doors {
   readonly streams: MemoryStreams;
   readonly sqs: MemorySqs;
   readonly calls: Calls;
 }
 
-/** Calls that a process has not answered. */
+/** Counts a process's broker calls in flight. */
 interface Calls {
   count: number;
 }
 
+/** Connects in-memory clients to the nodes of a `MemoryCluster`. */
 export class MemoryDoors {
   readonly #cluster: MemoryCluster;
   readonly #options: MemoryDoorsOptions;
   readonly #faults: MemoryFaults;
   readonly #wire: MemoryWire;
-  /** Of the nodes that are up, by their numbers. */
+  /** The endpoints of the running nodes, by node number. */
   readonly #doors = new Map<number, Doors>();
   #requests = 0;
   #isStopped = false;
@@ -55,7 +57,10 @@ export class MemoryDoors {
     for (const node of cluster.nodes) this.#open(node);
   }
 
-  /** Whether somebody waits for what only time brings, and not for a message: a leader, a late frame. */
+  /**
+   * Whether a call can make progress only if time advances, because it waits for an election or a delayed frame. A long
+   * poll that waits for a message does not count.
+   */
   get needsTime(): boolean {
     if (this.#wire.late > 0 || !this.#isWhole) return true;
     let unanswered = 0;
@@ -64,12 +69,15 @@ export class MemoryDoors {
     return unanswered > 0;
   }
 
-  /** A connection to the node's stream; undefined while its process is down. */
+  /** Connects to a node's stream. Returns undefined while the node is down. */
   connect(node: number, events: StreamEvents): StreamEnd | undefined {
     return this.#isStopped ? undefined : this.#doors.get(node)?.streams.connect(events);
   }
 
-  /** An SQS request to one node after another. Rejects as a connection does that ends before the answer is there. */
+  /**
+   * Sends an SQS request to the nodes in round-robin order. Rejects with a network error if the connection ends before
+   * the response arrives.
+   */
   async request(request: PlainRequest): Promise<PlainResponse> {
     const up = [...this.#doors.values()];
     const doors = up[this.#requests++ % up.length];
@@ -77,14 +85,14 @@ export class MemoryDoors {
     return doors.sqs.request(request);
   }
 
-  /** Answers polls with nothing, as nodes do that stop, and takes no more connections and requests. */
+  /** Ends long polls with empty responses, as a stopping node does, and rejects further connections and requests. */
   stop(): void {
     this.#isStopped = true;
     for (const node of this.#cluster.nodes) node.endPolls();
     for (const { streams } of this.#doors.values()) streams.end("the test cluster was stopped");
   }
 
-  /** Ends the node's process, and with it its connections. */
+  /** Crashes the node's process and resets its connections. */
   crash(node: MemoryNode): void {
     const doors = this.#doors.get(node.id);
     if (doors === undefined) return;
@@ -95,7 +103,7 @@ export class MemoryDoors {
     doors.sqs.end();
   }
 
-  /** Starts it again on what its disk holds. */
+  /** Restarts the node from the contents of its disk. */
   restart(node: MemoryNode): void {
     this.#options.onEvent(`node ${node.id} starts again`);
     this.#cluster.restart(node);
@@ -130,7 +138,7 @@ export class MemoryDoors {
     });
   }
 
-  /** The broker, its calls counted; with some of them the leader's process ends. */
+  /** Wraps a broker to count its calls, and to crash the leader during some of them. */
   #counting(broker: Broker, calls: Calls): Broker {
     return new Proxy(broker, {
       get: (target, name): unknown => {
@@ -153,9 +161,9 @@ export class MemoryDoors {
   #maybeEndLeader(): void {
     const downMs = this.#faults.leaderDownMs();
     const leader = this.#cluster.nodes.find((node) => node.leads);
-    // One at a time: the others are a majority.
+    // Only one node is down at a time, so that the others keep a quorum.
     if (downMs === undefined || leader === undefined || !this.#isWhole) return;
-    // In the middle of the call.
+    // Crash in the middle of the call.
     queueMicrotask(() => {
       if (!this.#isWhole) return;
       this.crash(leader);

@@ -1,16 +1,16 @@
 /**
- * What goes wrong in a cluster in memory, drawn from a seed: answers that are lost on their way, frames that come late,
- * leaders that die. Nothing here is more than a production cluster may do to its clients.
+ * Seeded fault injection for an in-memory cluster: lost responses, delayed frames and leader crashes. A production
+ * cluster can show each of these faults to its clients.
  */
 import { between, Prng } from "@kqueuey/base";
 
-/** One in so many. */
+/** The rate of each fault, as "one in N". 0 disables a fault. */
 export interface FaultRates {
-  /** Answers after which the connection ends before the client has them; 0 is never, as below. */
+  /** Responses whose connection is reset before the client receives them. */
   readonly lostAnswers: number;
-  /** Frames that are late, by up to half a second. */
+  /** Frames that are delayed by up to half a second. */
   readonly lateFrames: number;
-  /** Calls with which the leader's process ends. */
+  /** Calls during which the leader crashes. */
   readonly deadLeaders: number;
 }
 
@@ -18,6 +18,7 @@ const LATE_MS_MAX = 500;
 const DOWN_MS_MIN = 50;
 const DOWN_MS_MAX = 3_000;
 
+/** Decides when each fault occurs. */
 export class MemoryFaults {
   readonly #rates: FaultRates;
   readonly #answers: Prng;
@@ -26,7 +27,7 @@ export class MemoryFaults {
 
   constructor(rates: FaultRates, seed: number) {
     this.#rates = rates;
-    // Each kind has a sequence of its own: one that is switched off changes nothing about the others.
+    // Each fault has its own random sequence, so disabling one does not change when the others occur.
     const random = new Prng(seed);
     this.#answers = random.fork();
     this.#frames = random.fork();
@@ -37,12 +38,12 @@ export class MemoryFaults {
     return oneIn(this.#rates.lostAnswers, this.#answers);
   }
 
-  /** How late a frame is. */
+  /** The delay of the next frame, which is usually 0. */
   latenessMs(): number {
     return oneIn(this.#rates.lateFrames, this.#frames) ? between(this.#frames, 1, LATE_MS_MAX) : 0;
   }
 
-  /** For how long the leader's process is gone that ends now; undefined when it goes on. */
+  /** Decides whether the leader crashes now. Returns its downtime, or undefined if it does not crash. */
   leaderDownMs(): number | undefined {
     if (!oneIn(this.#rates.deadLeaders, this.#leaders)) return undefined;
     return between(this.#leaders, DOWN_MS_MIN, DOWN_MS_MAX);

@@ -1,4 +1,4 @@
-/** A node of a cluster in memory: the real engine and broker over a disk that outlives their process. */
+/** One node of an in-memory cluster: the real engine and broker on an in-memory disk that survives crashes. */
 import { createHash } from "node:crypto";
 import { must, nodeId, type Prng } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
@@ -13,7 +13,7 @@ import { nodeCrc32 } from "../host/crc32.ts";
 
 const MIB = 1_048_576;
 
-/** What a test's engine is, apart from its ports: as a production node's where nothing is said. */
+/** The engine configuration for tests. Settings that are not listed have their production defaults. */
 export function testEngineConfig(
   number: number,
   count: number,
@@ -35,7 +35,7 @@ export function testEngineConfig(
     store: { cacheBytesMax: 16 * MIB },
     walSegmentBytes: 16 * MIB,
     walSyncMode: () => "fdatasync",
-    // Longer than any test moves time on: a call is timed from the engine's last turn, before the move.
+    // Longer than any test advances time, because a call is timed from the engine's last iteration before the jump.
     requestTimeoutMs: 1_000_000_000,
     callsMax: 100_000,
     clientUrl: () => "",
@@ -43,18 +43,19 @@ export function testEngineConfig(
   };
 }
 
+/** The SHA-256 digest of `bytes`. */
 export function sha256(bytes: Uint8Array): Uint8Array {
   return createHash("sha256").update(bytes).digest();
 }
 
-/** What a node needs of its cluster. */
+/** What the cluster provides to a node. */
 export interface MemoryHost {
   readonly config: NodeConfig;
   readonly random: Prng;
   readonly events: NodeEvents;
   readonly broker: Omit<EngineBrokerDeps, "settings">;
   wake(): void;
-  /** Sends a frame for the process that calls. */
+  /** Sends a frame from this node. */
   send: EnginePorts["net"]["send"];
 }
 
@@ -64,7 +65,7 @@ interface NodeProcess {
   readonly settings: ReplicatedSettings;
 }
 
-/** A broker whose calls a test can make fail, or replace; its process may end and start again. */
+/** A node that can crash and restart, and whose broker calls a test can replace or make fail. */
 export class MemoryNode {
   readonly disk: MemoryDisk = new MemoryDisk();
   readonly #host: MemoryHost;
@@ -76,7 +77,7 @@ export class MemoryNode {
     this.start();
   }
 
-  /** From 1. */
+  /** Node ids start at 1. */
   get id(): number {
     return this.#host.config.id;
   }
@@ -101,22 +102,25 @@ export class MemoryNode {
     return this.#process?.engine.replica(CATALOGUE)?.isLeader === true;
   }
 
-  /** Receives that wait at this node, if it leads. */
+  /** The number of long polls waiting at this node, if it is the leader. */
   get waiting(): number {
     return this.#process?.engine.replica(CATALOGUE)?.waitingPolls ?? 0;
   }
 
-  /** Every call rejects with `error` from now on, until `undefined` is given: an election, a full disk. */
+  /**
+   * Makes every broker call reject with `error`, to simulate an election or a full disk. `undefined` restores normal
+   * operation.
+   */
   failWith(error: KQueueyError | undefined): void {
     this.#failure = error;
   }
 
-  /** Answers every waiting receive with nothing, as a node does that stops. */
+  /** Ends every long poll with an empty response, as a stopping node does. */
   endPolls(): void {
     this.#process?.engine.replica(CATALOGUE)?.endPolls();
   }
 
-  /** A new process on what the disk holds; its engine is yet to be opened. */
+  /** Starts a new process on the existing disk. The caller must then open its engine. */
   start(): void {
     const { config, random, events } = this.#host;
     const engine: NodeEngine = new NodeEngine(
@@ -128,7 +132,7 @@ export class MemoryNode {
         random,
         randomBytes: (bytes) => Uint8Array.from({ length: bytes }, () => random.nextU32() & 0xff),
         net: {
-          // A process that is gone sends no more, whoever still holds its engine.
+          // A crashed process must not send, even if something still refers to its engine.
           send: (...frame) => this.#process?.engine === engine && this.#host.send(...frame),
         },
         wake: () => this.#host.wake(),
@@ -140,7 +144,7 @@ export class MemoryNode {
     this.#process = { engine, broker, settings };
   }
 
-  /** The process is gone at once; what it had written stays on the disk. */
+  /** Crashes the process. What it had written remains on the disk. */
   crash(): void {
     this.#process = undefined;
     this.disk.crash();

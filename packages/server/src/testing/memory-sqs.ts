@@ -1,11 +1,12 @@
-/** The SQS API of one process of a node in memory: as behind a connection, which may end before the answer is there. */
+/** The SQS API of one in-memory node, behind a simulated connection that can be reset before the response arrives. */
 import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 
+/** Passes requests to an SQS handler over a `MemoryWire`. */
 export class MemorySqs {
   readonly #api: PlainHandler;
   readonly #wire: MemoryWire;
-  /** What ends the requests that are under way. */
+  /** The functions that abort the requests in flight. */
   readonly #pending = new Set<(code: string) => void>();
 
   constructor(api: PlainHandler, wire: MemoryWire) {
@@ -13,10 +14,10 @@ export class MemorySqs {
     this.#wire = wire;
   }
 
-  /** Rejects as a host's socket does. */
+  /** Sends a request. A failure rejects with the same error codes as a real socket. */
   request(request: PlainRequest): Promise<PlainResponse> {
     const { signal } = request;
-    // Whoever gave up before it began sends nothing.
+    // A request that is already aborted is never sent.
     if (signal.aborted) return Promise.reject(networkError("ECONNRESET"));
     return new Promise((resolve, reject) => {
       const cut = (code: string): void => {
@@ -49,13 +50,13 @@ export class MemorySqs {
     });
   }
 
-  /** The process is gone. */
+  /** Resets all requests in flight, as a crash does. */
   end(): void {
     for (const cut of [...this.#pending]) cut("ECONNRESET");
   }
 }
 
-/** As the listener does before it writes. */
+/** Runs a response's delivery hooks as the listener does before writing. */
 function handOver(response: PlainResponse): PlainResponse {
   const { handover } = response;
   if (handover === undefined) return response;
@@ -67,6 +68,7 @@ function handOver(response: PlainResponse): PlainResponse {
   return handover.stale;
 }
 
+/** Creates an error with a socket error code such as ECONNRESET. */
 export function networkError(code: string): Error {
   return Object.assign(new Error(`the connection to the node ended: ${code}`), { code });
 }

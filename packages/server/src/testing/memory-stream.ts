@@ -1,6 +1,6 @@
 /**
- * A node's stream without a socket: frames go to the handler that serves WebSockets in production, and its answers come
- * back. Both ways a frame is copied, as a wire does it, and arrives after the call that sent it.
+ * A node's stream without a socket. Frames go to the same `StreamConnection` that serves WebSockets in production. As
+ * on a network, each frame is copied and is delivered asynchronously.
  */
 import { WireWriter } from "@kqueuey/contract";
 import { createStreamCalls } from "../api/rpc/stream-calls.ts";
@@ -14,7 +14,7 @@ import {
 import type { Broker } from "../broker/broker.ts";
 import type { MemoryWire } from "./memory-wire.ts";
 
-/** What the client's end is told; as the client's transport has it. */
+/** The events of a connection's client side, in the shape of the client's transport interface. */
 export interface StreamEvents {
   opened(): void;
   received(bytes: Uint8Array): void;
@@ -22,7 +22,7 @@ export interface StreamEvents {
   closed(reason: string): void;
 }
 
-/** The client's end. */
+/** The client side of a connection. */
 export interface StreamEnd {
   send(bytes: Uint8Array): void;
   ping(): void;
@@ -30,6 +30,7 @@ export interface StreamEnd {
   bufferedBytes(): number;
 }
 
+/** The dependencies of `MemoryStreams`. */
 export interface StreamServer {
   readonly wire: MemoryWire;
   readonly broker: Broker;
@@ -38,7 +39,7 @@ export interface StreamServer {
   readonly onFault: StreamContext["onFault"];
 }
 
-/** Connections to one process of a node. */
+/** The stream connections to one process of a node. */
 export class MemoryStreams {
   readonly #wire: MemoryWire;
   readonly #context: StreamContext;
@@ -63,7 +64,7 @@ export class MemoryStreams {
     return link;
   }
 
-  /** Ends every connection, as the end of the process does. */
+  /** Closes every connection, as a process exit does. */
   end(reason: string): void {
     for (const link of [...this.#links]) link.end(reason);
   }
@@ -74,7 +75,7 @@ interface Owners {
   ended(): void;
 }
 
-/** One connection: the client's end, and the node's socket. */
+/** One connection, with its client side and the node's socket. */
 class Link implements StreamEnd {
   readonly #wire: MemoryWire;
   readonly #owners: Owners;
@@ -123,7 +124,7 @@ class Link implements StreamEnd {
     queueMicrotask(() => this.#owners.client.closed(reason));
   }
 
-  /** The node's side. What it sends is taken at once, so it never has to wait. */
+  /** Creates the node's side. Its writes complete immediately, so it never applies backpressure. */
   #makeSocket(): FrameSocket {
     const isOpen = (): boolean => this.#isOpen;
     return {

@@ -1,14 +1,14 @@
-/** Time that stands still until it is moved, and the timers that wait for it. */
+/** A manual clock with timers. Time advances only when it is told to. */
 import { assert, Heap } from "@kqueuey/base";
 
 interface Timer {
   readonly atMs: number;
   readonly order: number;
-  /** Undefined once it ran or was cancelled. */
+  /** Undefined once the timer has run or was cancelled. */
   run: (() => void) | undefined;
 }
 
-/** Whole ms since the beginning. */
+/** Simulated time, in whole milliseconds since the start. */
 export class MemoryTime {
   #nowMs = 0;
   #order = 0;
@@ -20,7 +20,7 @@ export class MemoryTime {
     return this.#nowMs;
   }
 
-  /** When the next timer is due; undefined while none waits. */
+  /** When the next timer is due, or undefined if there is none. */
   get nextMs(): number | undefined {
     for (;;) {
       const next = this.#timers.peek();
@@ -29,10 +29,10 @@ export class MemoryTime {
     }
   }
 
-  /** Calls `run` once, so many ms from now; gives what cancels it. */
+  /** Calls `run` once after `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, run: () => void): () => void {
     this.#order += 1;
-    // Never early: a part of a ms counts as a whole one.
+    // Round up, so that a timer never fires early.
     const atMs = this.#nowMs + Math.max(0, Math.ceil(delayMs));
     const timer: Timer = { atMs, order: this.#order, run };
     this.#timers.push(timer);
@@ -41,7 +41,7 @@ export class MemoryTime {
     };
   }
 
-  /** Moves on to `toMs` and runs what is due by then, in its order; gives how many timers ran. */
+  /** Advances to `toMs` and runs the due timers in order. Returns the number of timers that ran. */
   moveTo(toMs: number): number {
     assert(toMs >= this.#nowMs, "time does not go back");
     this.#nowMs = toMs;

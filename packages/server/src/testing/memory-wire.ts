@@ -1,33 +1,37 @@
-/** What is between the clients and the nodes of a cluster in memory: frames arrive in order, at once or late. */
+/**
+ * The simulated network between clients and the nodes of an in-memory cluster. Frames arrive in order, but may be
+ * delayed.
+ */
 import type { MemoryFaults } from "./memory-faults.ts";
 import type { MemoryTime } from "./memory-time.ts";
 
+/** Applies the injected delays and losses to client traffic. */
 export class MemoryWire {
   readonly #faults: MemoryFaults;
   readonly #time: MemoryTime;
   readonly #tell: (what: string) => void;
   #late = 0;
 
-  /** `tell` hears of everything that goes wrong. */
+  /** `report` is called with a description of each injected fault. */
   constructor(time: MemoryTime, faults: MemoryFaults, tell: (what: string) => void) {
     this.#time = time;
     this.#faults = faults;
     this.#tell = tell;
   }
 
-  /** Whether the connection ends before the client has this answer. */
+  /** Decides whether the connection is reset before the client receives this response. */
   losesAnswer(): boolean {
     const isLost = this.#faults.losesAnswer();
     if (isLost) this.#tell("an answer is lost with its connection");
     return isLost;
   }
 
-  /** Frames that are on their way and need time. */
+  /** The number of delayed frames that have not arrived yet. */
   get late(): number {
     return this.#late;
   }
 
-  /** One direction of a connection: what is put in comes out in its order, after the call. */
+  /** Creates one direction of a connection. Its callbacks run asynchronously and in order. */
   direction(): (arrive: () => void) => void {
     let busyUntilMs = 0;
     return (arrive) => {

@@ -1,6 +1,9 @@
-/** A call of the JSON protocol as the parameters of the Query protocol, so that tests ask the same in both. */
+/**
+ * Converts the input of a JSON protocol call to Query protocol parameters, so that a test can make the same call in
+ * both.
+ */
 
-/** What the items of a list, and the entries of a map, are called, with the name of a map's keys. */
+/** The Query protocol's names for list items, and below for map entries and their keys. */
 const LISTS: Readonly<Record<string, string>> = {
   AWSAccountIds: "AWSAccountId",
   Actions: "ActionName",

@@ -1,6 +1,6 @@
 /**
- * Signs requests as a client does (AWS Signature Version 4), written from AWS's description and not from the
- * library that the server verifies with, so that tests compare two readings of it.
+ * Signs requests with AWS Signature Version 4. It is written from the AWS specification and does not use the server's
+ * signing library, so that tests compare two independent implementations.
  */
 import { createHash, createHmac } from "node:crypto";
 
@@ -9,7 +9,7 @@ export interface ToSign {
   /** As sent. */
   readonly path: string;
   readonly query: readonly (readonly [string, string])[];
-  /** By lower-case name; those named in `signedHeaders` must be here. */
+  /** By lower-case name. It must include every header in `signedHeaders`. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
@@ -17,7 +17,7 @@ export interface ToSign {
 export interface SigningOptions {
   readonly accessKeyId: string;
   readonly secret: string;
-  /** "20261124T120000Z" */
+  /** The signing time, such as "20261124T120000Z". */
   readonly date: string;
   readonly signedHeaders: readonly string[];
   readonly region?: string;
@@ -26,7 +26,7 @@ export interface SigningOptions {
   readonly terminator?: string;
 }
 
-/** The Authorization header of `request`. */
+/** Computes the Authorization header for `request`. */
 export function signHeader(request: ToSign, options: SigningOptions): string {
   const { accessKeyId } = options;
   const signature = signatureOf(request, options);
@@ -34,7 +34,7 @@ export function signHeader(request: ToSign, options: SigningOptions): string {
   return `AWS4-HMAC-SHA256 Credential=${accessKeyId}/${scopeOf(options)}, SignedHeaders=${names}, Signature=${signature}`;
 }
 
-/** The query string of `request` with a signature that is good for `expires` seconds. */
+/** Computes the query string of a presigned URL for `request` that is valid for `expires` seconds. */
 export function presign(request: ToSign, options: SigningOptions, expires: string): string {
   const query: [string, string][] = [
     ...request.query.map(([name, value]): [string, string] => [name, value]),

@@ -1,4 +1,4 @@
-/** A node's native API over a broker on a free port, for tests. */
+/** A test server that serves the native API for a broker on a free loopback port. */
 import { STREAM_PATH } from "@kqueuey/contract";
 import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handler.ts";
 import type { StreamLimits } from "../api/rpc/stream-connection.ts";
@@ -12,11 +12,11 @@ export interface RpcServer extends AsyncDisposable {
   readonly port: number;
   readonly url: string;
   readonly stream: StreamEndpoint;
-  /** What the handlers reported as defects. */
+  /** The internal errors that the handlers reported. */
   readonly faults: unknown[];
-  /** The leader's URL as the stream tells it. */
+  /** The leader URL that the stream reports to clients. */
   leaderUrl: string | undefined;
-  /** As the stream tells it. */
+  /** The feature level that the stream reports to clients. */
   featureLevel: number;
 }
 
@@ -26,7 +26,7 @@ export interface RpcServerOptions {
   readonly monotonicMs?: () => number;
 }
 
-/** Serves `broker`; hold it with `await using`. */
+/** Starts a server for `broker`. Dispose of it with `await using`. */
 export async function startRpcServer(
   broker: Broker,
   options: RpcServerOptions = {},

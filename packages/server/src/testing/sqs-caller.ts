@@ -1,4 +1,4 @@
-/** The SQS API on the engine in memory, called with values: what tests of its actions use. */
+/** A test client that calls the SQS handler directly, on an in-memory cluster. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { SqsSettings } from "../api/sqs/call.ts";
@@ -8,12 +8,12 @@ import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange
 import { MemoryCluster } from "./memory-cluster.ts";
 import type { MemoryNode } from "./memory-node.ts";
 
-/** An answer, its body parsed. */
+/** A response with its parsed body. */
 export interface SqsReply {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly text: string;
-  /** The members of the body; empty for an empty body. */
+  /** The members of a JSON body. Empty for any other body. */
   readonly output: Readonly<Record<string, unknown>>;
   readonly response: PlainResponse;
 }
@@ -21,12 +21,12 @@ export interface SqsReply {
 export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 
 interface CallerOptions extends Pick<SqsPorts, "authenticate"> {
-  /** With several nodes each call goes to the next one. */
+  /** The number of nodes. Calls go to them in round-robin order. */
   readonly nodes?: number;
 }
 
 export class SqsCaller {
-  /** Its time is the test's. */
+  /** The cluster, through which the test advances time. */
   readonly clock: MemoryCluster;
   readonly faults: KQueueyError[] = [];
   readonly #apis: readonly PlainHandler[];
@@ -54,14 +54,14 @@ export class SqsCaller {
     return this.clock.node;
   }
 
-  /** What the next call is made to. */
+  /** The handler of the next node in round-robin order. */
   get api(): PlainHandler {
     const api = this.#apis[this.#calls % this.#apis.length];
     this.#calls += 1;
     return must(api, "there is a node");
   }
 
-  /** One request of the JSON protocol, as SDKs send it. */
+  /** Sends a JSON protocol request as the SDKs do. */
   async call(
     action: string,
     input: unknown,
@@ -81,7 +81,7 @@ export class SqsCaller {
     );
   }
 
-  /** One request of the Query protocol: `parameters` as a form, unless the method is GET. */
+  /** Sends a Query protocol request. `parameters` go in the query string of a GET, and otherwise in a form body. */
   async query(
     parameters: Readonly<Record<string, string>> | string,
     line: { readonly method?: string; readonly path?: string; readonly query?: string } = {},
@@ -105,7 +105,7 @@ export class SqsCaller {
     });
   }
 
-  /** Any request to "/". */
+  /** Posts a raw body to "/". */
   async send(
     body: Uint8Array,
     headers: Readonly<Record<string, string>>,
@@ -115,7 +115,7 @@ export class SqsCaller {
     return this.request({ method: "POST", path: "/", query: "", header, body, signal });
   }
 
-  /** Any request. */
+  /** Sends an arbitrary request. */
   async request(
     request: Omit<PlainRequest, "origin"> & Partial<Pick<PlainRequest, "origin">>,
   ): Promise<SqsReply> {
@@ -127,19 +127,19 @@ export class SqsCaller {
     return { status: response.status, headers: response.headers, text, output, response };
   }
 
-  /** Creates a queue and gives its URL. */
+  /** Creates a queue and returns its URL. */
   async createQueue(name: string, attributes: Record<string, string> = {}): Promise<string> {
     const reply = await this.call("CreateQueue", { QueueName: name, Attributes: attributes });
     if (reply.status !== 200) throw new Error(reply.text);
     return String(reply.output["QueueUrl"]);
   }
 
-  /** Sends one message of that body. */
+  /** Sends one message with the given body. */
   async sendMessage(url: string, body: string): Promise<SqsReply> {
     return this.call("SendMessage", { QueueUrl: url, MessageBody: body });
   }
 
-  /** Receives one message and gives its handle. */
+  /** Receives one message and returns its receipt handle. */
   async receiveHandle(url: string, input: Record<string, unknown> = {}): Promise<string> {
     const reply = await this.call("ReceiveMessage", { QueueUrl: url, ...input });
     const messages: unknown = reply.output["Messages"];
@@ -155,7 +155,7 @@ function headersOf(headers: Readonly<Record<string, string>>): PlainRequest["hea
   return (name) => headers[name];
 }
 
-/** What the JSON protocol's error body is for `type` and `message`. */
+/** The JSON protocol's error body for `type` and `message`. */
 export function errorOutput(type: string, message: string): Record<string, string> {
   return { __type: type, message };
 }

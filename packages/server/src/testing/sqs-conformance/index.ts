@@ -1,4 +1,4 @@
-/** Every behaviour of the conformance page, in its order. */
+/** All rows of the SQS conformance table, in the order of docs/api/sqs.md. */
 import type { Behaviour } from "./behaviour.ts";
 import { FIFO } from "./fifo.ts";
 import { MESSAGES } from "./messages.ts";
