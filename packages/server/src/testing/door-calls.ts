@@ -24,7 +24,7 @@ import { dateOf } from "../auth/signature.ts";
 import { signHeader } from "./request-signer.ts";
 
 /** How access control treated a call. `allowed` covers every other response, including unrelated errors. */
-export type Verdict = "who" | "denied" | "throttled" | "passes";
+export type Verdict = "unauthenticated" | "denied" | "throttled" | "allowed";
 
 export interface Shown {
   readonly id: string;
@@ -42,7 +42,7 @@ export function sqsJson(
 ): Door {
   const type = "application/x-amz-json-1.0";
   return (url, key) =>
-    askSqs(url, key, {
+    callSqs(url, key, {
       headers: { "content-type": type, "x-amz-target": `AmazonSQS.${action}` },
       body: JSON.stringify(input),
       agoMs,
@@ -54,7 +54,7 @@ export function sqsQuery(action: string, input: JsonObject): Door {
   for (const [name, value] of Object.entries(input)) addMembers(form, name, value);
   const type = "application/x-www-form-urlencoded";
   return (url, key) =>
-    askSqs(url, key, { headers: { "content-type": type }, body: form.toString() });
+    callSqs(url, key, { headers: { "content-type": type }, body: form.toString() });
 }
 
 /** Adds a member in the Query protocol's form: `Name.1` for lists, and `Name.1.Name` with `Name.1.Value` for maps. */
@@ -75,8 +75,8 @@ function addMembers(form: URLSearchParams, name: string, value: unknown): void {
   for (const [at, member] of value.entries()) {
     if (typeof member !== "object" || member === null) form.set(`${singular}.${at + 1}`, member);
     else
-      for (const [key, of] of Object.entries(member))
-        form.set(`${singular}.${at + 1}.${key}`, String(of));
+      for (const [key, field] of Object.entries(member))
+        form.set(`${singular}.${at + 1}.${key}`, String(field));
   }
 }
 
@@ -88,7 +88,7 @@ const QUERY_NAMES: Readonly<Record<string, string>> = {
   Tags: "Tag",
 };
 
-async function askSqs(
+async function callSqs(
   url: string,
   key: Shown | undefined,
   request: {
@@ -117,15 +117,15 @@ async function askSqs(
     body: request.body,
   });
   const text = await response.text();
-  if (/UnrecognizedClient|InvalidClientTokenId|Signature/.test(text)) return "who";
+  if (/UnrecognizedClient|InvalidClientTokenId|Signature/.test(text)) return "unauthenticated";
   if (/RequestThrottled/.test(text)) return "throttled";
-  if (!/AccessDenied/.test(text)) return "passes";
-  return /The access key/.test(text) ? "denied" : "who";
+  if (!/AccessDenied/.test(text)) return "allowed";
+  return /The access key/.test(text) ? "denied" : "unauthenticated";
 }
 
 export function connect(name: MethodName, body: JsonObject): Door {
   const { parent, name: method } = methodOf(name);
-  return (url, key) => askPlain(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
+  return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
 function methodOf(name: MethodName): DescMethod {
@@ -138,11 +138,11 @@ function methodOf(name: MethodName): DescMethod {
   return method;
 }
 
-export function path(of: string): Door {
-  return (url, key) => askPlain(url + of, key);
+export function path(pathname: string): Door {
+  return (url, key) => callHttp(url + pathname, key);
 }
 
-async function askPlain(url: string, key: Shown | undefined, body?: string): Promise<Verdict> {
+async function callHttp(url: string, key: Shown | undefined, body?: string): Promise<Verdict> {
   const response = await fetch(url, {
     method: body === undefined ? "GET" : "POST",
     headers: {
@@ -152,7 +152,11 @@ async function askPlain(url: string, key: Shown | undefined, body?: string): Pro
     ...(body === undefined ? {} : { body }),
   });
   await response.body?.cancel();
-  return response.status === 401 ? "who" : response.status === 403 ? "denied" : "passes";
+  return response.status === 401
+    ? "unauthenticated"
+    : response.status === 403
+      ? "denied"
+      : "allowed";
 }
 
 /** The streaming methods, each with the unary method whose results it streams. */
@@ -188,7 +192,7 @@ export async function* watch(
   });
   if (response.status === 401) {
     await response.body?.cancel();
-    yield "who";
+    yield "unauthenticated";
     return;
   }
   let waiting = Buffer.alloc(0);
@@ -198,8 +202,8 @@ export async function* watch(
       const end = 5 + waiting.readUInt32BE(1);
       const [flags, text] = [waiting.readUInt8(0), waiting.toString("utf8", 5, end)];
       waiting = waiting.subarray(end);
-      if ((flags & 2) === 0) yield "passes";
-      else if (text.includes("unauthenticated")) yield "who";
+      if ((flags & 2) === 0) yield "allowed";
+      else if (text.includes("unauthenticated")) yield "unauthenticated";
       else if (text.includes("permission_denied")) yield "denied";
     }
   }
@@ -207,18 +211,18 @@ export async function* watch(
 
 export function firstOfWatch(call: keyof typeof WATCHED): Door {
   return async (url, key) => {
-    for await (const verdict of watch(call, url, key)) return verdict;
-    throw new Error("the answer ended before it said anything");
+    for await (const outcome of watch(call, url, key)) return outcome;
+    throw new Error("the watch stream ended without a message");
   };
 }
 
 export function stream(name: MethodName, body: JsonObject): Door {
   return async (url, key) => {
     const socket = await openStream(url, key);
-    if (socket === undefined) return "who";
-    const verdict = await askStream(socket, name, body);
+    if (socket === undefined) return "unauthenticated";
+    const outcome = await askStream(socket, name, body);
     socket.terminate();
-    return verdict;
+    return outcome;
   };
 }
 
@@ -231,7 +235,7 @@ export function openStream(url: string, key: Shown | undefined): Promise<WebSock
     socket.on("unexpected-response", (_request, response) => {
       socket.terminate();
       if (response.statusCode === 401) resolve(undefined);
-      else reject(new Error(`the stream answered ${response.statusCode}`));
+      else reject(new Error(`the stream upgrade failed with status ${response.statusCode}`));
     });
     socket.on("open", () => {
       const hello = create(StreamHelloSchema, {
@@ -254,14 +258,18 @@ export async function askStream(
 ): Promise<Verdict> {
   const { input } = methodOf(name);
   const payload = toBinary(input, fromJson(input, body));
-  const answer = new Promise<Uint8Array>((resolve) => {
+  const response = new Promise<Uint8Array>((resolve) => {
     socket.once("message", (data: Buffer) => resolve(data));
   });
   socket.send(frameOf({ requestId: 1, kind: FRAME_KIND.request, method: METHOD[name] }, payload));
-  const { kind, bytes, payloadStart } = decodeFrame(await answer);
-  if (kind !== FRAME_KIND.error) return "passes";
+  const { kind, bytes, payloadStart } = decodeFrame(await response);
+  if (kind !== FRAME_KIND.error) return "allowed";
   const { code } = decodeErrorPayload(bytes, payloadStart);
-  return code === "UNAUTHENTICATED" ? "who" : code === "ACCESS_DENIED" ? "denied" : "passes";
+  return code === "UNAUTHENTICATED"
+    ? "unauthenticated"
+    : code === "ACCESS_DENIED"
+      ? "denied"
+      : "allowed";
 }
 
 function frameOf(header: Parameters<typeof beginFrame>[1], payload: Uint8Array): Uint8Array {

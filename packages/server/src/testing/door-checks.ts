@@ -34,12 +34,12 @@ export class Doors implements AsyncDisposable {
   }
 
   static async open(): Promise<Doors> {
-    const doors = new Doors(await startGuardedNode());
-    for (const [id, allow] of Object.entries(RIGHTS)) await doors.makeKey(id, allow);
-    await doors.makeKey("revoked", ["all"]);
-    await doors.node.keys.revoke("revoked");
-    await doors.prepare();
-    return doors;
+    const fixture = new Doors(await startGuardedNode());
+    for (const [id, allow] of Object.entries(RIGHTS)) await fixture.makeKey(id, allow);
+    await fixture.makeKey("revoked", ["all"]);
+    await fixture.node.keys.revoke("revoked");
+    await fixture.prepare();
+    return fixture;
   }
 
   /** Creates a key, replacing any existing key with that id. */
@@ -52,11 +52,11 @@ export class Doors implements AsyncDisposable {
   }
 
   key(id: string): Shown {
-    return { id, secret: this.#secrets.get(id) ?? "of-nobody" };
+    return { id, secret: this.#secrets.get(id) ?? "unknown-secret" };
   }
 
-  ask(door: Door, id: string): Promise<Verdict> {
-    return door(this.node.url, this.key(id));
+  ask(call: Door, id: string): Promise<Verdict> {
+    return call(this.node.url, this.key(id));
   }
 
   /** Calls the native API and returns the response body. */
@@ -76,27 +76,32 @@ export class Doors implements AsyncDisposable {
   }
 
   /** Asserts that the call has the right outcome for each kind of credential. */
-  async check(door: Door, needs: Needs): Promise<void> {
+  async check(call: Door, required: Needs): Promise<void> {
     const { url } = this.node;
-    const action = ACTIONS.find((each) => each === needs);
-    const told = {
-      none: await door(url, undefined),
-      wrong: await door(url, { id: "owner", secret: "guessed" }),
-      revoked: await this.ask(door, "revoked"),
-      another: await this.ask(door, "another"),
-      lacking: await this.ask(door, action === undefined ? "another" : `all_but_${action}`),
-      right: await this.ask(door, action === undefined ? "may_send" : `may_${action}`),
+    const action = ACTIONS.find((each) => each === required);
+    const outcomes = {
+      none: await call(url, undefined),
+      wrong: await call(url, { id: "owner", secret: "guessed" }),
+      revoked: await this.ask(call, "revoked"),
+      another: await this.ask(call, "another"),
+      lacking: await this.ask(call, action === undefined ? "another" : `all_but_${action}`),
+      right: await this.ask(call, action === undefined ? "may_send" : `may_${action}`),
     };
-    const stranger = needs === "nothing" ? "passes" : "who";
-    const other = needs === "nothing" || needs === "any key" ? "passes" : "denied";
-    const strangers = { none: stranger, wrong: stranger, revoked: stranger };
-    assert.deepEqual(told, { ...strangers, another: other, lacking: other, right: "passes" });
+    const withoutValidKey = required === "nothing" ? "allowed" : "unauthenticated";
+    const other = required === "nothing" || required === "any key" ? "allowed" : "denied";
+    const invalidKeys = { none: withoutValidKey, wrong: withoutValidKey, revoked: withoutValidKey };
+    assert.deepEqual(outcomes, {
+      ...invalidKeys,
+      another: other,
+      lacking: other,
+      right: "allowed",
+    });
   }
 
   /** Runs `use` on a stream that was opened with `key`. */
   async onStream(key: Shown, use: (socket: WebSocket) => Promise<void>): Promise<void> {
     const socket = await openStream(this.node.url, key);
-    assert.ok(socket, "the key opened no stream");
+    assert.ok(socket, "the key could not open a stream");
     const closed = new Promise((resolve) => {
       socket.once("close", resolve);
     });
@@ -115,126 +120,129 @@ export class Doors implements AsyncDisposable {
 
 const SEND = NATIVE.send[1] ?? {};
 
-export const CHECKS: Readonly<Record<string, (doors: Doors) => Promise<void>>> = {
-  "a call by each door is told the right thing": async (doors) => {
+export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>> = {
+  "every API accepts and rejects each kind of credential correctly": async (fixture) => {
     const message = { QueueUrl: "q", MessageBody: "x" };
-    for (const open of [sqsJson, sqsQuery]) await doors.check(open("SendMessage", message), "send");
-    for (const open of [connect, stream]) await doors.check(open("send", SEND), "send");
-    await doors.check(path("/lostz"), "admin");
+    for (const open of [sqsJson, sqsQuery])
+      await fixture.check(open("SendMessage", message), "send");
+    for (const open of [connect, stream]) await fixture.check(open("send", SEND), "send");
+    await fixture.check(path("/lostz"), "admin");
   },
 
-  "a key that is taken away is good for nothing, also on a stream that it opened": async (
-    doors,
-  ) => {
-    const key = await doors.makeKey("short", ["all"]);
-    await doors.onStream(key, async (socket) => {
-      assert.equal(await askStream(socket, "send", SEND), "passes");
-      await doors.node.keys.revoke(key.id);
-      assert.equal(await askStream(socket, "send", SEND), "who");
+  "a revoked key is rejected, even on a stream that it opened": async (fixture) => {
+    const key = await fixture.makeKey("short", ["all"]);
+    await fixture.onStream(key, async (socket) => {
+      assert.equal(await askStream(socket, "send", SEND), "allowed");
+      await fixture.node.keys.revoke(key.id);
+      assert.equal(await askStream(socket, "send", SEND), "unauthenticated");
     });
     const all = [sqsJson("ListQueues", {}), sqsQuery("ListQueues", {}), connect("send", SEND)];
-    for (const door of [...all, stream("send", SEND), path("/clusterz")]) {
-      assert.equal(await door(doors.node.url, key), "who");
+    for (const call of [...all, stream("send", SEND), path("/clusterz")]) {
+      assert.equal(await call(fixture.node.url, key), "unauthenticated");
     }
   },
 
-  "a secret that ends is good for nothing, also on a stream that it opened": async (doors) => {
-    const key = await doors.makeKey("rotated", ["all"]);
-    await doors.onStream(key, async (socket) => {
-      await doors.node.keys.rotate(key.id, 60_000);
-      assert.equal(await askStream(socket, "listQueues", {}), "passes");
-      await doors.node.keys.rotate(key.id, 0);
-      assert.equal(await askStream(socket, "listQueues", {}), "who");
-      assert.equal(await askStream(socket, "send", SEND), "who");
+  "an expired secret is rejected, even on a stream that it opened": async (fixture) => {
+    const key = await fixture.makeKey("rotated", ["all"]);
+    await fixture.onStream(key, async (socket) => {
+      await fixture.node.keys.rotate(key.id, 60_000);
+      assert.equal(await askStream(socket, "listQueues", {}), "allowed");
+      await fixture.node.keys.rotate(key.id, 0);
+      assert.equal(await askStream(socket, "listQueues", {}), "unauthenticated");
+      assert.equal(await askStream(socket, "send", SEND), "unauthenticated");
     });
-    const refused = { who: "rotated (old secret)", what: "listQueues", answer: "UNAUTHENTICATED" };
-    const said = doors.node.lines.map((line): Record<string, unknown> => JSON.parse(line));
-    const isTold = said.some((line) =>
-      Object.entries(refused).every(([name, value]) => line[name] === value),
+    const rejection = {
+      who: "rotated (old secret)",
+      what: "listQueues",
+      answer: "UNAUTHENTICATED",
+    };
+    const records = fixture.node.lines.map((line): Record<string, unknown> => JSON.parse(line));
+    const isLogged = records.some((line) =>
+      Object.entries(rejection).every(([name, value]) => line[name] === value),
     );
-    assert.ok(isTold, "the refusal is not in the log");
+    assert.ok(isLogged, "the rejection is missing from the audit log");
   },
 
-  "an old secret works until its time is over": async (doors) => {
-    const key = await doors.makeKey("brief", ["all"]);
-    await doors.node.keys.rotate(key.id, 1);
+  "an old secret is rejected after its grace period": async (fixture) => {
+    const key = await fixture.makeKey("brief", ["all"]);
+    await fixture.node.keys.rotate(key.id, 1);
     const endsMs = Date.now() + 1;
     while (Date.now() <= endsMs) await new Promise((resolve) => setImmediate(resolve));
-    assert.equal(await connect("listQueues", {})(doors.node.url, key), "who");
+    assert.equal(await connect("listQueues", {})(fixture.node.url, key), "unauthenticated");
   },
 
-  "a signature is good for a quarter of an hour": async (doors) => {
+  "a signature is valid for fifteen minutes either way": async (fixture) => {
     for (const [minutes, expected] of [
-      [14, "passes"],
-      [16, "who"],
-      [-16, "who"],
+      [14, "allowed"],
+      [16, "unauthenticated"],
+      [-16, "unauthenticated"],
     ] as const) {
       const list = sqsJson("ListQueues", {}, { agoMs: minutes * 60_000 });
-      assert.equal(await doors.ask(list, "owner"), expected, `${minutes} minutes ago`);
+      assert.equal(await fixture.ask(list, "owner"), expected, `${minutes} minutes ago`);
     }
   },
 
-  "names of queues that a key may not see are left out": async (doors) => {
-    await doors.call("CreateQueue", "owner", { queue: "other-1" });
-    const { queues } = await doors.call("ListQueues", "owner", {});
+  "ListQueues omits the queues that a key may not see": async (fixture) => {
+    await fixture.call("CreateQueue", "owner", { queue: "other-1" });
+    const { queues } = await fixture.call("ListQueues", "owner", {});
     assert.ok(Array.isArray(queues) && queues.includes("q"), "the owner does not see q");
-    const seen = await doors.call("ListQueues", "another", {});
+    const seen = await fixture.call("ListQueues", "another", {});
     assert.deepEqual(seen["queues"], ["other-1", "source"]);
-    assert.deepEqual(await doors.call("ListQueues", "another", { limit: 1 }), {
+    assert.deepEqual(await fixture.call("ListQueues", "another", { limit: 1 }), {
       queues: ["other-1"],
       nextAfter: "other-1",
     });
   },
 
-  "dead letters go where the key may send": async (doors) => {
-    await doors.call("CreateQueue", "owner", { queue: "other-1" });
+  "a key may set only a dead-letter queue that it may send to": async (fixture) => {
+    await fixture.call("CreateQueue", "owner", { queue: "other-1" });
     const attributes = { deadLetter: { queue: "q", maximumReceives: 1 } };
     const change = { queue: "other-1", attributes };
-    const { code, message } = await doors.call("SetQueueAttributes", "another", change);
+    const { code, message } = await fixture.call("SetQueueAttributes", "another", change);
     assert.deepEqual(
       [code, message],
       ["permission_denied", "The access key another lacks the right send on queue q."],
     );
   },
 
-  "a policy's Deny beats a key's rights": async (doors) => {
+  "a policy's Deny overrides a key's rights": async (fixture) => {
     const Policy = JSON.stringify({
       Statement: [{ Effect: "Deny", Principal: "*", Action: "sqs:SendMessage" }],
     });
     const set = (policy: string): Door =>
       sqsJson("SetQueueAttributes", { QueueUrl: "q", Attributes: { Policy: policy } });
-    assert.equal(await doors.ask(set(Policy), "owner"), "passes");
-    const denied = await doors.ask(connect("send", SEND), "may_send");
-    assert.equal(await doors.ask(set(""), "owner"), "passes");
+    assert.equal(await fixture.ask(set(Policy), "owner"), "allowed");
+    const denied = await fixture.ask(connect("send", SEND), "may_send");
+    assert.equal(await fixture.ask(set(""), "owner"), "allowed");
     assert.equal(denied, "denied");
-    assert.equal(await doors.ask(connect("send", SEND), "may_send"), "passes");
+    assert.equal(await fixture.ask(connect("send", SEND), "may_send"), "allowed");
   },
 
-  "a key is held to its calls, and looks are free": async (doors) => {
-    await doors.makeKey("slow", ["all"], { callsPerSecond: 1 });
+  "a key's call rate is limited, except for read-only calls": async (fixture) => {
+    await fixture.makeKey("slow", ["all"], { callsPerSecond: 1 });
     const purge = sqsJson("PurgeQueue", { QueueUrl: "q" });
-    const all = Array.from({ length: 5 }, () => doors.ask(purge, "slow"));
+    const all = Array.from({ length: 5 }, () => fixture.ask(purge, "slow"));
     assert.ok((await Promise.all(all)).includes("throttled"), "nothing was throttled");
-    const look = sqsJson("GetQueueAttributes", { QueueUrl: "q" });
-    assert.equal(await doors.ask(look, "slow"), "passes");
+    const getAttributes = sqsJson("GetQueueAttributes", { QueueUrl: "q" });
+    assert.equal(await fixture.ask(getAttributes, "slow"), "allowed");
   },
 
-  "a key is held to its connections": async (doors) => {
-    const key = await doors.makeKey("lonely", ["all"], { connections: 1 });
-    await doors.onStream(key, async () => {
-      assert.equal(await doors.ask(sqsJson("ListQueues", {}), "lonely"), "throttled");
+  "a key's connections are limited": async (fixture) => {
+    const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
+    await fixture.onStream(key, async () => {
+      assert.equal(await fixture.ask(sqsJson("ListQueues", {}), "lonely"), "throttled");
     });
   },
 
-  "a key is held to its queues": async (doors) => {
-    await doors.makeKey("small", ["manage:small-*"], { queues: 1 });
+  "a key's queues are limited": async (fixture) => {
+    await fixture.makeKey("small", ["manage:small-*"], { queues: 1 });
     const make = async (queue: string): Promise<unknown> =>
-      (await doors.call("CreateQueue", "small", { queue }))["code"];
+      (await fixture.call("CreateQueue", "small", { queue }))["code"];
     assert.equal(await make("small-1"), undefined);
     assert.equal(await make("small-2"), "resource_exhausted");
   },
 
-  "who joins the cluster shows a token of it": async ({ node }) => {
+  "joining the cluster requires a valid token": async ({ node }) => {
     // Not over HTTP, because a node that a mutant admitted would remain a cluster member.
     const { settings } = node.cluster.node;
     const invitations = new Invitations({ clusterId: "test", settings, wallMs: Date.now });

@@ -4,14 +4,14 @@ import type { EngineReply, EngineRequest, NodeEngine } from "@kqueuey/replica";
 export class HeardEngine {
   /** Returns a stubbed reply, or undefined to let the real engine reply. */
   answer: (request: EngineRequest) => EngineReply | undefined = () => undefined;
-  readonly #asked: EngineRequest[] = [];
+  readonly #requests: EngineRequest[] = [];
 
   constructor(engine: Pick<NodeEngine, "call">) {
-    const ask = engine.call.bind(engine);
+    const call = engine.call.bind(engine);
     engine.call = (group, request, done) => {
-      this.#asked.push(request);
+      this.#requests.push(request);
       const reply = this.answer(request);
-      if (reply === undefined) return ask(group, request, done);
+      if (reply === undefined) return call(group, request, done);
       done(reply);
       return 0;
     };
@@ -26,6 +26,6 @@ export class HeardEngine {
 
   /** Removes and returns the recorded requests. */
   take(): readonly EngineRequest[] {
-    return this.#asked.splice(0);
+    return this.#requests.splice(0);
   }
 }

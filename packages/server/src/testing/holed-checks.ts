@@ -21,20 +21,20 @@ type Checks = typeof import("./door-checks.ts");
 
 export interface HoledChecks extends Pick<Checks, "CHECKS" | "Doors">, AsyncDisposable {
   /** Activates `mutant` and deactivates the previous one. */
-  open(hole: Hole | undefined): void;
+  open(mutant: Hole | undefined): void;
 }
 
-const SOURCE = fileURLToPath(new URL("..", import.meta.url));
+const SOURCE = fileURLToPath(new URL("../../src", import.meta.url));
 /** Some dependencies are CommonJS and require Node's built-in modules at run time. */
 const REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
 /** Builds one bundle for all mutants. Each guard checks at run time whether its mutant is active. */
-export async function bundleHoles(holes: readonly Hole[]): Promise<HoledChecks> {
-  const folder = await mkdtemp(join(tmpdir(), "kqueuey-holes-"));
+export async function bundleHoles(mutants: readonly Hole[]): Promise<HoledChecks> {
+  const folder = await mkdtemp(join(tmpdir(), "kqueuey-mutants-"));
   const outfile = join(folder, "checks.mjs");
   await build({
-    entryPoints: [join(SOURCE, "testing", "door-checks.ts")],
+    entryPoints: [fileURLToPath(new URL("access-checks.ts", import.meta.url))],
     outfile,
     bundle: true,
     format: "esm",
@@ -44,29 +44,30 @@ export async function bundleHoles(holes: readonly Hole[]): Promise<HoledChecks> 
     banner: { js: REQUIRE },
     external: ["bufferutil", "utf-8-validate"],
     logLevel: "silent",
-    plugins: [holing(holes)],
+    plugins: [mutationPlugin(mutants)],
   });
   const { CHECKS, Doors }: Checks = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
   return {
     CHECKS,
     Doors,
-    open: (hole) => Reflect.set(globalThis, OPEN, hole === undefined ? -1 : holes.indexOf(hole)),
+    open: (mutant) =>
+      Reflect.set(globalThis, ACTIVE_MUTANT, mutant === undefined ? -1 : mutants.indexOf(mutant)),
     [Symbol.asyncDispose]: () => rm(folder, { recursive: true }),
   };
 }
 
-const OPEN = "kqueueyOpenHole";
+const ACTIVE_MUTANT = "kqueueyActiveMutant";
 
-function holing(holes: readonly Hole[]): Plugin {
+function mutationPlugin(mutants: readonly Hole[]): Plugin {
   return {
-    name: "holes",
+    name: "mutants",
     setup: ({ onLoad }) => {
       onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         const file = relative(SOURCE, path).split(sep).join("/");
-        if (!holes.some((hole) => hole.file === file)) return undefined;
+        if (!mutants.some((mutant) => mutant.file === file)) return undefined;
         let contents = await readFile(path, "utf8");
-        for (const [at, hole] of holes.entries()) {
-          if (hole.file === file) contents = withHole(contents, hole, at);
+        for (const [at, mutant] of mutants.entries()) {
+          if (mutant.file === file) contents = withMutant(contents, mutant, at);
         }
         return { contents, loader: "ts" };
       });
@@ -75,10 +76,12 @@ function holing(holes: readonly Hole[]): Plugin {
 }
 
 /** Makes the guard switchable. Throws unless it occurs exactly once. */
-function withHole(source: string, { file, guard, without }: Hole, at: number): string {
+function withMutant(source: string, { file, guard, without }: Hole, at: number): string {
   const parts = source.split(guard);
   if (parts.length !== 2) {
-    throw new Error(`${file} has the guard "${guard}" ${parts.length - 1} times, not once`);
+    throw new Error(
+      `${file} contains the guard "${guard}" ${parts.length - 1} times instead of once`,
+    );
   }
-  return parts.join(`(globalThis.${OPEN} === ${at} ? (${without}) : (${guard}))`);
+  return parts.join(`(globalThis.${ACTIVE_MUTANT} === ${at} ? (${without}) : (${guard}))`);
 }

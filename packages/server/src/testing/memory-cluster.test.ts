@@ -6,12 +6,12 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 
 const call = { principal: "tester", signal: new CallAborter() };
-const NOTHING = { attributes: {}, extra: {}, tags: {} };
+const NO_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 
-test("a lease ends when the test says so, to the millisecond", async () => {
+test("a lease expires at exactly the millisecond to which the test advances time", async () => {
   const cluster = new MemoryCluster();
   const { broker } = cluster;
-  await broker.createQueue(call, "q", NOTHING);
+  await broker.createQueue(call, "q", NO_SETTINGS);
   await broker.send(call, "q", [{ body: encodeUtf8("a"), attributes: [] }]);
   const first = await broker.receive(call, "q", { maxMessages: 1 });
   expect(first.count).toBe(1);
@@ -23,23 +23,23 @@ test("a lease ends when the test says so, to the millisecond", async () => {
   expect(await broker.describeQueue(call, "q")).toMatchObject({ available: 0, inFlight: 0 });
 });
 
-test("three nodes are one cluster, and a follower's copy is old until it hears of a change", async () => {
+test("a follower's replica is stale until time advances, but its reads are consistent", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const { leader, follower } = cluster;
-  const copyOf = (): number | undefined => {
+  const replicatedValue = (): number | undefined => {
     const machine = follower.engine.replica(CATALOGUE)?.machine;
     const queue = machine?.findQueue("q")?.queueId;
     return queue === undefined ? undefined : machine?.attributes(queue)?.receiveWaitMs;
   };
-  await leader.broker.createQueue(call, "q", NOTHING);
+  await leader.broker.createQueue(call, "q", NO_SETTINGS);
   cluster.advance(1_000);
   await leader.broker.setQueueAttributes(call, "q", {
     attributes: { receiveWaitMs: 5 },
     extra: {},
   });
-  expect(copyOf()).toBe(0);
+  expect(replicatedValue()).toBe(0);
   const view = await follower.broker.describeQueue(call, "q");
   expect(view.attributes.receiveWaitMs).toBe(5);
   cluster.advance(1_000);
-  expect(copyOf()).toBe(5);
+  expect(replicatedValue()).toBe(5);
 });

@@ -43,13 +43,13 @@ const TICK_MS = 10;
 const ELECTION_MS = 2_000;
 /** One heartbeat interval. */
 const FIRST_STEP_MS = 100;
-const CHANGE_MS_MAX = 60_000;
+const ELECTION_MS_MAX = 60_000;
 /** The maximum number of steps in one time jump. Stepping keeps most of the events on the way in their proper order. */
 const STEPS_MAX = 500;
 /** The longest step for a cluster of several nodes. After a longer silence, followers would start an election. */
-const STEP_OF_SEVERAL_MS = 200;
+const MULTI_NODE_STEP_MS_MAX = 200;
 /** Far more iterations than any call needs. Reaching it means that the engine is in a livelock. */
-const TURNS_MAX = 100_000;
+const ITERATIONS_MAX = 100_000;
 
 /** Runs the nodes, their network and their clock. */
 export class MemoryCluster {
@@ -58,7 +58,7 @@ export class MemoryCluster {
   readonly #startMs: number;
   #frames: (() => void)[] = [];
   #isAwake = false;
-  #isTurning = false;
+  #isRunning = false;
 
   /** When the constructor returns, the cluster has a leader and serves calls. */
   constructor(options: MemoryClusterOptions = {}) {
@@ -69,8 +69,8 @@ export class MemoryCluster {
     for (const { engine } of this.nodes) engine.open(this.#monotonicMs(), this.#wallMs());
     for (const node of this.nodes) this.#connect(node, this.nodes.slice(node.id));
     while (this.time.nowMs < ELECTION_MS || !this.hasLeader) {
-      assert(this.time.nowMs < CHANGE_MS_MAX, "the nodes elected a leader");
-      this.step(CHANGE_MS_MAX, FIRST_STEP_MS);
+      assert(this.time.nowMs < ELECTION_MS_MAX, "the nodes elected a leader");
+      this.step(ELECTION_MS_MAX, FIRST_STEP_MS);
     }
   }
 
@@ -87,7 +87,7 @@ export class MemoryCluster {
   get leader(): MemoryNode {
     return must(
       this.nodes.find((node) => node.leads),
-      "one of the nodes leads",
+      "the cluster has a leader",
     );
   }
 
@@ -95,7 +95,7 @@ export class MemoryCluster {
   get follower(): MemoryNode {
     return must(
       this.nodes.find((node) => !node.leads),
-      "one of the nodes follows",
+      "the cluster has a follower",
     );
   }
 
@@ -116,7 +116,7 @@ export class MemoryCluster {
 
   /** Advances time. Everything that is due by then has happened when it returns. */
   advance(ms: number): void {
-    assert(ms >= 0, "time does not go back");
+    assert(ms >= 0, "time only moves forward");
     const untilMs = this.time.nowMs + ms;
     const stepMs = this.stepFor(ms);
     while (this.time.nowMs < untilMs) this.step(untilMs, stepMs);
@@ -125,7 +125,7 @@ export class MemoryCluster {
   /** The step size to use for advancing by `ms`. */
   stepFor(ms: number): number {
     const even = Math.max(TICK_MS, Math.ceil(ms / STEPS_MAX));
-    return this.nodes.length === 1 ? even : Math.min(even, STEP_OF_SEVERAL_MS);
+    return this.nodes.length === 1 ? even : Math.min(even, MULTI_NODE_STEP_MS_MAX);
   }
 
   /**
@@ -135,7 +135,7 @@ export class MemoryCluster {
   step(untilMs: number, stepMs: number = TICK_MS): number {
     const { nowMs, nextMs = untilMs } = this.time;
     const count = this.time.moveTo(Math.max(nowMs, Math.min(nowMs + stepMs, nextMs, untilMs)));
-    this.#turn();
+    this.#runUntilIdle();
     return count;
   }
 
@@ -145,10 +145,10 @@ export class MemoryCluster {
    */
   changeLeader(): void {
     const before = this.leader;
-    const untilMs = this.time.nowMs + CHANGE_MS_MAX;
+    const untilMs = this.time.nowMs + ELECTION_MS_MAX;
     before.engine.handOver("loop-delay");
     while (this.nodes.every((node) => node === before || !node.leads)) {
-      assert(this.time.nowMs < untilMs, "another node took over");
+      assert(this.time.nowMs < untilMs, "another node became the leader");
       this.step(untilMs);
     }
   }
@@ -181,13 +181,13 @@ export class MemoryCluster {
   }
 
   /** Runs the disks, the network and the engines until there is no more work at the current time. */
-  #turn(): void {
-    if (this.#isTurning) return;
-    this.#isTurning = true;
-    let turns = 0;
+  #runUntilIdle(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    let iterations = 0;
     do {
-      assert(turns < TURNS_MAX, "the engine comes to rest while time stands still");
-      turns += 1;
+      assert(iterations < ITERATIONS_MAX, "the engine becomes idle while time is frozen");
+      iterations += 1;
       this.#isAwake = false;
       for (const deliver of this.#frames.splice(0)) deliver();
       for (const node of this.nodes) {
@@ -195,7 +195,7 @@ export class MemoryCluster {
         if (node.isUp) node.engine.run(this.#monotonicMs(), this.#wallMs());
       }
     } while (this.#isAwake || this.#frames.length > 0 || this.#isWriting());
-    this.#isTurning = false;
+    this.#isRunning = false;
   }
 
   #isWriting(): boolean {
@@ -206,7 +206,7 @@ export class MemoryCluster {
   #wake(): void {
     if (this.#isAwake) return;
     this.#isAwake = true;
-    if (!this.#isTurning) queueMicrotask(() => this.#turn());
+    if (!this.#isRunning) queueMicrotask(() => this.#runUntilIdle());
   }
 
   #monotonicMs(): MonotonicMs {
@@ -219,8 +219,8 @@ export class MemoryCluster {
 
   #makeNode(number: number, random: Prng, options: MemoryClusterOptions): MemoryNode {
     const { nodes: count = 1, requestTimeoutMs, clientUrl = () => "" } = options;
-    const fail = (why: unknown): never => {
-      throw new Error(`node ${number} ended: ${JSON.stringify(why)}`);
+    const fail = (reason: unknown): never => {
+      throw new Error(`node ${number} stopped with a fatal error: ${JSON.stringify(reason)}`);
     };
     return new MemoryNode({
       config: testEngineConfig(number, count, {

@@ -19,7 +19,7 @@ export interface MemoryDoorsOptions {
   /** The client URL of the node with this number. */
   clientUrl(node: number): string;
   /** Called with a description of each injected fault and each recovery. */
-  onEvent(what: string): void;
+  onEvent(description: string): void;
   /** Called when a broker call starts. */
   onCall(): void;
   /** Called when a handler fails with an internal error. */
@@ -27,14 +27,14 @@ export interface MemoryDoorsOptions {
 }
 
 /** The endpoints of one running node. */
-interface Doors {
+interface NodeEndpoints {
   readonly streams: MemoryStreams;
   readonly sqs: MemorySqs;
-  readonly calls: Calls;
+  readonly calls: CallCounter;
 }
 
 /** Counts a process's broker calls in flight. */
-interface Calls {
+interface CallCounter {
   count: number;
 }
 
@@ -45,7 +45,7 @@ export class MemoryDoors {
   readonly #faults: MemoryFaults;
   readonly #wire: MemoryWire;
   /** The endpoints of the running nodes, by node number. */
-  readonly #doors = new Map<number, Doors>();
+  readonly #endpoints = new Map<number, NodeEndpoints>();
   #requests = 0;
   #isStopped = false;
 
@@ -62,16 +62,16 @@ export class MemoryDoors {
    * poll that waits for a message does not count.
    */
   get needsTime(): boolean {
-    if (this.#wire.late > 0 || !this.#isWhole) return true;
-    let unanswered = 0;
-    for (const { calls } of this.#doors.values()) unanswered += calls.count;
-    for (const { waiting } of this.#cluster.nodes) unanswered -= waiting;
-    return unanswered > 0;
+    if (this.#wire.late > 0 || !this.#areAllNodesUp) return true;
+    let inFlight = 0;
+    for (const { calls } of this.#endpoints.values()) inFlight += calls.count;
+    for (const { waiting } of this.#cluster.nodes) inFlight -= waiting;
+    return inFlight > 0;
   }
 
   /** Connects to a node's stream. Returns undefined while the node is down. */
   connect(node: number, events: StreamEvents): StreamEnd | undefined {
-    return this.#isStopped ? undefined : this.#doors.get(node)?.streams.connect(events);
+    return this.#isStopped ? undefined : this.#endpoints.get(node)?.streams.connect(events);
   }
 
   /**
@@ -79,42 +79,42 @@ export class MemoryDoors {
    * the response arrives.
    */
   async request(request: PlainRequest): Promise<PlainResponse> {
-    const up = [...this.#doors.values()];
-    const doors = up[this.#requests++ % up.length];
-    if (doors === undefined || this.#isStopped) throw networkError("ECONNREFUSED");
-    return doors.sqs.request(request);
+    const up = [...this.#endpoints.values()];
+    const endpoints = up[this.#requests++ % up.length];
+    if (endpoints === undefined || this.#isStopped) throw networkError("ECONNREFUSED");
+    return endpoints.sqs.request(request);
   }
 
   /** Ends long polls with empty responses, as a stopping node does, and rejects further connections and requests. */
   stop(): void {
     this.#isStopped = true;
     for (const node of this.#cluster.nodes) node.endPolls();
-    for (const { streams } of this.#doors.values()) streams.end("the test cluster was stopped");
+    for (const { streams } of this.#endpoints.values()) streams.end("the test cluster was stopped");
   }
 
   /** Crashes the node's process and resets its connections. */
   crash(node: MemoryNode): void {
-    const doors = this.#doors.get(node.id);
-    if (doors === undefined) return;
-    this.#options.onEvent(`node ${node.id} ${node.leads ? "leads and " : ""}dies`);
+    const endpoints = this.#endpoints.get(node.id);
+    if (endpoints === undefined) return;
+    this.#options.onEvent(`node ${node.id} ${node.leads ? "(the leader) " : ""}crashes`);
     this.#cluster.crash(node);
-    this.#doors.delete(node.id);
-    doors.streams.end("connection reset");
-    doors.sqs.end();
+    this.#endpoints.delete(node.id);
+    endpoints.streams.end("connection reset");
+    endpoints.sqs.end();
   }
 
   /** Restarts the node from the contents of its disk. */
   restart(node: MemoryNode): void {
-    this.#options.onEvent(`node ${node.id} starts again`);
+    this.#options.onEvent(`node ${node.id} restarts`);
     this.#cluster.restart(node);
     this.#open(node);
   }
 
   #open(node: MemoryNode): void {
     const { clientUrl, onFault } = this.#options;
-    const calls: Calls = { count: 0 };
-    const broker = this.#counting(node.broker, calls);
-    const ports = { broker, digests: nodeDigests, newRequestId: randomUUID, onFault };
+    const calls: CallCounter = { count: 0 };
+    const broker = this.#instrument(node.broker, calls);
+    const deps = { broker, digests: nodeDigests, newRequestId: randomUUID, onFault };
     const streams = new MemoryStreams({
       wire: this.#wire,
       broker,
@@ -131,25 +131,25 @@ export class MemoryDoors {
       monotonicMs: () => this.#cluster.time.nowMs,
       onFault,
     });
-    this.#doors.set(node.id, {
+    this.#endpoints.set(node.id, {
       streams,
-      sqs: new MemorySqs(createSqsApi(ports), this.#wire),
+      sqs: new MemorySqs(createSqsApi(deps), this.#wire),
       calls,
     });
   }
 
   /** Wraps a broker to count its calls, and to crash the leader during some of them. */
-  #counting(broker: Broker, calls: Calls): Broker {
+  #instrument(broker: Broker, calls: CallCounter): Broker {
     return new Proxy(broker, {
       get: (target, name): unknown => {
         const member: unknown = Reflect.get(target, name);
         if (typeof member !== "function") return member;
-        return async (...given: unknown[]): Promise<unknown> => {
+        return async (...args: unknown[]): Promise<unknown> => {
           calls.count += 1;
           this.#options.onCall();
-          this.#maybeEndLeader();
+          this.#maybeCrashLeader();
           try {
-            return await Reflect.apply(member, target, given);
+            return await Reflect.apply(member, target, args);
           } finally {
             calls.count -= 1;
           }
@@ -158,20 +158,20 @@ export class MemoryDoors {
     });
   }
 
-  #maybeEndLeader(): void {
+  #maybeCrashLeader(): void {
     const downMs = this.#faults.leaderDownMs();
     const leader = this.#cluster.nodes.find((node) => node.leads);
     // Only one node is down at a time, so that the others keep a quorum.
-    if (downMs === undefined || leader === undefined || !this.#isWhole) return;
+    if (downMs === undefined || leader === undefined || !this.#areAllNodesUp) return;
     // Crash in the middle of the call.
     queueMicrotask(() => {
-      if (!this.#isWhole) return;
+      if (!this.#areAllNodesUp) return;
       this.crash(leader);
       this.#cluster.time.after(downMs, () => this.restart(leader));
     });
   }
 
-  get #isWhole(): boolean {
-    return this.#doors.size === this.#cluster.nodes.length;
+  get #areAllNodesUp(): boolean {
+    return this.#endpoints.size === this.#cluster.nodes.length;
   }
 }

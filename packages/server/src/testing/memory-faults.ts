@@ -21,7 +21,7 @@ const DOWN_MS_MAX = 3_000;
 /** Decides when each fault occurs. */
 export class MemoryFaults {
   readonly #rates: FaultRates;
-  readonly #answers: Prng;
+  readonly #responses: Prng;
   readonly #frames: Prng;
   readonly #leaders: Prng;
 
@@ -29,13 +29,13 @@ export class MemoryFaults {
     this.#rates = rates;
     // Each fault has its own random sequence, so disabling one does not change when the others occur.
     const random = new Prng(seed);
-    this.#answers = random.fork();
+    this.#responses = random.fork();
     this.#frames = random.fork();
     this.#leaders = random.fork();
   }
 
   losesAnswer(): boolean {
-    return oneIn(this.#rates.lostAnswers, this.#answers);
+    return oneIn(this.#rates.lostAnswers, this.#responses);
   }
 
   /** The delay of the next frame, which is usually 0. */

@@ -68,18 +68,18 @@ interface NodeProcess {
 /** A node that can crash and restart, and whose broker calls a test can replace or make fail. */
 export class MemoryNode {
   readonly disk: MemoryDisk = new MemoryDisk();
-  readonly #host: MemoryHost;
+  readonly #deps: MemoryHost;
   #process: NodeProcess | undefined;
   #failure: KQueueyError | undefined;
 
-  constructor(host: MemoryHost) {
-    this.#host = host;
+  constructor(deps: MemoryHost) {
+    this.#deps = deps;
     this.start();
   }
 
   /** Node ids start at 1. */
   get id(): number {
-    return this.#host.config.id;
+    return this.#deps.config.id;
   }
 
   get isUp(): boolean {
@@ -87,15 +87,15 @@ export class MemoryNode {
   }
 
   get engine(): NodeEngine {
-    return must(this.#process, "the node's process runs").engine;
+    return must(this.#process, "the node is running").engine;
   }
 
   get broker(): Broker {
-    return must(this.#process, "the node's process runs").broker;
+    return must(this.#process, "the node is running").broker;
   }
 
   get settings(): ClusterSettings {
-    return must(this.#process, "the node's process runs").settings;
+    return must(this.#process, "the node is running").settings;
   }
 
   get leads(): boolean {
@@ -122,7 +122,7 @@ export class MemoryNode {
 
   /** Starts a new process on the existing disk. The caller must then open its engine. */
   start(): void {
-    const { config, random, events } = this.#host;
+    const { config, random, events } = this.#deps;
     const engine: NodeEngine = new NodeEngine(
       config,
       {
@@ -133,14 +133,14 @@ export class MemoryNode {
         randomBytes: (bytes) => Uint8Array.from({ length: bytes }, () => random.nextU32() & 0xff),
         net: {
           // A crashed process must not send, even if something still refers to its engine.
-          send: (...frame) => this.#process?.engine === engine && this.#host.send(...frame),
+          send: (...frame) => this.#process?.engine === engine && this.#deps.send(...frame),
         },
-        wake: () => this.#host.wake(),
+        wake: () => this.#deps.wake(),
       },
       { ...events, applied: (_group, _entry, machine) => settings.applied(machine) },
     );
     const settings = new ReplicatedSettings(engine);
-    const broker = this.#failable(new EngineBroker(engine, { ...this.#host.broker, settings }));
+    const broker = this.#failable(new EngineBroker(engine, { ...this.#deps.broker, settings }));
     this.#process = { engine, broker, settings };
   }
 

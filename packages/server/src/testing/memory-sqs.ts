@@ -20,31 +20,31 @@ export class MemorySqs {
     // A request that is already aborted is never sent.
     if (signal.aborted) return Promise.reject(networkError("ECONNRESET"));
     return new Promise((resolve, reject) => {
-      const cut = (code: string): void => {
+      const abort = (code: string): void => {
         settle();
         reject(networkError(code));
       };
-      const onAbort = (): void => cut("ECONNRESET");
+      const onAbort = (): void => abort("ECONNRESET");
       const settle = (): void => {
-        this.#pending.delete(cut);
+        this.#pending.delete(abort);
         signal.removeEventListener("abort", onAbort);
       };
-      const answer = (response: PlainResponse): void => {
-        if (!this.#pending.has(cut)) {
+      const deliver = (response: PlainResponse): void => {
+        if (!this.#pending.has(abort)) {
           response.handover?.undelivered();
         } else if (this.#wire.losesAnswer()) {
           response.handover?.written();
-          cut("ECONNRESET");
+          abort("ECONNRESET");
         } else {
           settle();
-          resolve(handOver(response));
+          resolve(runDeliveryHooks(response));
         }
       };
-      this.#pending.add(cut);
+      this.#pending.add(abort);
       signal.addEventListener("abort", onAbort);
       this.#wire.direction()(() => {
         this.#api.handle(request).then((response) => {
-          this.#wire.direction()(() => answer(response));
+          this.#wire.direction()(() => deliver(response));
         }, reject);
       });
     });
@@ -52,12 +52,12 @@ export class MemorySqs {
 
   /** Resets all requests in flight, as a crash does. */
   end(): void {
-    for (const cut of [...this.#pending]) cut("ECONNRESET");
+    for (const abort of [...this.#pending]) abort("ECONNRESET");
   }
 }
 
 /** Runs a response's delivery hooks as the listener does before writing. */
-function handOver(response: PlainResponse): PlainResponse {
+function runDeliveryHooks(response: PlainResponse): PlainResponse {
   const { handover } = response;
   if (handover === undefined) return response;
   if (handover.stillFresh()) {
@@ -70,5 +70,5 @@ function handOver(response: PlainResponse): PlainResponse {
 
 /** Creates an error with a socket error code such as ECONNRESET. */
 export function networkError(code: string): Error {
-  return Object.assign(new Error(`the connection to the node ended: ${code}`), { code });
+  return Object.assign(new Error(`the connection to the node failed: ${code}`), { code });
 }

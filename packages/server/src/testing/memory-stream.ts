@@ -70,7 +70,7 @@ export class MemoryStreams {
   }
 }
 
-interface Owners {
+interface LinkCallbacks {
   readonly client: StreamEvents;
   ended(): void;
 }
@@ -78,19 +78,19 @@ interface Owners {
 /** One connection, with its client side and the node's socket. */
 class Link implements StreamEnd {
   readonly #wire: MemoryWire;
-  readonly #owners: Owners;
+  readonly #callbacks: LinkCallbacks;
   readonly #connection: StreamConnection;
   readonly #toNode: (arrive: () => void) => void;
   readonly #toClient: (arrive: () => void) => void;
   #isOpen = true;
 
-  constructor(wire: MemoryWire, context: StreamContext, owners: Owners) {
+  constructor(wire: MemoryWire, context: StreamContext, callbacks: LinkCallbacks) {
     this.#wire = wire;
-    this.#owners = owners;
+    this.#callbacks = callbacks;
     this.#toNode = wire.direction();
     this.#toClient = wire.direction();
     this.#connection = new StreamConnection(context, this.#makeSocket());
-    this.#toClient(() => this.#whileOpen(() => owners.client.opened()));
+    this.#toClient(() => this.#whileOpen(() => callbacks.client.opened()));
   }
 
   send(bytes: Uint8Array): void {
@@ -99,7 +99,7 @@ class Link implements StreamEnd {
   }
 
   ping(): void {
-    const pong = (): void => this.#whileOpen(() => this.#owners.client.ponged());
+    const pong = (): void => this.#whileOpen(() => this.#callbacks.client.ponged());
     this.#toNode(() =>
       this.#whileOpen(() => {
         this.#connection.onActivity();
@@ -119,9 +119,9 @@ class Link implements StreamEnd {
   end(reason: string): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    this.#owners.ended();
+    this.#callbacks.ended();
     this.#connection.onClose();
-    queueMicrotask(() => this.#owners.client.closed(reason));
+    queueMicrotask(() => this.#callbacks.client.closed(reason));
   }
 
   /** Creates the node's side. Its writes complete immediately, so it never applies backpressure. */
@@ -132,23 +132,23 @@ class Link implements StreamEnd {
         return isOpen();
       },
       bufferedBytes: 0,
-      send: (bytes, done) => this.#answer(bytes.slice(), done),
-      pause: nothing,
-      resume: nothing,
-      onDrain: nothing,
-      ping: nothing,
+      send: (bytes, done) => this.#sendToClient(bytes.slice(), done),
+      pause: noop,
+      resume: noop,
+      onDrain: noop,
+      ping: noop,
       close: (_code, reason) => this.#toClient(() => this.end(reason)),
-      terminate: () => this.end("the node cut the connection"),
+      terminate: () => this.end("terminated by the node"),
     };
   }
 
-  #answer(frame: Uint8Array, done: ((error?: Error) => void) | undefined): void {
+  #sendToClient(frame: Uint8Array, done: ((error?: Error) => void) | undefined): void {
     const isLost = this.#wire.losesAnswer();
     queueMicrotask(() => done?.(this.#isOpen ? undefined : new Error("the connection is closed")));
     this.#toClient(() =>
       this.#whileOpen(() => {
         if (isLost) this.end("connection reset");
-        else this.#owners.client.received(frame);
+        else this.#callbacks.client.received(frame);
       }),
     );
   }
@@ -158,4 +158,4 @@ class Link implements StreamEnd {
   }
 }
 
-function nothing(): void {}
+function noop(): void {}

@@ -43,7 +43,7 @@ export class MemoryTime {
 
   /** Advances to `toMs` and runs the due timers in order. Returns the number of timers that ran. */
   moveTo(toMs: number): number {
-    assert(toMs >= this.#nowMs, "time does not go back");
+    assert(toMs >= this.#nowMs, "time only moves forward");
     this.#nowMs = toMs;
     let count = 0;
     for (let atMs = this.nextMs; atMs !== undefined && atMs <= toMs; atMs = this.nextMs) {

@@ -9,26 +9,26 @@ import type { MemoryTime } from "./memory-time.ts";
 export class MemoryWire {
   readonly #faults: MemoryFaults;
   readonly #time: MemoryTime;
-  readonly #tell: (what: string) => void;
-  #late = 0;
+  readonly #report: (description: string) => void;
+  #delayedFrames = 0;
 
   /** `report` is called with a description of each injected fault. */
-  constructor(time: MemoryTime, faults: MemoryFaults, tell: (what: string) => void) {
+  constructor(time: MemoryTime, faults: MemoryFaults, report: (description: string) => void) {
     this.#time = time;
     this.#faults = faults;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   /** Decides whether the connection is reset before the client receives this response. */
   losesAnswer(): boolean {
     const isLost = this.#faults.losesAnswer();
-    if (isLost) this.#tell("an answer is lost with its connection");
+    if (isLost) this.#report("a response is lost because its connection is reset");
     return isLost;
   }
 
   /** The number of delayed frames that have not arrived yet. */
   get late(): number {
-    return this.#late;
+    return this.#delayedFrames;
   }
 
   /** Creates one direction of a connection. Its callbacks run asynchronously and in order. */
@@ -36,17 +36,17 @@ export class MemoryWire {
     let busyUntilMs = 0;
     return (arrive) => {
       const { nowMs } = this.#time;
-      const latenessMs = this.#faults.latenessMs();
-      if (latenessMs > 0) this.#tell(`a frame is ${latenessMs} ms late`);
-      const atMs = Math.max(busyUntilMs, nowMs + latenessMs);
+      const delayMs = this.#faults.latenessMs();
+      if (delayMs > 0) this.#report(`a frame is delayed by ${delayMs} ms`);
+      const atMs = Math.max(busyUntilMs, nowMs + delayMs);
       if (atMs <= nowMs) {
         queueMicrotask(arrive);
         return;
       }
       busyUntilMs = atMs;
-      this.#late += 1;
+      this.#delayedFrames += 1;
       this.#time.after(atMs - nowMs, () => {
-        this.#late -= 1;
+        this.#delayedFrames -= 1;
         arrive();
       });
     };

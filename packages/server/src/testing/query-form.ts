@@ -38,9 +38,9 @@ function addAll(form: Record<string, string>, path: string, input: Input, action
       });
     } else if (map !== undefined) {
       const [entry, key] = map;
-      Object.entries(Object(value)).forEach(([each, of], at) => {
-        form[`${path}${entry}.${at + 1}.${key}`] = each;
-        add(form, `${path}${entry}.${at + 1}.Value`, of, action);
+      Object.entries(Object(value)).forEach(([entryKey, entryValue], at) => {
+        form[`${path}${entry}.${at + 1}.${key}`] = entryKey;
+        add(form, `${path}${entry}.${at + 1}.Value`, entryValue, action);
       });
     } else {
       add(form, `${path}${name}`, value, action);

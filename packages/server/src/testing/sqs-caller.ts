@@ -33,7 +33,7 @@ export class SqsCaller {
   #calls = 0;
 
   constructor(options: CallerOptions = {}, settings: Partial<SqsSettings> = {}) {
-    const { nodes = 1, ...ports } = options;
+    const { nodes = 1, ...deps } = options;
     this.clock = new MemoryCluster({ nodes });
     this.#apis = this.clock.nodes.map(({ broker }) =>
       createSqsApi(
@@ -42,7 +42,7 @@ export class SqsCaller {
           digests: nodeDigests,
           newRequestId: () => "00000000-0000-4000-8000-0000000000aa",
           onFault: (error) => this.faults.push(error),
-          ...ports,
+          ...deps,
         },
         settings,
       ),
