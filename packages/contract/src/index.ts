@@ -9,6 +9,8 @@ export {
   isAccessKeySecret,
 } from "./access-key.ts";
 export type { Brand } from "./brand.ts";
+export type { ConditionInfo, ConditionSeverity } from "./conditions.ts";
+export { describeCondition, NODE_CONDITIONS } from "./conditions.ts";
 export { errorFromDetail, errorToDetail } from "./error-detail.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";

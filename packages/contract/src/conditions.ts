@@ -1,0 +1,100 @@
+/**
+ * The conditions that a running node can report, each with its severity and remedy. `kqueuey doctor` and the console
+ * both read this table, so they always agree. docs/operate/failure-modes.md describes each condition in more detail.
+ */
+
+/**
+ * `critical`: something is failing or soon will. `warning`: the node works but needs attention. The severity decides
+ * the exit code of `kqueuey doctor`, so changing one affects scripts.
+ */
+export type ConditionSeverity = "warning" | "critical";
+
+/** What an operator needs to know about a condition. */
+export interface ConditionInfo {
+  readonly severity: ConditionSeverity;
+  /** A phrase that follows the node's name: "Node 2 has a full disk". */
+  readonly summary: string;
+  /** The first step to take, as a lower-case clause without a full stop. */
+  readonly advice: string;
+}
+
+const RAISE_FILE_LIMIT = "raise its open file limit: ulimit -n, or LimitNOFILE in systemd";
+const FREE_DISK_SPACE =
+  "free disk space, or drain queues: receives and acknowledgements still work";
+
+/** The known conditions by name. The names are also metric labels and log events, so they never change. */
+export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
+  "accept.failed": {
+    severity: "critical",
+    summary: "cannot accept some connections",
+    advice: RAISE_FILE_LIMIT,
+  },
+  "auth.open": {
+    severity: "warning",
+    summary: "accepts unauthenticated remote clients, or receives credentials in plaintext",
+    advice: "run kqueuey cluster secure, enable TLS, or restrict access with a firewall",
+  },
+  "certificate.ends": {
+    severity: "warning",
+    summary: "has a certificate that expires within two weeks",
+    advice: "renew it in the same directory (kqueuey certs): the node reloads it within a minute",
+  },
+  "clock.set": {
+    severity: "warning",
+    summary: "detected a jump of its wall clock",
+    advice: "keep the clock synchronised with NTP; message deadlines are not affected",
+  },
+  "clock.wrong": {
+    severity: "critical",
+    summary: "has a wall clock that is off by years",
+    advice: "set the clock and enable NTP: message timestamps and signature checks depend on it",
+  },
+  "connections.refused": {
+    severity: "critical",
+    summary: "rejects clients because it has reached its connection limit",
+    advice: "raise connectionsMax, or find the client that opens too many connections",
+  },
+  "descriptors.short": {
+    severity: "critical",
+    summary: "ran out of file descriptors, which stalls its disk I/O",
+    advice: RAISE_FILE_LIMIT,
+  },
+  "disk.full": { severity: "critical", summary: "has a full disk", advice: FREE_DISK_SPACE },
+  "disk.tight": {
+    severity: "critical",
+    summary: "has too little disk space for a checkpoint",
+    advice: FREE_DISK_SPACE,
+  },
+  "keys.sealed": {
+    severity: "critical",
+    summary: "cannot decrypt the secrets of some access keys and rejects those keys",
+    advice: "give it the same sealingKeyFile as the other nodes, then send it SIGHUP",
+  },
+  "log.blocked": {
+    severity: "warning",
+    summary: "cannot write its log output",
+    advice: "free space where the log output goes, or fix the process that reads it",
+  },
+  "messages.lost": {
+    severity: "critical",
+    summary: "has message bodies that are corrupt on every reachable replica",
+    advice: "start any nodes that are down, which may have them; then see kqueuey cluster lost",
+  },
+  "node.unready": {
+    severity: "warning",
+    summary: "is not ready to serve or to count toward the quorum",
+    advice: "wait if it has just started, and stop no other node meanwhile; /readyz has the reason",
+  },
+  "peers.untrusted": {
+    severity: "critical",
+    summary: "fails certificate verification with a peer",
+    advice: "issue all nodes' certificates from one CA, each for its node's name: kqueuey certs",
+  },
+};
+
+/** Looks up a condition. An unknown name, which a newer node may report, is treated as a warning. */
+export function describeCondition(name: string): ConditionInfo {
+  const known = Object.hasOwn(NODE_CONDITIONS, name) ? NODE_CONDITIONS[name] : undefined;
+  const advice = "search its log output for this name to find the cause";
+  return known ?? { severity: "warning", summary: `reports ${name}`, advice };
+}
