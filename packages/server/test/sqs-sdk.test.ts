@@ -1,4 +1,4 @@
-/** The AWS SDK and sqs-consumer against the listener and the SQS API, over loopback, on the engine in memory. */
+/** Tests the AWS SDK and sqs-consumer against the real listener and SQS API, over loopback, on an in-memory engine. */
 import {
   BatchRequestTooLong,
   ChangeMessageVisibilityBatchCommand,
@@ -61,7 +61,7 @@ function makeClient(): SQSClient {
     endpoint,
     region: "us-east-1",
     credentials: { accessKeyId: "AKIDTEST", secretAccessKey: "secret" },
-    // A test sees the first answer.
+    // No retries, so that a test sees the first response.
     maxAttempts: 1,
   });
 }
@@ -236,7 +236,7 @@ describe("@aws-sdk/client-sqs", () => {
   });
 });
 
-/** Until so many polls wait at the broker: requests are on their way through real sockets. */
+/** Waits until `count` long polls have reached the broker through the real sockets. */
 async function untilWaiting(count: number): Promise<void> {
   while (node.waiting !== count) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-/** A client of the stream as plain as can be, for tests: frames out, frames in, in order. */
+/** A minimal stream client for tests, which sends raw frames and returns received frames in order. */
 import { create, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,

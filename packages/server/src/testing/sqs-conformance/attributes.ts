@@ -1,4 +1,6 @@
-/** Attributes of queues: what is taken, what is shown, and from when on it holds. */
+/**
+ * Conformance rows for queue attributes: which values are accepted, which are returned, and when a change takes effect.
+ */
 import assert from "node:assert/strict";
 import { attributes, type Behaviour, ok, receive, redriveTo, refused, set } from "./behaviour.ts";
 

@@ -1,6 +1,7 @@
 /**
- * What the conformance page says, as rows that are tests: a row tells what the service does, what this server
- * does where that differs, and shows it. docs/api/sqs.md is written from the rows, so it cannot say what is not so.
+ * The row type of the SQS conformance table, and assertions for its rows. Each row states what Amazon SQS does, what
+ * KQueuey does if that differs, and a test that proves KQueuey's behaviour. The table in the documentation is generated
+ * from the rows, so it cannot drift from the code.
  */
 import assert from "node:assert/strict";
 import type { SqsCaller, SqsReply } from "../sqs-caller.ts";
@@ -10,15 +11,15 @@ export interface Behaviour {
   /** The situation, as a short phrase. */
   readonly behaviour: string;
   readonly service: string;
-  /** What is done here and why; absent: the same. */
+  /** What KQueuey does instead, and why. Omitted if it behaves like Amazon SQS. */
   readonly ours?: string;
-  /** Rejects when what is done here is something else. */
+  /** Rejects if KQueuey does not behave as the row states. */
   readonly test: (sqs: SqsCaller) => Promise<void>;
 }
 
 export const ARN = "arn:aws:sqs:us-east-1:000000000000";
 
-/** A call that must succeed; gives the members of its answer. */
+/** Makes a call that must succeed, and returns its output. */
 export async function ok(
   sqs: SqsCaller,
   action: string,
@@ -29,7 +30,7 @@ export async function ok(
   return reply.output;
 }
 
-/** A call that must be refused with the Query code `code`, and a message with `part` in it. */
+/** Asserts that a call fails with the Query protocol code `code` and a message that contains `part`. */
 export async function refused(
   reply: SqsReply | Promise<SqsReply>,
   code: string,
@@ -40,7 +41,7 @@ export async function refused(
   assert.ok(String(output["message"]).includes(part), text);
 }
 
-/** The messages of one receive of up to ten. */
+/** Receives up to ten messages. */
 export async function receive(
   sqs: SqsCaller,
   queue: string,
@@ -52,7 +53,7 @@ export async function receive(
   return messages.map((message) => Object.fromEntries(Object.entries(Object(message))));
 }
 
-/** Attributes of a queue by name. */
+/** Gets the named attributes of a queue. */
 export async function attributes(
   sqs: SqsCaller,
   queue: string,
@@ -71,7 +72,7 @@ export async function set(
   return sqs.call("SetQueueAttributes", { QueueUrl: queue, Attributes: values });
 }
 
-/** A policy that makes `target` the dead-letter queue. */
+/** A RedrivePolicy that makes `target` the dead-letter queue. */
 export function redriveTo(target: string, count: number): string {
   return JSON.stringify({ deadLetterTargetArn: `${ARN}:${target}`, maxReceiveCount: count });
 }

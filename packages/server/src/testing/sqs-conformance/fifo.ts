@@ -1,4 +1,4 @@
-/** FIFO queues: groups in order, locked by what is in flight, repeated sends and tried-again receives. */
+/** Conformance rows for FIFO queues: ordering within groups, group locking, deduplicated sends and retried receives. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../sqs-caller.ts";
 import { attributes, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
@@ -16,7 +16,7 @@ async function createFifo(
 
 let ids = 0;
 
-/** Sends bodies of one group, each under an id of its own unless `id` is given. */
+/** Sends a message to a group, with a unique deduplication id unless `id` is given. */
 async function send(
   sqs: SqsCaller,
   group: string,
@@ -78,7 +78,7 @@ const SENDING: readonly Behaviour[] = [
       ];
       const batch = sqs.call("SendMessageBatch", { QueueUrl: "q.fifo", Entries });
       await refused(batch, "InvalidParameterValue", text);
-      // It comes before what is wrong with an entry, and before the size of all.
+      // This error takes precedence over an invalid entry and over the batch size limit.
       for (const MessageBody of ["", "x".repeat(1_048_576)]) {
         const worse = [...Entries, { Id: "c", ...entry, MessageBody }];
         const all = sqs.call("SendMessageBatch", { QueueUrl: "q.fifo", Entries: worse });
@@ -134,7 +134,7 @@ const SENDING: readonly Behaviour[] = [
       assert.match(String(first["SequenceNumber"]), /^\d{20}$/);
       const [message] = await receive(sqs, "q.fifo");
       await remove(sqs, message ?? {});
-      // The engine's time goes on by itself, too; the edge to the ms is in the tests of the state machine.
+      // The state machine's tests cover the exact boundary. Here the engine's time also advances by itself.
       sqs.clock.advance(4 * MINUTE);
       const again = await send(sqs, "other", "b", "d");
       assert.equal(again["MessageId"], first["MessageId"]);

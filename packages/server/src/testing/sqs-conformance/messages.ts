@@ -1,4 +1,4 @@
-/** Messages: sent, received, kept hidden, deleted, buried. */
+/** Conformance rows for messages: sending, receiving, changing visibility, deleting and dead-lettering. */
 import assert from "node:assert/strict";
 import { SQS_LIMITS } from "../../api/sqs/limits.ts";
 import { attributes, type Behaviour, ok, receive, redriveTo, refused, set } from "./behaviour.ts";
@@ -211,7 +211,7 @@ const RECEIVING: readonly Behaviour[] = [
       const input = { QueueUrl: "q", WaitTimeSeconds: 20 };
       const gone = "AWS.SimpleQueueService.NonExistentQueue";
       await sqs.createQueue("q");
-      // One at each node, in a cluster of three.
+      // In a cluster of three, this puts one poll on each node.
       const polls = [1, 2, 3].map(() => sqs.call("ReceiveMessage", input));
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
       for (const poll of polls) await refused(poll, gone);
@@ -252,7 +252,7 @@ const RECEIVING: readonly Behaviour[] = [
       await sqs.sendMessage("q", "a");
       const { response } = await sqs.call("ReceiveMessage", { QueueUrl: "q" });
       response.handover?.undelivered();
-      // What is given back comes by way of the log: the poll waits for it.
+      // The undo goes through the Raft log, so a long poll is needed to wait for it.
       const input = { AttributeNames: ["ApproximateReceiveCount"], WaitTimeSeconds: 20 };
       const [message] = await receive(sqs, "q", input);
       assert.deepEqual(message?.["Attributes"], { ApproximateReceiveCount: "1" });

@@ -1,11 +1,11 @@
-/** Moving dead letters back. */
+/** Conformance rows for message move tasks, which redrive dead-lettered messages. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../sqs-caller.ts";
 import { ARN, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
 
 const SOURCE = { SourceArn: `${ARN}:dead` };
 
-/** A dead-letter queue with `count` dead letters of q; gives the id of the first. */
+/** Creates a dead-letter queue that holds `count` messages from q. Returns the id of the first. */
 async function bury(sqs: SqsCaller, count: number): Promise<unknown> {
   await sqs.createQueue("dead");
   await sqs.createQueue("q", { VisibilityTimeout: "0", RedrivePolicy: redriveTo("dead", 1) });
@@ -15,7 +15,7 @@ async function bury(sqs: SqsCaller, count: number): Promise<unknown> {
   return first?.["MessageId"];
 }
 
-/** The newest task of the queue. */
+/** The dead-letter queue's most recent move task. */
 async function newest(sqs: SqsCaller): Promise<Readonly<Record<string, unknown>>> {
   const { Results: results } = await ok(sqs, "ListMessageMoveTasks", SOURCE);
   assert.ok(Array.isArray(results) && results.length === 1);

@@ -1,4 +1,4 @@
-/** Both protocols, errors, URLs, signatures. */
+/** Conformance rows that apply to every action: wire protocols, errors, queue URLs and SDK retries. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../sqs-caller.ts";
 import { type Behaviour, ok, receive, refused } from "./behaviour.ts";

@@ -1,4 +1,6 @@
-/** Queues: made, found, listed, purged, deleted; tags and permissions. */
+/**
+ * Conformance rows for queues: creating, finding, listing, purging and deleting them, and their tags and permissions.
+ */
 import assert from "node:assert/strict";
 import { QUEUES_URL } from "../sqs-caller.ts";
 import { ATTRIBUTES } from "./attributes.ts";

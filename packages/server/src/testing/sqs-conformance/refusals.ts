@@ -1,6 +1,6 @@
 /**
- * What is refused, with its code and its text: clients compare both. Each row is asked in the JSON and in the Query
- * protocol.
+ * Conformance rows for invalid requests, with the exact error code and message, because clients compare both. Each row
+ * is tested in the JSON and the Query protocol.
  */
 import assert from "node:assert/strict";
 import { queryForm } from "../query-form.ts";
@@ -14,7 +14,7 @@ interface Refusal {
   readonly input: Readonly<Record<string, unknown>>;
   readonly code: string;
   readonly message: string;
-  /** 400 unless it says so. */
+  /** Defaults to 400. */
   readonly status?: number;
 }
 
