@@ -72,7 +72,7 @@ async function createQueue(name: string, Attributes: Record<string, string> = {}
 }
 
 describe("@aws-sdk/client-sqs", () => {
-  test("queues: create, find, list, describe, set, purge, delete", async () => {
+  test("the SDK can create, find, list, describe, change, purge and delete a queue", async () => {
     const QueueUrl = await createQueue("orders", { VisibilityTimeout: "60" });
     expect(QueueUrl).toBe(`${endpoint}/000000000000/orders`);
     expect(await client.send(new GetQueueUrlCommand({ QueueName: "orders" }))).toMatchObject({
@@ -96,7 +96,7 @@ describe("@aws-sdk/client-sqs", () => {
     ).rejects.toBeInstanceOf(QueueDoesNotExist);
   });
 
-  test("messages: the SDK checks the digests of what it sends and receives", async () => {
+  test("a message with attributes round-trips and passes the SDK's digest checks", async () => {
     const QueueUrl = await createQueue("q");
     const MessageAttributes = {
       text: { DataType: "String", StringValue: "häl\r\nlo" },
@@ -130,7 +130,7 @@ describe("@aws-sdk/client-sqs", () => {
     await client.send(new DeleteMessageCommand({ QueueUrl, ReceiptHandle }));
   });
 
-  test("batches", async () => {
+  test("the SDK can send, change and delete messages in batches", async () => {
     const QueueUrl = await createQueue("q");
     const ids = Array.from({ length: 10 }, (_, at) => `m${at}`);
     const sent = await client.send(
@@ -170,7 +170,7 @@ describe("@aws-sdk/client-sqs", () => {
     ).rejects.toBeInstanceOf(BatchRequestTooLong);
   });
 
-  test("errors have the class, the code and the status that programs look at", async () => {
+  test("SDK errors have the class, code and status that applications check", async () => {
     const QueueUrl = await createQueue("q");
     const missing = await client
       .send(new SendMessageCommand({ QueueUrl: `${endpoint}/000000000000/no`, MessageBody: "a" }))
@@ -190,7 +190,7 @@ describe("@aws-sdk/client-sqs", () => {
     expect(unavailable).toMatchObject({ $metadata: { httpStatusCode: 503 } });
   });
 
-  test("a long poll ends when a message comes, and an aborted one is granted nothing", async () => {
+  test("a long poll returns when a message arrives, and an aborted one receives nothing", async () => {
     const QueueUrl = await createQueue("q");
     const receive = new ReceiveMessageCommand({
       QueueUrl,
@@ -212,7 +212,7 @@ describe("@aws-sdk/client-sqs", () => {
     ]);
   });
 
-  test("the largest message in its worst escaping goes through", async () => {
+  test("a maximum-size message with worst-case JSON escaping round-trips", async () => {
     const QueueUrl = await createQueue("q");
     const body = '"'.repeat(1_048_576);
     await client.send(new SendMessageCommand({ QueueUrl, MessageBody: body }));
@@ -220,7 +220,7 @@ describe("@aws-sdk/client-sqs", () => {
     expect(received.Messages?.[0]?.Body).toBe(body);
   });
 
-  test("fifty calls at once over kept connections", async () => {
+  test("fifty concurrent sends over keep-alive connections are all stored", async () => {
     const QueueUrl = await createQueue("q");
     const bodies = Array.from({ length: 50 }, (_, at) => `m${at}`);
     await Promise.all(
@@ -242,7 +242,7 @@ async function untilWaiting(count: number): Promise<void> {
 }
 
 describe("sqs-consumer", () => {
-  test("works a queue empty, one message failing at first", async () => {
+  test("sqs-consumer drains a queue, including a message that fails on its first attempt", async () => {
     const QueueUrl = await createQueue("q", { VisibilityTimeout: "30" });
     const bodies = Array.from({ length: 12 }, (_, at) => `m${at}`);
     for (const body of bodies) {

@@ -29,9 +29,9 @@ export function auditPlain(handler: PlainHandler, { audit, identify }: Auditor):
 /** The id of the access key in a response, if there is one. */
 function keyIdIn({ body }: PlainResponse): string | undefined {
   if (typeof body !== "string") return undefined;
-  const answer: unknown = JSON.parse(body);
-  const isNamed = typeof answer === "object" && answer !== null && "id" in answer;
-  return isNamed && typeof answer.id === "string" ? answer.id : undefined;
+  const parsed: unknown = JSON.parse(body);
+  const isNamed = typeof parsed === "object" && parsed !== null && "id" in parsed;
+  return isNamed && typeof parsed.id === "string" ? parsed.id : undefined;
 }
 
 /**

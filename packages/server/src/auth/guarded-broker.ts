@@ -48,15 +48,15 @@ function createCallGuard(authorizer: Judge): GuardCall {
   return (name, call, targetsOf, sizeOf) => {
     const required = CALL_NEEDS[name];
     const checked: typeof call = (context, queue, ...rest) => {
-      let refusal = authorizer.refusal(context, name, queue);
+      let rejection = authorizer.refusal(context, name, queue);
       if (targetsOf !== undefined) {
         for (const other of targetsOf(...rest)) {
-          if (other !== undefined) refusal ??= authorizeTarget(authorizer, context, other);
+          if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);
         }
       }
-      if (refusal !== undefined) {
-        authorizer.told(context, name, queue, refusal);
-        return Promise.reject(refusal);
+      if (rejection !== undefined) {
+        authorizer.told(context, name, queue, rejection);
+        return Promise.reject(rejection);
       }
       if (required !== "see") {
         const throttled = authorizer.throttled(context, sizeOf?.(...rest) ?? 0);

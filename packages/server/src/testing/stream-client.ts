@@ -107,7 +107,8 @@ export class TestClient {
 
   async received(): Promise<readonly HotReceivedMessage[]> {
     const frame = await this.next();
-    if (frame.kind !== FRAME_KIND.response) throw new Error(`a frame of kind ${frame.kind}`);
+    if (frame.kind !== FRAME_KIND.response)
+      throw new Error(`expected a response, but got a frame of kind ${frame.kind}`);
     return decodeReceiveResponse(frame.bytes, frame.payloadStart).messages;
   }
 }

@@ -101,22 +101,22 @@ function protocolOf(head: RequestHead): Protocol {
 
 async function runAction(
   call: SqsCall,
-  asked: {
+  exchange: {
     readonly request: PlainRequest;
     readonly protocol: Protocol;
     readonly requestId: string;
     readonly creates: boolean;
   },
 ): Promise<PlainResponse> {
-  const { protocol, requestId } = asked;
-  const read = protocol.read(asked.request);
+  const { protocol, requestId } = exchange;
+  const read = protocol.read(exchange.request);
   const action = findAction(read.action);
   const input = read.members();
-  const target = { action: read.action, requestId, head: asked.request };
+  const target = { action: read.action, requestId, head: exchange.request };
   try {
     return toResponse(protocol, target, await action(call, input));
   } catch (error) {
-    if (asked.creates && (await createIfMissing(call, read.action, { input, error }))) {
+    if (exchange.creates && (await createIfMissing(call, read.action, { input, error }))) {
       return toResponse(protocol, target, await action(call, input));
     }
     // A missing queue takes precedence over a validation error. The lookup happens only after validation has failed.

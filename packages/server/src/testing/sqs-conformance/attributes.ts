@@ -7,7 +7,7 @@ import { attributes, type Behaviour, ok, receive, redriveTo, refused, set } from
 export const ATTRIBUTES: readonly Behaviour[] = [
   {
     action: "GetQueueAttributes",
-    behaviour: "`All` of a fresh queue; no names; an unknown name",
+    behaviour: "`All` on a new queue; no names; an unknown name",
     service: "twelve attributes; none; `InvalidAttributeName`",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -20,9 +20,9 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   },
   {
     action: "GetQueueAttributes",
-    behaviour: "`ApproximateNumberOfMessages` and the like",
-    service: "approximate, a minute behind",
-    ours: "exact, as of the call",
+    behaviour: "`ApproximateNumberOfMessages` and related counts",
+    service: "approximate, up to a minute old",
+    ours: "exact at the time of the call",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -34,7 +34,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
     action: "SetQueueAttributes",
     behaviour: "when a change takes effect",
     service: "within 60 seconds, retention within 15 minutes",
-    ours: "at once",
+    ours: "immediately",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -45,14 +45,14 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   },
   {
     action: "SetQueueAttributes",
-    behaviour: "a call right after it that depends on it, at any node",
-    service: "may be judged by the old value for 60 seconds",
-    ours: "is judged by the new one",
+    behaviour: "a call on any node that depends on a change just made",
+    service: "may use the old value for 60 seconds",
+    ours: "uses the new value",
     test: async (sqs) => {
       const send = (queue: string, length: number, more = {}) =>
         sqs.call("SendMessage", { QueueUrl: queue, MessageBody: "x".repeat(length), ...more });
       await sqs.createQueue("q");
-      for (let turn = 0; turn < 3; turn++) {
+      for (let round = 0; round < 3; round++) {
         await set(sqs, "q", { MaximumMessageSize: "1024" });
         await refused(send("q", 1_025), "InvalidParameterValue", "shorter than 1024 bytes.");
         await set(sqs, "q", { MaximumMessageSize: "2048" });
@@ -60,7 +60,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       }
       await sqs.createQueue("q.fifo", { FifoQueue: "true" });
       const group = { MessageGroupId: "g" };
-      for (let turn = 0; turn < 3; turn++) {
+      for (let round = 0; round < 3; round++) {
         await set(sqs, "q.fifo", { ContentBasedDeduplication: "true" });
         assert.equal((await send("q.fifo", 1, group)).status, 200);
         await set(sqs, "q.fifo", { ContentBasedDeduplication: "false" });
@@ -76,14 +76,16 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   {
     action: "SetQueueAttributes",
     behaviour:
-      "a `Policy` of 8 actions in a statement, 51 principals, 11 conditions; of 21 statements or 8,193 bytes",
+      "a `Policy` with 8 actions in a statement, 51 principals or 11 conditions; with 21 statements or 8,193 bytes",
     service: "`OverLimit`; `InvalidAttributeValue`",
     test: async (sqs) => {
       await sqs.createQueue("q");
-      const right = { Effect: "Allow", Principal: "*", Action: "sqs:*" };
+      const statement = { Effect: "Allow", Principal: "*", Action: "sqs:*" };
       const policy = (...statements: object[]): Record<string, string> => {
         return {
-          Policy: JSON.stringify({ Statement: statements.map((each) => ({ ...right, ...each })) }),
+          Policy: JSON.stringify({
+            Statement: statements.map((each) => ({ ...statement, ...each })),
+          }),
         };
       };
       const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `a${at}`);
@@ -91,15 +93,15 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       await refused(set(sqs, "q", policy({ Action: names(8) })), "OverLimit");
       await refused(set(sqs, "q", policy({ Principal: { AWS: names(51) } })), "OverLimit");
       await refused(set(sqs, "q", policy({ Condition: conditions })), "OverLimit");
-      const many = Array.from({ length: 21 }, () => right);
+      const many = Array.from({ length: 21 }, () => statement);
       await refused(set(sqs, "q", policy(...many)), "InvalidAttributeValue");
       await refused(set(sqs, "q", policy({ Sid: "x".repeat(8_192) })), "InvalidAttributeValue");
     },
   },
   {
     action: "SetQueueAttributes",
-    behaviour: "an empty `Policy`, `RedrivePolicy`, `KmsMasterKeyId`",
-    service: "removes it",
+    behaviour: "an empty `Policy`, `RedrivePolicy` or `KmsMasterKeyId`",
+    service: "removes the attribute",
     test: async (sqs) => {
       await sqs.createQueue("q", {
         KmsMasterKeyId: "k",
@@ -112,7 +114,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   {
     action: "SetQueueAttributes",
     behaviour: "`SqsManagedSseEnabled` on a queue with a `KmsMasterKeyId`",
-    service: "takes the key's place: one kind of encryption at a time",
+    service: "removes the KMS key, because only one encryption type can be active",
     test: async (sqs) => {
       const names = ["KmsMasterKeyId", "KmsDataKeyReusePeriodSeconds", "SqsManagedSseEnabled"];
       await sqs.createQueue("q", { KmsMasterKeyId: "k" });
@@ -127,8 +129,8 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   },
   {
     action: "SetQueueAttributes",
-    behaviour: "`KmsDataKeyReusePeriodSeconds` without a key",
-    service: "taken, and not shown",
+    behaviour: "`KmsDataKeyReusePeriodSeconds` without a KMS key",
+    service: "accepted, but not returned",
     test: async (sqs) => {
       await sqs.createQueue("q");
       assert.equal((await set(sqs, "q", { KmsDataKeyReusePeriodSeconds: "60" })).status, 200);
@@ -139,7 +141,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
     action: "SetQueueAttributes",
     behaviour: "`KmsMasterKeyId`",
     service: "messages are encrypted with that key; `SqsManagedSseEnabled` becomes false",
-    ours: "stored and shown with the same rules; encryption at rest is the disk's business",
+    ours: "stored and returned by the same rules, but without effect: use disk encryption for encryption at rest",
     test: async (sqs) => {
       await sqs.createQueue("q", { KmsMasterKeyId: "k" });
       const shown = await attributes(sqs, "q", "SqsManagedSseEnabled");
@@ -150,7 +152,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   },
   {
     action: "SetQueueAttributes",
-    behaviour: "`RedrivePolicy` whose target is not there, or does not allow it",
+    behaviour: "`RedrivePolicy` whose target does not exist or does not allow the source",
     service: "`InvalidParameterValue`",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -162,9 +164,9 @@ export const ATTRIBUTES: readonly Behaviour[] = [
   },
   {
     action: "SetQueueAttributes",
-    behaviour: "`RedrivePolicy` whose target was deleted since",
-    service: "stays as a text",
-    ours: "is not shown any more, and its messages stay where they are: set it again once there is a target",
+    behaviour: "`RedrivePolicy` whose target has been deleted",
+    service: "is still returned",
+    ours: "is no longer returned, and messages stay in the source queue: set it again once a target exists",
     test: async (sqs) => {
       await sqs.createQueue("dead");
       await sqs.createQueue("q", { RedrivePolicy: redriveTo("dead", 1) });
@@ -177,7 +179,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
     action: "SetQueueAttributes",
     behaviour: "region and account in an ARN",
     service: "must be the queue's own",
-    ours: "are ignored, so that policies written for a hosted queue can be used as they are",
+    ours: "are ignored, so that policies written for Amazon SQS work unchanged",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.createQueue("dead");

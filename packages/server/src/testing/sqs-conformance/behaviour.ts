@@ -47,8 +47,8 @@ export async function receive(
   queue: string,
   input: Readonly<Record<string, unknown>> = {},
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
-  const asked = { QueueUrl: queue, MaxNumberOfMessages: 10, ...input };
-  const { Messages: messages = [] } = await ok(sqs, "ReceiveMessage", asked);
+  const request = { QueueUrl: queue, MaxNumberOfMessages: 10, ...input };
+  const { Messages: messages = [] } = await ok(sqs, "ReceiveMessage", request);
   assert.ok(Array.isArray(messages));
   return messages.map((message) => Object.fromEntries(Object.entries(Object(message))));
 }

@@ -46,7 +46,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "a FIFO queue without `MessageGroupId`",
-    service: "`MissingParameter`; in a batch `InvalidParameterValue`, and nothing is sent",
+    service: "`MissingParameter`; a batch fails as a whole with `InvalidParameterValue`",
     test: async (sqs) => {
       await createFifo(sqs, { ContentBasedDeduplication: "true" });
       const text = "The request must contain the parameter MessageGroupId.";
@@ -64,7 +64,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "neither `MessageDeduplicationId` nor `ContentBasedDeduplication`",
-    service: "`InvalidParameterValue`, a batch as well",
+    service: "`InvalidParameterValue`, also for a whole batch",
     test: async (sqs) => {
       await createFifo(sqs);
       const text =
@@ -92,8 +92,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
-    behaviour: "ids that are empty, have spaces or 129 characters",
-    service: "`InvalidParameterValue`; 128 are taken",
+    behaviour: "a group or deduplication id that is empty, contains a space or has 129 characters",
+    service: "`InvalidParameterValue`; 128 characters are accepted",
     test: async (sqs) => {
       await createFifo(sqs);
       for (const bad of ["", "a b", "x".repeat(129)]) {
@@ -110,7 +110,8 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "`DelaySeconds` for a FIFO queue",
-    service: "0 is taken, and the queue's delay holds; more is `InvalidParameterValue`",
+    service:
+      "0 is accepted and the queue's delay applies; a larger value is `InvalidParameterValue`",
     test: async (sqs) => {
       await createFifo(sqs, { DelaySeconds: "5" });
       const input = { QueueUrl: "q.fifo", MessageBody: "a", MessageGroupId: "g" };
@@ -126,8 +127,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
-    behaviour: "an id that was sent within five minutes",
-    service: "a success with the first one's `MessageId` and `SequenceNumber`; nothing is stored",
+    behaviour: "a deduplication id that was used in the last five minutes",
+    service: "succeeds with the original `MessageId` and `SequenceNumber`; nothing is stored",
     test: async (sqs) => {
       await createFifo(sqs);
       const first = await send(sqs, "g", "a", "d");
@@ -149,7 +150,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "`ContentBasedDeduplication`",
-    service: "the id is the SHA-256 of the body, in hex; one that is given wins",
+    service: "the deduplication id is the hex SHA-256 of the body; an explicit id takes precedence",
     test: async (sqs) => {
       await createFifo(sqs, { ContentBasedDeduplication: "true" });
       const input = { QueueUrl: "q.fifo", MessageBody: "test", MessageGroupId: "g" };
@@ -167,7 +168,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "`DeduplicationScope=messageGroup`",
-    service: "an id counts within its group; the scope is fixed when the queue is made",
+    service: "ids are deduplicated per group; the scope is fixed when the queue is created",
     test: async (sqs) => {
       await createFifo(sqs, { DeduplicationScope: "messageGroup" });
       const first = await send(sqs, "a", "1", "d");
@@ -180,7 +181,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "PurgeQueue",
     behaviour: "a FIFO queue",
-    service: "forgets the deduplication ids, too",
+    service: "also clears the deduplication ids",
     test: async (sqs) => {
       await createFifo(sqs);
       const first = await send(sqs, "g", "a", "d");
@@ -195,7 +196,7 @@ const RECEIVING: readonly Behaviour[] = [
     action: "ReceiveMessage",
     behaviour: "a FIFO queue",
     service:
-      "as many as can be of one group, in order, then of the next; what is behind them waits",
+      "returns as many messages of one group as possible, in order, then the next group; later messages of those groups are blocked",
     test: async (sqs) => {
       await createFifo(sqs);
       for (const body of ["a1", "a2", "b1", "a3"]) await send(sqs, body.slice(0, 1), body);
@@ -214,8 +215,8 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "the first of a group is hidden, or a later one alone",
-    service: "nothing of the group; what is before the hidden one",
+    behaviour: "the first message of a group is in flight; only a later one is",
+    service: "returns nothing from the group; returns the messages before it",
     test: async (sqs) => {
       await createFifo(sqs);
       for (const body of ["1", "2", "3"]) await send(sqs, "g", body);
@@ -243,9 +244,9 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "`ReceiveRequestAttemptId`, tried again within five minutes",
+    behaviour: "a retry with the same `ReceiveRequestAttemptId` within five minutes",
     service:
-      "the same messages and handles, and their time begins anew, if nothing was done with one",
+      "returns the same messages and receipt handles and restarts their timeouts, unless one was deleted or changed",
     test: async (sqs) => {
       await createFifo(sqs);
       for (const body of ["1", "2"]) await send(sqs, "g", body);
@@ -289,11 +290,12 @@ const RECEIVING: readonly Behaviour[] = [
   },
 ];
 
-const ENDING: readonly Behaviour[] = [
+const DELETING: readonly Behaviour[] = [
   {
     action: "DeleteMessage",
-    behaviour: "a FIFO queue, after the visibility timeout",
-    service: "`InvalidParameterValue`, and the message is not deleted; a longer timeout counts",
+    behaviour: "a FIFO queue, after the visibility timeout has expired",
+    service:
+      "`InvalidParameterValue`, and the message is not deleted; an extended timeout is honoured",
     test: async (sqs) => {
       await createFifo(sqs);
       await send(sqs, "g", "a");
@@ -311,8 +313,8 @@ const ENDING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "dead letters of a FIFO queue",
-    service: "go to a FIFO queue alone, with their message id for a deduplication id",
+    behaviour: "dead-lettering from a FIFO queue",
+    service: "the target must be a FIFO queue; the message id becomes the deduplication id",
     test: async (sqs) => {
       await createFifo(sqs, {}, "dead.fifo");
       await sqs.createQueue("dead");
@@ -336,4 +338,4 @@ const ENDING: readonly Behaviour[] = [
   },
 ];
 
-export const FIFO: readonly Behaviour[] = [...SENDING, ...RECEIVING, ...ENDING];
+export const FIFO: readonly Behaviour[] = [...SENDING, ...RECEIVING, ...DELETING];

@@ -7,8 +7,8 @@ import { MOVING } from "./moving.ts";
 const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
-    behaviour: "the digests of body, attributes and system attributes",
-    service: "in the answer, each where there is something to digest",
+    behaviour: "the digests of the body, attributes and system attributes",
+    service: "each is returned if the message has that part",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const MessageAttributes = { k: { DataType: "String", StringValue: "x" } };
@@ -21,8 +21,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
-    behaviour: "body and attributes of exactly the queue's maximum, and a byte more",
-    service: "taken; `InvalidParameterValue`",
+    behaviour: "a message of exactly the queue's maximum size; one byte more",
+    service: "accepted; `InvalidParameterValue`",
     test: async (sqs) => {
       await sqs.createQueue("q", { MaximumMessageSize: "1024" });
       await ok(sqs, "SendMessage", { QueueUrl: "q", MessageBody: "x".repeat(1_024) });
@@ -32,7 +32,7 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
-    behaviour: "characters that XML has not",
+    behaviour: "characters that XML does not allow",
     service: "`InvalidMessageContents`",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -43,8 +43,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
-    behaviour: "periods in a row in an attribute's name",
-    service: "documented as illegal",
+    behaviour: "consecutive periods in an attribute name",
+    service: "documented as invalid",
     ours: "`InvalidParameterValue`",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -56,7 +56,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "`AWSTraceHeader`",
-    service: "from the system attribute, else from the header `X-Amzn-Trace-Id`",
+    service: "taken from the system attribute, or else from the `X-Amzn-Trace-Id` header",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const headers = { "x-amzn-trace-id": "Root=1" };
@@ -68,7 +68,7 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "SendMessage",
     behaviour: "`MessageGroupId` on a standard queue",
-    service: "kept and shown; the characters are checked",
+    service: "validated, stored and returned",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const input = { QueueUrl: "q", MessageBody: "a", MessageGroupId: "g" };
@@ -86,9 +86,9 @@ const SENDING: readonly Behaviour[] = [
   {
     action: "ReceiveMessage",
     behaviour:
-      "a group of a standard queue has 30 messages in flight, and more than 10 % (fair queues)",
-    service: "quiet groups go first; it also looks at processing time of late",
-    ours: "quiet groups go first; by what is in flight alone. Both numbers can be set, over the native API or by `kqueuey queue set`: SQS has no attribute for them, and one of ours would show in `All`",
+      "a group of a standard queue has at least 30 messages in flight and more than 10 % of all those in flight (fair queues)",
+    service: "quiet groups are served first; recent processing time also counts",
+    ours: "quiet groups are served first, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them, and a custom one would appear in `All`",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const send = async (group: string): Promise<void> => {
@@ -112,8 +112,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessageBatch",
-    behaviour: "an entry that is wrong",
-    service: "fails alone, by its id",
+    behaviour: "an invalid entry",
+    service: "only that entry fails, and is reported by its id",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const entries = [
@@ -127,8 +127,8 @@ const SENDING: readonly Behaviour[] = [
   },
   {
     action: "SendMessageBatch",
-    behaviour: "no entries; eleven; a bad id; an id twice; more than a mebibyte",
-    service: "the whole batch is refused, in this order",
+    behaviour: "no entries; eleven entries; an invalid id; a duplicate id; more than 1 MiB",
+    service: "the whole batch is rejected; the checks run in this order",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const send = (entries: readonly Record<string, unknown>[]) =>
@@ -171,9 +171,9 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "the order",
+    behaviour: "message order in a standard queue",
     service: "best effort",
-    ours: "that of arrival, as long as nothing is delivered again; do not rely on it",
+    ours: "arrival order, unless a message is redelivered; do not rely on it",
     test: async (sqs) => {
       await sqs.createQueue("q");
       for (const body of ["a", "b", "c"]) await sqs.sendMessage("q", body);
@@ -183,9 +183,9 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "fewer messages than asked for",
-    service: "some may be left out even when they are there (short polling)",
-    ours: "all that are there, up to the number asked for",
+    behaviour: "how many messages a receive returns",
+    service: "may omit available messages (short polling)",
+    ours: "all available messages, up to the requested number",
     test: async (sqs) => {
       await sqs.createQueue("q");
       for (let at = 0; at < 10; at++) await sqs.sendMessage("q", "a");
@@ -194,8 +194,8 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "nothing to receive",
-    service: "no member `Messages`; in XML an empty result",
+    behaviour: "no messages are available",
+    service: "`Messages` is omitted; the XML result is empty",
     test: async (sqs) => {
       await sqs.createQueue("q");
       assert.deepEqual(await ok(sqs, "ReceiveMessage", { QueueUrl: "q" }), {});
@@ -205,8 +205,8 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "its queue is deleted while it waits; and made again",
-    service: "`NonExistentQueue` at once; or messages of the new one",
+    behaviour: "the queue is deleted during a long poll; and then recreated",
+    service: "`NonExistentQueue` immediately; or messages of the new queue",
     test: async (sqs) => {
       const input = { QueueUrl: "q", WaitTimeSeconds: 20 };
       const gone = "AWS.SimpleQueueService.NonExistentQueue";
@@ -226,7 +226,7 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "a selection of attributes",
+    behaviour: "selecting message attributes",
     service: "`All`, `.*`, `*`, names, `prefix.*`; the digest covers what is returned",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "0" });
@@ -244,9 +244,9 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "a client that hangs up before the answer is out",
-    service: "its messages stay hidden until their visibility timeout",
-    ours: "they are available at once, and the receive is not counted",
+    behaviour: "the client disconnects before the response is written",
+    service: "the messages stay hidden until their visibility timeout expires",
+    ours: "the messages are available again immediately, and the receive is not counted",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -260,8 +260,8 @@ const RECEIVING: readonly Behaviour[] = [
   },
   {
     action: "ReceiveMessage",
-    behaviour: "very many messages in flight",
-    service: "`OverLimit` past some 120,000; a poll that waits gets an empty answer instead",
+    behaviour: "too many messages in flight",
+    service: "`OverLimit` above about 120,000; a long poll gets an empty response instead",
     ours: "the same, at exactly 120,000; no limit with `limits: relaxed`",
     test: async (sqs) => {
       assert.equal(SQS_LIMITS.aws.inFlightMax, 120_000);
@@ -272,11 +272,11 @@ const RECEIVING: readonly Behaviour[] = [
   },
 ];
 
-const SETTLING: readonly Behaviour[] = [
+const RECEIPTS: readonly Behaviour[] = [
   {
     action: "DeleteMessage",
-    behaviour: "twice; with a handle whose time is over",
-    service: "success, and the message is gone",
+    behaviour: "deleting twice; deleting after the visibility timeout has expired",
+    service: "succeeds, and the message is deleted",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "1" });
       await sqs.sendMessage("q", "a");
@@ -289,9 +289,9 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "DeleteMessage",
-    behaviour: "with the handle of an earlier receive, while another holds the message",
-    service: "success; it may be deleted",
-    ours: "success, and it never is: somebody else works on it",
+    behaviour: "an old receipt handle, after the message was redelivered to another consumer",
+    service: "succeeds; the message may be deleted",
+    ours: "succeeds, but never deletes the message, because another consumer is processing it",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "1" });
       await sqs.sendMessage("q", "a");
@@ -305,7 +305,7 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "DeleteMessage",
-    behaviour: "a handle that is none",
+    behaviour: "a malformed receipt handle",
     service: "`ReceiptHandleIsInvalid`, 404",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -316,8 +316,8 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "DeleteMessageBatch",
-    behaviour: "a handle that is none among good ones",
-    service: "its entry fails alone",
+    behaviour: "a malformed receipt handle among valid ones",
+    service: "only its entry fails",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -333,8 +333,8 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "ChangeMessageVisibility",
-    behaviour: "zero; more than twelve hours since the receive",
-    service: "available at once; `InvalidParameterValue`",
+    behaviour: "a timeout of zero; more than twelve hours in total since the receive",
+    service: "the message is available immediately; `InvalidParameterValue`",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -350,7 +350,7 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "ChangeMessageVisibility",
-    behaviour: "after the time is over, before another receive",
+    behaviour: "after the visibility timeout has expired, before a redelivery",
     service: "hides the message again",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "1" });
@@ -364,9 +364,9 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "ChangeMessageVisibility",
-    behaviour: "with the handle of an earlier receive, while another holds the message",
-    service: "may change it",
-    ours: "`InvalidParameterValue`, and it never does: somebody else works on it",
+    behaviour: "an old receipt handle, after the message was redelivered to another consumer",
+    service: "may change the timeout",
+    ours: "`InvalidParameterValue`, without effect, because another consumer is processing the message",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "1" });
       await sqs.sendMessage("q", "a");
@@ -394,8 +394,8 @@ const SETTLING: readonly Behaviour[] = [
   },
   {
     action: "ChangeMessageVisibilityBatch",
-    behaviour: "an entry out of range",
-    service: "fails alone",
+    behaviour: "an entry with a timeout out of range",
+    service: "only that entry fails",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const entries = [{ Id: "a", ReceiptHandle: "x", VisibilityTimeout: 43_201 }];
@@ -406,12 +406,13 @@ const SETTLING: readonly Behaviour[] = [
   },
 ];
 
-const BURYING: readonly Behaviour[] = [
+const DEAD_LETTERING: readonly Behaviour[] = [
   {
     action: "Dead letters",
     behaviour: "a message received `maxReceiveCount` times",
-    service: "moves at the next receive, with its id, attributes, count and time of sending",
-    ours: "the same, in one step, and as soon as the time of its last receive is over: it is where it is looked for, also when nobody receives any more. A handle of that receive is then too late: a deletion is a success and leaves the dead letter, a change of visibility is `InvalidParameterValue`. (A FIFO queue's moves at the next receive.)",
+    service:
+      "is moved at the next receive, keeping its id, attributes, receive count and sent time",
+    ours: "keeps the same data, but is moved atomically as soon as its last visibility timeout expires, even if no consumer receives any more. The last receipt handle is then stale: a delete succeeds without removing the dead-lettered message, and a visibility change is `InvalidParameterValue`. (In a FIFO queue the message is moved at the next receive.)",
     test: async (sqs) => {
       await sqs.createQueue("dead");
       await sqs.createQueue("q", { VisibilityTimeout: "0", RedrivePolicy: redriveTo("dead", 1) });
@@ -439,7 +440,7 @@ const BURYING: readonly Behaviour[] = [
 export const MESSAGES: readonly Behaviour[] = [
   ...SENDING,
   ...RECEIVING,
-  ...SETTLING,
-  ...BURYING,
+  ...RECEIPTS,
+  ...DEAD_LETTERING,
   ...MOVING,
 ];

@@ -6,7 +6,7 @@ import { ARN, type Behaviour, ok, receive, redriveTo, refused } from "./behaviou
 const SOURCE = { SourceArn: `${ARN}:dead` };
 
 /** Creates a dead-letter queue that holds `count` messages from q. Returns the id of the first. */
-async function bury(sqs: SqsCaller, count: number): Promise<unknown> {
+async function deadLetter(sqs: SqsCaller, count: number): Promise<unknown> {
   await sqs.createQueue("dead");
   await sqs.createQueue("q", { VisibilityTimeout: "0", RedrivePolicy: redriveTo("dead", 1) });
   for (let i = 0; i < count; i++) await sqs.sendMessage("q", `body ${i}`);
@@ -26,24 +26,24 @@ export const MOVING: readonly Behaviour[] = [
   {
     action: "StartMessageMoveTask",
     behaviour: "without a destination",
-    service: "each message goes back to the queue that it came from, as one never received",
+    service: "each message returns to its original queue, with its receive count reset",
     test: async (sqs) => {
-      await bury(sqs, 2);
+      await deadLetter(sqs, 2);
       await ok(sqs, "StartMessageMoveTask", SOURCE);
       sqs.clock.advance(1_000);
-      const asked = { AttributeNames: ["ApproximateReceiveCount", "DeadLetterQueueSourceArn"] };
-      const [back, ...others] = await receive(sqs, "q", asked);
+      const selection = { AttributeNames: ["ApproximateReceiveCount", "DeadLetterQueueSourceArn"] };
+      const [back, ...others] = await receive(sqs, "q", selection);
       assert.equal(others.length, 1);
       assert.deepEqual(back?.["Attributes"], { ApproximateReceiveCount: "1" });
     },
   },
   {
     action: "StartMessageMoveTask",
-    behaviour: "what a moved message is",
-    service: "a new message: another id, sent now; its retention begins anew",
-    ours: "its retention begins anew; its id and time of sending stay, so that it can be followed",
+    behaviour: "the identity of a moved message",
+    service: "a new message with a new id and sent time; its retention period restarts",
+    ours: "its retention period restarts, but it keeps its id and sent time, so that it can be traced",
     test: async (sqs) => {
-      const id = await bury(sqs, 1);
+      const id = await deadLetter(sqs, 1);
       await ok(sqs, "StartMessageMoveTask", SOURCE);
       sqs.clock.advance(1_000);
       const [back] = await receive(sqs, "q");
@@ -52,11 +52,11 @@ export const MOVING: readonly Behaviour[] = [
   },
   {
     action: "StartMessageMoveTask",
-    behaviour: "messages that come to the source meanwhile, or are in flight there",
-    service: "may be moved too",
-    ours: "the task is of the messages that were there when it began, as long as they can be received",
+    behaviour: "messages that arrive in the source during the task, or are in flight there",
+    service: "may also be moved",
+    ours: "the task moves only messages that were in the source when it started, and only while they are available",
     test: async (sqs) => {
-      await bury(sqs, 1);
+      await deadLetter(sqs, 1);
       await ok(sqs, "StartMessageMoveTask", { ...SOURCE, DestinationArn: `${ARN}:q` });
       await sqs.sendMessage("dead", "later");
       sqs.clock.advance(1_000);
@@ -66,11 +66,11 @@ export const MOVING: readonly Behaviour[] = [
   },
   {
     action: "StartMessageMoveTask",
-    behaviour: "a message that was sent to the dead-letter queue itself, without a destination",
+    behaviour: "no destination, and a message that was sent directly to the dead-letter queue",
     service: "the task fails: `CouldNotDetermineMessageSource`",
     test: async (sqs) => {
-      await bury(sqs, 0);
-      await sqs.sendMessage("dead", "from nowhere");
+      await deadLetter(sqs, 0);
+      await sqs.sendMessage("dead", "no source queue");
       await ok(sqs, "StartMessageMoveTask", SOURCE);
       sqs.clock.advance(1_000);
       const { Status: status, FailureReason: reason } = await newest(sqs);
@@ -79,10 +79,10 @@ export const MOVING: readonly Behaviour[] = [
   },
   {
     action: "StartMessageMoveTask",
-    behaviour: "a queue that is no dead-letter queue; a second task of one queue",
+    behaviour: "a source that is not a dead-letter queue; a second task for the same queue",
     service: "`InvalidParameterValue`",
     test: async (sqs) => {
-      await bury(sqs, 2);
+      await deadLetter(sqs, 2);
       const code = "InvalidParameterValue";
       const input = { ...SOURCE, MaxNumberOfMessagesPerSecond: 1 };
       await ok(sqs, "StartMessageMoveTask", input);
@@ -95,9 +95,9 @@ export const MOVING: readonly Behaviour[] = [
   {
     action: "ListMessageMoveTasks",
     behaviour: "the tasks of a queue",
-    service: "the newest first, ten at most; a handle only while a task runs",
+    service: "newest first, at most ten; only a running task has a handle",
     test: async (sqs) => {
-      await bury(sqs, 2);
+      await deadLetter(sqs, 2);
       assert.deepEqual(await ok(sqs, "ListMessageMoveTasks", SOURCE), { Results: [] });
       const input = { ...SOURCE, MaxNumberOfMessagesPerSecond: 1 };
       const { TaskHandle: handle } = await ok(sqs, "StartMessageMoveTask", input);
@@ -121,10 +121,10 @@ export const MOVING: readonly Behaviour[] = [
   },
   {
     action: "ListMessageMoveTasks",
-    behaviour: "a task whose destination was deleted since",
+    behaviour: "a task whose destination has been deleted",
     service: "keeps its `DestinationArn`",
     test: async (sqs) => {
-      await bury(sqs, 1);
+      await deadLetter(sqs, 1);
       await sqs.createQueue("other");
       await ok(sqs, "StartMessageMoveTask", { ...SOURCE, DestinationArn: `${ARN}:other` });
       sqs.clock.advance(1_000);
@@ -134,10 +134,10 @@ export const MOVING: readonly Behaviour[] = [
   },
   {
     action: "CancelMessageMoveTask",
-    behaviour: "a task whose source was deleted since",
-    service: "`ResourceNotFoundException` about the `SourceArn`",
+    behaviour: "a task whose source has been deleted",
+    service: "`ResourceNotFoundException` for the `SourceArn`",
     test: async (sqs) => {
-      await bury(sqs, 1);
+      await deadLetter(sqs, 1);
       const { TaskHandle: handle } = await ok(sqs, "StartMessageMoveTask", SOURCE);
       await ok(sqs, "DeleteQueue", { QueueUrl: "dead" });
       await refused(
@@ -150,21 +150,21 @@ export const MOVING: readonly Behaviour[] = [
   {
     action: "CancelMessageMoveTask",
     behaviour: "a running task",
-    service: "becomes CANCELLING, then CANCELLED; what it moved stays moved",
-    ours: "is CANCELLED at once",
+    service: "becomes CANCELLING, then CANCELLED; moved messages stay moved",
+    ours: "becomes CANCELLED immediately",
     test: async (sqs) => {
-      await bury(sqs, 2);
+      await deadLetter(sqs, 2);
       const input = { ...SOURCE, MaxNumberOfMessagesPerSecond: 1 };
       const { TaskHandle: handle } = await ok(sqs, "StartMessageMoveTask", input);
       sqs.clock.advance(1_000);
-      const answer = await ok(sqs, "CancelMessageMoveTask", { TaskHandle: handle });
-      assert.deepEqual(answer, { ApproximateNumberOfMessagesMoved: 1 });
+      const output = await ok(sqs, "CancelMessageMoveTask", { TaskHandle: handle });
+      assert.deepEqual(output, { ApproximateNumberOfMessagesMoved: 1 });
       assert.equal((await newest(sqs))["Status"], "CANCELLED");
     },
   },
   {
     action: "CancelMessageMoveTask",
-    behaviour: "a handle that is none",
+    behaviour: "a malformed task handle",
     service: "`InvalidParameterValue`",
     test: async (sqs) =>
       refused(

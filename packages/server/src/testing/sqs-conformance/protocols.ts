@@ -11,7 +11,7 @@ export const PROTOCOLS: readonly Behaviour[] = [
   {
     action: "Every action",
     behaviour: "AWS JSON 1.0, or Query with XML (2012-11-05)",
-    service: "chosen per request, on any path",
+    service: "detected per request, on any path",
     test: async (sqs) => {
       await sqs.createQueue("q");
       assert.match(await xml(sqs, { Action: "GetQueueUrl", QueueName: "q" }), /<QueueUrl>/);
@@ -21,8 +21,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "an error in JSON",
-    service: "`__type` names the shape, `x-amzn-query-error` the code of the Query protocol",
+    behaviour: "an error in the JSON protocol",
+    service: "`__type` has the shape name, and `x-amzn-query-error` has the Query protocol's code",
     test: async (sqs) => {
       const reply = await sqs.call("GetQueueUrl", { QueueName: "x" });
       assert.equal(reply.output["__type"], "com.amazonaws.sqs#QueueDoesNotExist");
@@ -31,8 +31,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "a queue that is not there",
-    service: "the two protocols have different texts",
+    behaviour: "the queue does not exist",
+    service: "the two protocols have different error messages",
     test: async (sqs) => {
       const text = await xml(sqs, { Action: "GetQueueUrl", QueueName: "x" });
       assert.match(text, /The specified queue does not exist for this wsdl version\./);
@@ -42,8 +42,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "a queue that is not there, in a request that is wrong too",
-    service: "the queue comes first",
+    behaviour: "the queue does not exist and the request is also invalid",
+    service: "the missing queue is reported",
     test: async (sqs) =>
       refused(
         sqs.call("SendMessage", { QueueUrl: "x", MessageBody: "" }),
@@ -52,8 +52,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "the queue in the path, in a parameter, or both",
-    service: "the parameter wins",
+    behaviour: "the queue is given in the path, in a parameter, or in both",
+    service: "the parameter takes precedence",
     test: async (sqs) => {
       await sqs.createQueue("a");
       await sqs.createQueue("b");
@@ -66,7 +66,7 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "the first use of a queue that nobody created",
+    behaviour: "the first use of a queue that was never created",
     service: "`AWS.SimpleQueueService.NonExistentQueue`",
     ours: "the same; with `createQueuesOnUse`, GetQueueUrl, SendMessage, SendMessageBatch and ReceiveMessage create it",
     test: async (sqs) =>
@@ -74,7 +74,7 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "an action that is none",
+    behaviour: "an unknown action",
     service: "`InvalidAction`",
     test: async (sqs) =>
       refused(sqs.call("Dance", {}), "InvalidAction", "The action Dance is not valid"),
@@ -92,8 +92,8 @@ export const PROTOCOLS: readonly Behaviour[] = [
     action: "Every action",
     behaviour: "`Accept: application/json` on a Query request by `GET`",
     service:
-      "JSON in a form of its own: `messages` and `queueUrls` in lower case, maps as lists of `Name` and `Value`, `null` for what is not there",
-    ours: "the same form; errors are as we remember them: no SDK asks for it",
+      "a distinct JSON format: `messages` and `queueUrls` in lower case, maps as lists of `Name` and `Value`, `null` for absent members",
+    ours: "the same format. The format of errors has not been verified against Amazon SQS; no SDK requests this format",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
@@ -118,9 +118,9 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "texts of white space alone, in XML",
-    service: "as they are; some clients take them for layout and drop them",
-    ours: "marked as data (`<![CDATA[ ]]>`), so that those clients keep them",
+    behaviour: "a value that consists only of white space, in XML",
+    service: "written as is; some clients treat it as formatting and drop it",
+    ours: "wrapped in CDATA (`<![CDATA[ ]]>`), so that those clients keep it",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", " ");
@@ -130,9 +130,9 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "host and account of a queue URL",
-    service: "must be those of the service",
-    ours: "are ignored, as is a bare name's lack of them: any node answers for any queue",
+    behaviour: "the host and account in a queue URL",
+    service: "must match the queue's",
+    ours: "are ignored, and a bare queue name also works: any node serves any queue",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await ok(sqs, "GetQueueAttributes", { QueueUrl: "https://elsewhere/123456789012/q" });
@@ -141,9 +141,9 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "queue URLs in answers",
-    service: "the region's host",
-    ours: "scheme and host of the request, or what one of `trustedProxies` says of them in `Forwarded`, `X-Forwarded-Proto`, `X-Forwarded-Host` and `X-Forwarded-Prefix`; `sqsUrl` where it is set",
+    behaviour: "queue URLs in responses",
+    service: "use the region's host",
+    ours: "use `sqsUrl` if it is set; otherwise the scheme and host of the request, or those that a proxy in `trustedProxies` reports in `Forwarded`, `X-Forwarded-Proto`, `X-Forwarded-Host` and `X-Forwarded-Prefix`",
     test: async (sqs) => {
       const forwarded = { "x-forwarded-host": "other.test", "x-forwarded-proto": "https" };
       const headers = { host: "queues.test", ...forwarded };
@@ -153,9 +153,9 @@ export const PROTOCOLS: readonly Behaviour[] = [
   },
   {
     action: "Every action",
-    behaviour: "a call that an SDK tries again (`amz-sdk-invocation-id`)",
-    service: "a second call: a send may be stored twice",
-    ours: "the first one's result if it says the same: for 5 minutes with sends, 60 seconds with other calls, also by the next leader",
+    behaviour: "an SDK retry (same `amz-sdk-invocation-id`)",
+    service: "treated as a new call, so a message may be stored twice",
+    ours: "an identical retry returns the original result, also after a failover: for 5 minutes for sends, and 60 seconds for other calls",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const headers = { "amz-sdk-invocation-id": "one" };

@@ -9,8 +9,8 @@ import { ARN, attributes, type Behaviour, ok, receive, redriveTo, refused } from
 const CREATION: readonly Behaviour[] = [
   {
     action: "CreateQueue",
-    behaviour: "a name of 1 to 80 letters, digits, hyphens, underscores",
-    service: "taken; others are `InvalidParameterValue`",
+    behaviour: "a name of 1 to 80 letters, digits, hyphens and underscores",
+    service: "accepted; other names are `InvalidParameterValue`",
     test: async (sqs) => {
       await ok(sqs, "CreateQueue", { QueueName: "x".repeat(80) });
       for (const name of ["x".repeat(81), "a b", "a.fifo"]) {
@@ -25,8 +25,8 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "CreateQueue",
-    behaviour: "again, with no attributes or with equal ones",
-    service: "the queue's URL; tags are not compared",
+    behaviour: "an existing queue, with no attributes or equal ones",
+    service: "returns the queue's URL; tags are not compared",
     test: async (sqs) => {
       const url = await sqs.createQueue("q", { DelaySeconds: "5" });
       const input = { QueueName: "q", Attributes: { DelaySeconds: "5" }, tags: { a: "b" } };
@@ -36,7 +36,7 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "CreateQueue",
-    behaviour: "again, with another value",
+    behaviour: "an existing queue, with a different attribute value",
     service: "`QueueAlreadyExists`, naming the attribute",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -46,9 +46,9 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "CreateQueue",
-    behaviour: "right after the queue of that name was deleted",
+    behaviour: "right after a queue of that name was deleted",
     service: "`QueueDeletedRecently` for 60 seconds",
-    ours: "taken: a deleted queue is gone at once, and nothing of it is left that a new one would have to wait for",
+    ours: "accepted, because deletion completes immediately",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
@@ -58,7 +58,7 @@ const CREATION: readonly Behaviour[] = [
   {
     action: "CreateQueue",
     behaviour: "a FIFO queue",
-    service: "made",
+    service: "created; its name must end in `.fifo`",
     test: async (sqs) => {
       const fifo = { FifoQueue: "true" };
       const input = { QueueName: "q.fifo", Attributes: fifo };
@@ -78,8 +78,8 @@ const CREATION: readonly Behaviour[] = [
   {
     action: "DeleteQueue",
     behaviour: "a queue with messages",
-    service: "gone within 60 seconds",
-    ours: "gone at once",
+    service: "deleted within 60 seconds",
+    ours: "deleted immediately",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
@@ -90,8 +90,8 @@ const CREATION: readonly Behaviour[] = [
   {
     action: "GetQueueUrl",
     behaviour: "`QueueOwnerAWSAccountId`",
-    service: "another account's queue",
-    ours: "ignored: a cluster has one account",
+    service: "selects another account's queue",
+    ours: "ignored, because a cluster has a single account",
     test: async (sqs) => {
       const url = await sqs.createQueue("q");
       const input = { QueueName: "q", QueueOwnerAWSAccountId: "111111111111" };
@@ -100,8 +100,8 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "ListQueues",
-    behaviour: "more queues than asked for",
-    service: "a `NextToken`; without `MaxResults` 1,000 at most and no token",
+    behaviour: "more queues than `MaxResults`",
+    service: "returns a `NextToken`; without `MaxResults`, at most 1,000 queues and no token",
     test: async (sqs) => {
       for (const name of ["a", "b", "c"]) await sqs.createQueue(name);
       const first = await ok(sqs, "ListQueues", { MaxResults: 2 });
@@ -112,9 +112,9 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "ListQueues",
-    behaviour: "the order",
-    service: "none is promised",
-    ours: "by name",
+    behaviour: "the order of the queues",
+    service: "unspecified",
+    ours: "sorted by name",
     test: async (sqs) => {
       for (const name of ["b", "a"]) await sqs.createQueue(name);
       const urls = ["a", "b"].map((name) => `${QUEUES_URL}/${name}`);
@@ -123,8 +123,8 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "ListDeadLetterSourceQueues",
-    behaviour: "sources of a dead-letter queue",
-    service: "in the member `queueUrls`",
+    behaviour: "the source queues of a dead-letter queue",
+    service: "returned in the member `queueUrls`",
     test: async (sqs) => {
       await sqs.createQueue("dead");
       await sqs.createQueue("q", { RedrivePolicy: redriveTo("dead", 3) });
@@ -147,8 +147,8 @@ const CREATION: readonly Behaviour[] = [
   },
   {
     action: "PurgeQueue",
-    behaviour: "messages in flight and delayed",
-    service: "go too",
+    behaviour: "in-flight and delayed messages",
+    service: "are also deleted",
     test: async (sqs) => {
       await sqs.createQueue("q", { VisibilityTimeout: "5" });
       await sqs.sendMessage("q", "a");
@@ -160,11 +160,11 @@ const CREATION: readonly Behaviour[] = [
   },
 ];
 
-const OWNERSHIP: readonly Behaviour[] = [
+const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
   {
     action: "TagQueue",
-    behaviour: "tags of the same keys, and more than fifty",
-    service: "overwritten; refused",
+    behaviour: "an existing tag key; more than fifty tags",
+    service: "overwritten; rejected",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await ok(sqs, "TagQueue", { QueueUrl: "q", Tags: { a: "1" } });
@@ -177,9 +177,9 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
   {
     action: "TagQueue",
-    behaviour: "the bytes of all tags",
-    service: "not bounded beside the characters of each",
-    ours: "24,576 at most: fifty tags of the full length when they are ASCII",
+    behaviour: "the total size of a queue's tags",
+    service: "limited only by the length of each tag",
+    ours: "at most 24,576 bytes, which fits fifty full-length ASCII tags",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const tags = (letter: string): Record<string, string> =>
@@ -196,7 +196,7 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
   {
     action: "UntagQueue",
-    behaviour: "keys that the queue has not",
+    behaviour: "unknown tag keys",
     service: "ignored",
     test: async (sqs) => {
       await sqs.createQueue("q");
@@ -205,8 +205,8 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
   {
     action: "ListQueueTags",
-    behaviour: "no tags",
-    service: "no member `Tags`",
+    behaviour: "a queue without tags",
+    service: "`Tags` is omitted",
     test: async (sqs) => {
       await sqs.createQueue("q");
       assert.deepEqual(await ok(sqs, "ListQueueTags", { QueueUrl: "q" }), {});
@@ -214,13 +214,13 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
   {
     action: "AddPermission",
-    behaviour: "a statement in the policy of the queue",
-    service: "stored, shown and enforced",
-    ours: "stored, shown and enforced where access keys are asked for; an account is the key that is named by its number ([policies](../operate/security.md#policies-of-queues))",
+    behaviour: "a statement in the queue's policy",
+    service: "stored, returned and enforced",
+    ours: "stored, returned, and enforced when authentication is on; an account number refers to the access key with that id ([policies](../operate/security.md#policies-of-queues))",
     test: async (sqs) => {
       await sqs.createQueue("q");
-      const whom = { AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
-      await ok(sqs, "AddPermission", { QueueUrl: "q", Label: "l", ...whom });
+      const grant = { AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
+      await ok(sqs, "AddPermission", { QueueUrl: "q", Label: "l", ...grant });
       const shown = JSON.stringify(await attributes(sqs, "q", "Policy"));
       assert.ok(shown.includes("SQS:SendMessage") && shown.includes(`${ARN}:q/SQSDefaultPolicy`));
     },
@@ -238,12 +238,12 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
   {
     action: "RemovePermission",
-    behaviour: "the last statement",
-    service: "the policy goes with it",
+    behaviour: "removing the last statement",
+    service: "also removes the policy",
     test: async (sqs) => {
       await sqs.createQueue("q");
-      const whom = { AWSAccountIds: ["111111111111"], Actions: ["*"] };
-      await ok(sqs, "AddPermission", { QueueUrl: "q", Label: "l", ...whom });
+      const grant = { AWSAccountIds: ["111111111111"], Actions: ["*"] };
+      await ok(sqs, "AddPermission", { QueueUrl: "q", Label: "l", ...grant });
       await ok(sqs, "RemovePermission", { QueueUrl: "q", Label: "l" });
       assert.equal(await attributes(sqs, "q", "Policy"), undefined);
       const again = sqs.call("RemovePermission", { QueueUrl: "q", Label: "l" });
@@ -252,4 +252,4 @@ const OWNERSHIP: readonly Behaviour[] = [
   },
 ];
 
-export const QUEUES: readonly Behaviour[] = [...CREATION, ...ATTRIBUTES, ...OWNERSHIP];
+export const QUEUES: readonly Behaviour[] = [...CREATION, ...ATTRIBUTES, ...TAGS_AND_PERMISSIONS];

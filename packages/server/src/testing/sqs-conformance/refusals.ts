@@ -7,7 +7,7 @@ import { queryForm } from "../query-form.ts";
 import type { SqsCaller } from "../sqs-caller.ts";
 import { ARN, type Behaviour, redriveTo } from "./behaviour.ts";
 
-interface Refusal {
+interface InvalidRequest {
   readonly action: string;
   /** The situation, as a short phrase. */
   readonly what: string;
@@ -23,24 +23,24 @@ const MISSING = "MissingParameter";
 const NAME = "InvalidAttributeName";
 const VALUE = "InvalidAttributeValue";
 const q = { QueueUrl: "q" };
-const right = { Effect: "Allow", Principal: "*", Action: "sqs:SendMessage" };
-const whom = { AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
+const statementBase = { Effect: "Allow", Principal: "*", Action: "sqs:SendMessage" };
+const grant = { AWSAccountIds: ["111111111111"], Actions: ["SendMessage"] };
 
-function attribute(name: string, value: string): Refusal["input"] {
+function attribute(name: string, value: string): InvalidRequest["input"] {
   return { ...q, Attributes: { [name]: value } };
 }
 
-function policy(what: string, statement: unknown): Refusal {
+function policy(situation: string, statement: unknown): InvalidRequest {
   return {
     action: "SetQueueAttributes",
-    what: `a \`Policy\` ${what}`,
+    what: `a \`Policy\` ${situation}`,
     input: attribute("Policy", JSON.stringify({ Statement: statement })),
     code: VALUE,
     message: "Invalid value for the parameter Policy.",
   };
 }
 
-function outOfRange(name: string, value: string): Refusal {
+function outOfRange(name: string, value: string): InvalidRequest {
   return {
     action: "SetQueueAttributes",
     what: `\`${name}\` of ${value}`,
@@ -50,26 +50,32 @@ function outOfRange(name: string, value: string): Refusal {
   };
 }
 
-function redrive(what: string, text: string, reason: string): Refusal {
+function redrive(situation: string, text: string, reason: string): InvalidRequest {
   return {
     action: "SetQueueAttributes",
-    what: `a \`RedrivePolicy\` ${what}`,
+    what: `a \`RedrivePolicy\` ${situation}`,
     input: attribute("RedrivePolicy", text),
     code: INVALID,
     message: `Value ${text} for parameter RedrivePolicy is invalid. Reason: ${reason}`,
   };
 }
 
-function tag(what: string, tags: Record<string, string>, message: string): Refusal {
-  return { action: "TagQueue", what, input: { ...q, Tags: tags }, code: INVALID, message };
+function tag(situation: string, tags: Record<string, string>, message: string): InvalidRequest {
+  return {
+    action: "TagQueue",
+    what: situation,
+    input: { ...q, Tags: tags },
+    code: INVALID,
+    message,
+  };
 }
 
 const TAG_KEYS = "Tag keys must be between 1 and 128 characters in length.";
 
-const REFUSALS: readonly Refusal[] = [
+const INVALID_REQUESTS: readonly InvalidRequest[] = [
   {
     action: "Every action",
-    what: "a queue URL of a host alone",
+    what: "a queue URL with only a host",
     input: { QueueUrl: "http://nowhere" },
     code: "AWS.SimpleQueueService.NonExistentQueue",
     message: "The specified queue does not exist.",
@@ -82,7 +88,7 @@ const REFUSALS: readonly Refusal[] = [
   outOfRange("KmsDataKeyReusePeriodSeconds", "59"),
   {
     action: "SetQueueAttributes",
-    what: "an attribute that is only read",
+    what: "a read-only attribute",
     input: attribute("QueueArn", `${ARN}:r`),
     code: NAME,
     message: "Unknown Attribute QueueArn.",
@@ -95,8 +101,8 @@ const REFUSALS: readonly Refusal[] = [
     message: "The request must contain the parameter Attribute.Name.",
   },
   policy("without statements", []),
-  policy("whose effect is neither `Allow` nor `Deny`", { ...right, Effect: "Maybe" }),
-  policy("about another service", { ...right, Action: "s3:PutObject" }),
+  policy("whose effect is neither `Allow` nor `Deny`", { ...statementBase, Effect: "Maybe" }),
+  policy("with an action of another service", { ...statementBase, Action: "s3:PutObject" }),
   redrive(
     "without `maxReceiveCount`",
     JSON.stringify({ deadLetterTargetArn: `${ARN}:q` }),
@@ -108,7 +114,7 @@ const REFUSALS: readonly Refusal[] = [
     "Redrive policy does not contain mandatory attribute: deadLetterTargetArn.",
   ),
   redrive(
-    "with a count of 1,001",
+    "with a `maxReceiveCount` of 1,001",
     redriveTo("q", 1_001),
     "Invalid value for maxReceiveCount: 1001, valid values are from 1 to 1000 both inclusive.",
   ),
@@ -148,8 +154,8 @@ const REFUSALS: readonly Refusal[] = [
   },
   {
     action: "AddPermission",
-    what: "an action that is none",
-    input: { ...q, ...whom, Label: "l", Actions: ["Dance"] },
+    what: "an unknown action",
+    input: { ...q, ...grant, Label: "l", Actions: ["Dance"] },
     code: INVALID,
     message:
       "Value SQS:Dance for parameter ActionName is invalid. Reason: Please refer to the appropriate WSDL for a list of valid actions.",
@@ -171,7 +177,7 @@ const REFUSALS: readonly Refusal[] = [
   },
   {
     action: "SendMessage",
-    what: "an empty attribute",
+    what: "an attribute with an empty value",
     input: {
       ...q,
       MessageBody: "a",
@@ -198,7 +204,7 @@ const REFUSALS: readonly Refusal[] = [
   },
   {
     action: "StartMessageMoveTask",
-    what: "a source that is not there",
+    what: "a source queue that does not exist",
     input: { SourceArn: `${ARN}:x` },
     status: 404,
     code: "ResourceNotFoundException",
@@ -214,16 +220,19 @@ const REFUSALS: readonly Refusal[] = [
   },
 ];
 
-export const REFUSED: readonly Behaviour[] = REFUSALS.map((refusal) => ({
-  action: refusal.action,
-  behaviour: refusal.what,
-  service: `\`${refusal.code}\`: ${refusal.message}`,
-  test: (sqs) => isRefused(sqs, refusal),
+export const REFUSED: readonly Behaviour[] = INVALID_REQUESTS.map((request) => ({
+  action: request.action,
+  behaviour: request.what,
+  service: `\`${request.code}\`: ${request.message}`,
+  test: (sqs) => assertRejectedInBothProtocols(sqs, request),
 }));
 
-async function isRefused(sqs: SqsCaller, refusal: Refusal): Promise<void> {
-  const { input, code, message, status = 400 } = refusal;
-  const action = refusal.action === "Every action" ? "GetQueueAttributes" : refusal.action;
+async function assertRejectedInBothProtocols(
+  sqs: SqsCaller,
+  request: InvalidRequest,
+): Promise<void> {
+  const { input, code, message, status = 400 } = request;
+  const action = request.action === "Every action" ? "GetQueueAttributes" : request.action;
   await sqs.createQueue("q");
   const json = await sqs.call(action, input);
   const header = json.headers["x-amzn-query-error"];
@@ -235,9 +244,9 @@ async function isRefused(sqs: SqsCaller, refusal: Refusal): Promise<void> {
   assert.equal(xml.status, status);
   assert.ok(xml.text.includes(`<Code>${code}</Code>`), xml.text);
   const text = /<Message>(.*)<\/Message>/.exec(xml.text)?.[1]?.replaceAll("&quot;", '"');
-  const said = text
+  const unescaped = text
     ?.replaceAll("&gt;", ">")
     .replaceAll("&lt;", "<")
     .replace(" for this wsdl version", "");
-  assert.equal(said, message);
+  assert.equal(unescaped, message);
 }
