@@ -3,7 +3,7 @@ import { Toast } from "@base-ui/react/toast";
 import { type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { ClusterContext, useClusterStatus } from "./api/cluster.ts";
-import { access } from "./api/node.ts";
+import { connectionState } from "./api/node.ts";
 import { Cluster } from "./pages/cluster/cluster.tsx";
 import { Message } from "./pages/message/message.tsx";
 import { Overview } from "./pages/overview/overview.tsx";
@@ -13,30 +13,30 @@ import { Queues } from "./pages/queues/queues.tsx";
 import { Link } from "./parts/link.tsx";
 import { Empty } from "./parts/notice.tsx";
 import { Toasts } from "./parts/toasts.tsx";
-import { currentPath, type Place, placeAt } from "./place.ts";
+import { currentPath, parseRoute, type Route } from "./place.ts";
 import { Shell } from "./shell/shell.tsx";
 import { SignIn } from "./shell/sign-in.tsx";
 import { useStore } from "./store.ts";
 
 /** While sign-in is required no page is mounted, so no API calls are made. */
 function Console(): ReactNode {
-  return useStore(access) === "wants-key" ? <SignIn /> : <Pages />;
+  return useStore(connectionState) === "wants-key" ? <SignIn /> : <Pages />;
 }
 
 function Pages(): ReactNode {
-  const route = placeAt(useStore(currentPath));
+  const route = parseRoute(useStore(currentPath));
   const cluster = useClusterStatus();
   return (
     <ClusterContext value={cluster}>
       <Toast.Provider>
-        <Shell place={route}>{pageOf(route)}</Shell>
+        <Shell route={route}>{pageOf(route)}</Shell>
         <Toasts />
       </Toast.Provider>
     </ClusterContext>
   );
 }
 
-function pageOf(route: Place): ReactNode {
+function pageOf(route: Route): ReactNode {
   switch (route.page) {
     case "overview":
       return <Overview />;

@@ -7,7 +7,7 @@ export const QUEUE_TABS = ["now", "messages", "dead-letters", "settings"] as con
 export type QueueTab = (typeof QUEUE_TABS)[number];
 
 /** A page and its parameters. */
-export type Place =
+export type Route =
   | { readonly page: "overview" }
   | { readonly page: "queues" }
   | { readonly page: "queue"; readonly queue: string; readonly tab: QueueTab }
@@ -18,7 +18,7 @@ export type Place =
 const ROOT = "/console";
 
 /** Returns the URL path of a route. */
-export function addressOf(route: Place): string {
+export function pathOf(route: Route): string {
   switch (route.page) {
     case "overview":
     case "not-found":
@@ -38,7 +38,7 @@ export function addressOf(route: Place): string {
 }
 
 /** Parses a URL path into a route. */
-export function placeAt(path: string): Place {
+export function parseRoute(path: string): Route {
   const parts = path
     .slice(ROOT.length)
     .split("/")
@@ -70,8 +70,8 @@ export const currentPath = createStore(globalThis.location?.pathname ?? ROOT);
 globalThis.window?.addEventListener("popstate", () => currentPath.set(location.pathname));
 
 /** Navigates to a route without a page load. */
-export function goTo(route: Place): void {
-  const address = addressOf(route);
+export function goTo(route: Route): void {
+  const address = pathOf(route);
   if (address === currentPath.get()) return;
   history.pushState(null, "", address);
   currentPath.set(address);

@@ -22,7 +22,7 @@ theme.subscribe(() => {
 });
 
 /** Calls `listener` when the user's or the system's theme changes. Returns a function that unsubscribes. */
-export function followColours(listener: () => void): () => void {
+export function onThemeChange(listener: () => void): () => void {
   const system = matchMedia("(prefers-color-scheme: dark)");
   const unsubscribe = theme.subscribe(listener);
   system.addEventListener("change", listener);

@@ -6,7 +6,7 @@ import type { NodeId } from "@kqueuey/base";
 import { logIndex } from "@kqueuey/base";
 import { readMatchVector } from "@kqueuey/queue";
 import type { Membership } from "@kqueuey/raft";
-import type { GroupStore, OpenRefusal } from "@kqueuey/storage";
+import type { GroupStore, OpenRejection } from "@kqueuey/storage";
 import type { GroupMeta } from "./wire/group-meta.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -53,7 +53,7 @@ export function findOtherMembers(
   readOn(base.index + 1);
 }
 
-export function otherMembers(found: readonly NodeId[], founders: readonly NodeId[]): OpenRefusal {
+export function otherMembers(found: readonly NodeId[], founders: readonly NodeId[]): OpenRejection {
   const named = (ids: readonly NodeId[]) => ids.map((id) => ({ id, address: "" }));
   return { kind: "other-members", found: named(found), expected: named(founders) };
 }

@@ -18,7 +18,7 @@ import {
   type NodeMeta,
   type NodeStorage,
   newerFailure,
-  type OpenRefusal,
+  type OpenRejection,
   openNodeStorage,
   readWholeFile,
   type StoragePorts,
@@ -46,7 +46,7 @@ export type Inspected =
       readonly salvage: Salvage;
     }
   /** Nothing can be read. */
-  | { readonly kind: "refused"; readonly refusal: OpenRefusal }
+  | { readonly kind: "refused"; readonly refusal: OpenRejection }
   /** What is there is not what was written: the node can't go on from it. */
   | { readonly kind: "failed"; readonly node: number; readonly failure: StoreFailure };
 
@@ -98,12 +98,12 @@ export class Inspection {
     };
     openNodeStorage(config, this.#ports, (opened) => {
       if (!opened.ok) {
-        this.#end({ kind: "refused", refusal: opened.refusal });
+        this.#end({ kind: "refused", refusal: opened.rejection });
         return;
       }
       this.#storage = opened.storage;
       const store = opened.storage.group(GROUP);
-      const damage = opened.storage.damage ?? store.recovered.corruption;
+      const damage = opened.storage.corruption ?? store.recovered.corruption;
       if (damage !== undefined) this.#fail(damage);
       else {
         loadMachine(store, (loaded) => {

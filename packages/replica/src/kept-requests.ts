@@ -11,7 +11,7 @@
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { QueueMachine, RequestAge } from "@kqueuey/queue";
-import type { Disk, Outcome } from "@kqueuey/storage";
+import type { Disk, StepDone } from "@kqueuey/storage";
 import { FileAppender, readWholeFile, renameDurably, runSteps } from "@kqueuey/storage";
 
 /** "KQRQ". */
@@ -114,7 +114,7 @@ export class KeptRequests {
     const path = pathOfAge(this.#group, age);
     const temporary = `${path}${UNFINISHED}`;
     const file = new FileAppender(disk, temporary);
-    const finish: Outcome = (failure) => {
+    const finish: StepDone = (failure) => {
       // What could not be written is not tried again: there are more important things to write to such a disk.
       this.#kept.add(path);
       this.#damaged.delete(path);
@@ -122,9 +122,9 @@ export class KeptRequests {
       if (failure !== undefined) file.discard(() => {});
     };
     const steps = [
-      (next: Outcome): void => disk.remove(temporary, () => next(undefined)),
-      (next: Outcome): void => file.create(next),
-      (next: Outcome): void => file.write([encodeHead(age, crc32)], next),
+      (next: StepDone): void => disk.remove(temporary, () => next(undefined)),
+      (next: StepDone): void => file.create(next),
+      (next: StepDone): void => file.write([encodeHead(age, crc32)], next),
     ];
     for (let at = 0; at < age.chunks.length; at += CHUNKS_AT_A_TIME) {
       const chunks = age.chunks.slice(at, at + CHUNKS_AT_A_TIME);

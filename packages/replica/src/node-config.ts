@@ -2,7 +2,7 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
-import type { GroupStoreLimits, MemberAddress, OpenRefusal, SyncMode } from "@kqueuey/storage";
+import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
 import type { ServedCall } from "./engine-request.ts";
 import type { ReplicaLimits } from "./outside.ts";
 
@@ -47,7 +47,7 @@ export interface NodeEvents {
    * The directory cannot be used; the process is to end. That it holds something of a later program may only
    * be found while the node runs.
    */
-  refused(refusal: OpenRefusal): void;
+  refused(refusal: OpenRejection): void;
   /** These are the nodes, by id, and where each is reached: told at the start, and when it changes. */
   members?(members: readonly MemberAddress[]): void;
   /** Something for the log. */

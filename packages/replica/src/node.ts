@@ -14,7 +14,7 @@ import type {
 } from "@kqueuey/base";
 import { assert, groupId, incarnation, monotonic, wallTime } from "@kqueuey/base";
 import type { StepDownReason } from "@kqueuey/raft";
-import type { GroupStore, MemberAddress, OpenRefusal, StoreFailure } from "@kqueuey/storage";
+import type { GroupStore, MemberAddress, OpenRejection, StoreFailure } from "@kqueuey/storage";
 import { AnswerRoom } from "./answer-room.ts";
 import { writeAnchor } from "./clock-anchor.ts";
 import type { CopyExchange } from "./copies.ts";
@@ -315,7 +315,7 @@ export class NodeEngine {
     this.#copies.tick(this.#nowMs);
     this.#roster.look();
     const { storage } = this.#start;
-    storage?.needFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
+    storage?.requireFormat(this.#replicas.get(groupId(0))?.machine.level ?? 1);
     storage?.tick(this.#nowMs);
     for (const replica of this.#replicas.values()) {
       replica.tick(this.#nowMs, this.#wallMs);
@@ -332,7 +332,7 @@ export class NodeEngine {
     const why = this.unreadyReason();
     const { storage } = this.#start;
     if (why === undefined && storage !== undefined) {
-      storage.membersAgreed();
+      storage.confirmMembers();
       const isCommitted = this.#replicas.get(groupId(0))?.raft.status().membershipCommitted;
       if (isCommitted === true) this.#roster.settle();
     }
@@ -441,7 +441,7 @@ export class NodeEngine {
       isSet: (name) => this.#replicas.get(group)?.machine.setting(name) !== undefined,
       isReached: (peer) => this.#peers.report(peer, this.#nowMs).healthy,
       // Members that are heard of before the log names them are no founders, for whom 0 stands.
-      keep: (members, index) => this.#start.storage?.followMembers(members, Math.max(1, index)),
+      keep: (members, index) => this.#start.storage?.updateMembers(members, Math.max(1, index)),
       changed: () => this.#events.members?.(this.#roster.members),
     });
   }
@@ -467,7 +467,7 @@ export class NodeEngine {
   }
 
   /** What is here is not for this program or this configuration: it ends, and leaves everything as it is. */
-  #refuse(refusal: OpenRefusal): void {
+  #refuse(refusal: OpenRejection): void {
     if (this.#dead) return;
     this.#dead = true;
     this.#events.refused(refusal);

@@ -74,8 +74,8 @@ export class Restoration {
       onFailure: (failure: StoreFailure) => this.#failed?.(failure),
     };
     openNodeStorage(config, this.#ports, (opened) => {
-      if (!opened.ok && opened.refusal.kind === "disk") {
-        done(opened.refusal.failure);
+      if (!opened.ok && opened.rejection.kind === "disk") {
+        done(opened.rejection.failure);
         return;
       }
       if (!opened.ok || !opened.storage.fresh) {

@@ -9,7 +9,7 @@ import type {
   GroupStore,
   NodeStorage,
   NodeStorageConfig,
-  OpenRefusal,
+  OpenRejection,
   StoreFailure,
 } from "@kqueuey/storage";
 import { openNodeStorage } from "@kqueuey/storage";
@@ -42,7 +42,7 @@ export type Phase =
 
 export interface StartUpOutside {
   readonly roster: Pick<Roster, "members" | "others" | "recall">;
-  readonly copies: Required<NodeStorageConfig>["copies"];
+  readonly copies: Required<NodeStorageConfig>["repairPeers"];
   readonly nowMs: () => MonotonicMs;
   /** Puts a task in line for the engine's next turn. */
   readonly later: (task: () => void) => void;
@@ -51,7 +51,7 @@ export interface StartUpOutside {
   readonly loaded: (store: GroupStore, parts: ReplicaParts) => void;
   readonly loadFailed: (what: StoreFailure) => void;
   readonly storeFailed: (what: StoreFailure) => void;
-  readonly refuse: (refusal: OpenRefusal) => void;
+  readonly refuse: (refusal: OpenRejection) => void;
 }
 
 export class StartUp {
@@ -91,7 +91,7 @@ export class StartUp {
   /** Opens the directory; the rest follows by itself. */
   open(): void {
     const config = this.#config;
-    const { later, copies, refuse, storeFailed, roster } = this.#outside;
+    const { later, copies: repairPeers, refuse, storeFailed, roster } = this.#outside;
     openNodeStorage(
       {
         clusterId: config.clusterId,
@@ -104,14 +104,14 @@ export class StartUp {
         wal: { segmentBytes: config.walSegmentBytes, syncMode: config.walSyncMode() },
         // The configuration of a node that founded alone names nobody who could have what its disk has lost.
         onMembers: (members) => later(() => roster.recall(members)),
-        copies,
+        repairPeers,
         onFailure: (what) => later(() => storeFailed(what)),
       },
       this.#ports,
       (result) =>
         later(() => {
           if (result.ok) this.#opened(result.storage);
-          else refuse(result.refusal);
+          else refuse(result.rejection);
         }),
     );
   }
@@ -157,8 +157,8 @@ export class StartUp {
     const { roster, nowMs } = this.#outside;
     roster.recall(storage.members);
     this.#events.members?.(roster.members);
-    if (storage.damage !== undefined) {
-      const what = storage.damage.message;
+    if (storage.corruption !== undefined) {
+      const what = storage.corruption.message;
       this.#events.log("error", "storage.damaged", { what, next: this.#afterDamage });
       this.#load(storage, true);
     } else if (storage.fresh && this.#config.joins === true) {
@@ -202,7 +202,7 @@ export class StartUp {
       const { corruption } = store.recovered;
       const damaged = corruption !== undefined;
       // Of the log, which all groups share, it was said.
-      if (damaged && storage.damage === undefined) {
+      if (damaged && storage.corruption === undefined) {
         this.#events.log("error", "storage.damaged", {
           what: corruption.message,
           next: this.#afterDamage,
@@ -216,7 +216,7 @@ export class StartUp {
           boot: storage.boot,
           probation: probation || damaged,
           founders: foundingMembers(founders),
-          namesMembers: addresses === undefined || storage.namesMembers,
+          namesMembers: addresses === undefined || storage.isMembershipPersisted,
           anchors: this.#ports,
           nowMs,
         },

@@ -10,7 +10,7 @@ import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents } from "@kqueuey/replica";
 import { NodeEngine } from "@kqueuey/replica";
-import type { DiskResult, OpenRefusal, SyncMode } from "@kqueuey/storage";
+import type { DiskResult, OpenRejection, SyncMode } from "@kqueuey/storage";
 import { NodeAccess } from "./auth/node-access.ts";
 import { CATALOGUE } from "./broker/queue-directory.ts";
 import { ReplicatedSettings } from "./broker/replicated-settings.ts";
@@ -412,7 +412,7 @@ class ServerNode implements RunningServer {
     this.#fatal(REMOVED_TEXT);
   }
 
-  #onOpenRejected(refusal: OpenRefusal): void {
+  #onOpenRejected(refusal: OpenRejection): void {
     this.#openError = startupError(refusal, this.#config);
     // While the directory is being opened, `start` throws this error. After that, it is fatal to the node.
     if (this.#engine.phase !== "opening") this.#fatal(this.#openError.message);

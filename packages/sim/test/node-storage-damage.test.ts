@@ -241,7 +241,7 @@ describe("damage", () => {
     for (const path of filesLike(harness, /^wal\//)) harness.disk.loseFile(path);
     expect(damageIsMet(harness)).toBe(true);
     expect(harness.storage?.fresh).toBe(false);
-    expect(harness.storage?.damage?.message).toContain("the log is gone");
+    expect(harness.storage?.corruption?.message).toContain("the log is gone");
   });
 
   test("damage met while running is remembered by the next start, which sets the state aside", () => {

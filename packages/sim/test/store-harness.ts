@@ -146,7 +146,7 @@ export class StoreHarness {
           segmentBytes: this.#options.segmentBytes ?? 64 * 1024,
           groupBytesMax: 16 * 1024,
         },
-        ...(this.#options.others === true ? { copies: () => this.#copies() } : {}),
+        ...(this.#options.others === true ? { repairPeers: () => this.#copies() } : {}),
         onFailure: (failure) => {
           if (failure.code !== "no-space") this.failure ??= failure;
         },

@@ -195,11 +195,11 @@ describe("FileAppender", () => {
       return isFull ? { code: "no-space", message: "full" } : undefined;
     };
     const create = (isEnough: boolean): StoreFailure | undefined => {
-      const giveUp = (done: (freed: boolean) => void): void => {
+      const release = (done: (freed: boolean) => void): void => {
         isFull = !isEnough;
         done(isEnough);
       };
-      const file = new FileAppender(disk, "a/b", { giveUp });
+      const file = new FileAppender(disk, "a/b", { release });
       return resultOf(disk, (done) => file.create(done));
     };
     expect([create(false), opens]).toMatchObject([{ code: "no-space" }, 1]);

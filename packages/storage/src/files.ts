@@ -4,15 +4,15 @@ import type { Disk, DiskDone, DiskResult, FileHandle } from "./io/disk.ts";
 import { damage, diskFailure, type StoreDone, type StoreFailure } from "./store-types.ts";
 
 /** Completion callback that receives the failure, or undefined on success. */
-export type Outcome = (failure: StoreFailure | undefined) => void;
+export type StepDone = (failure: StoreFailure | undefined) => void;
 
 /** One asynchronous step in a sequence of disk requests. */
-type Step = (next: Outcome) => void;
+type Step = (next: StepDone) => void;
 
 /** Runs `steps` one after another and stops at the first failure. */
-export function runSteps(steps: readonly Step[], done: Outcome): void {
+export function runSteps(steps: readonly Step[], done: StepDone): void {
   let at = 0;
-  const next: Outcome = (failure) => {
+  const next: StepDone = (failure) => {
     const step = steps[at];
     if (failure !== undefined || step === undefined) {
       done(failure);
@@ -40,7 +40,7 @@ export function folderOf(path: string): string {
  * there is none left to free.
  */
 export interface SpaceReserve {
-  giveUp(done: (freed: boolean) => void): void;
+  release(done: (freed: boolean) => void): void;
 }
 
 /**
@@ -54,7 +54,7 @@ export function writeWholeFile(
     readonly bytes: Uint8Array;
     readonly reserve?: SpaceReserve | undefined;
   },
-  done: Outcome,
+  done: StepDone,
 ): void {
   const temporary = `${file.path}.tmp`;
   const appender = new FileAppender(disk, temporary, file.reserve);
@@ -78,7 +78,7 @@ export function writeWholeFile(
 export function renameDurably(
   disk: Disk,
   names: { readonly from: string; readonly to: string },
-  done: Outcome,
+  done: StepDone,
 ): void {
   const folder = folderOf(names.to);
   disk.rename(names.from, names.to, (renamed) => {
@@ -168,7 +168,7 @@ export class FileAppender {
   #length = 0;
   #busy = false;
   /** The callback of a `close` that was called while a request was in flight. */
-  #closing: Outcome | undefined;
+  #closing: StepDone | undefined;
 
   /** If `reserve` is given, a create or write that fails on a full disk releases it and is retried once. */
   constructor(disk: Disk, path: string, reserve?: SpaceReserve) {
@@ -191,7 +191,7 @@ export class FileAppender {
     return must(this.#handle, "the file was created");
   }
 
-  create(done: Outcome): void {
+  create(done: StepDone): void {
     this.#begin();
     this.#retryWithReserve<FileHandle>(
       // On some file systems even creating an empty file fails on a full disk.
@@ -204,7 +204,7 @@ export class FileAppender {
   }
 
   /** Appends the chunks. */
-  write(chunks: readonly Uint8Array[], done: Outcome): void {
+  write(chunks: readonly Uint8Array[], done: StepDone): void {
     this.#begin();
     const position = this.#length;
     for (const chunk of chunks) this.#length += chunk.length;
@@ -214,13 +214,13 @@ export class FileAppender {
     );
   }
 
-  sync(done: Outcome): void {
+  sync(done: StepDone): void {
     this.#begin();
     this.#disk.sync(this.handle, (result) => this.#finish(result, done));
   }
 
   /** Closes the file after the request in flight. A close error is ignored, because it cannot affect fsynced data. */
-  close(done: Outcome): void {
+  close(done: StepDone): void {
     if (this.#busy) {
       assert(this.#closing === undefined, "a file is closed once");
       this.#closing = done;
@@ -241,7 +241,7 @@ export class FileAppender {
     const reserve = this.#reserve;
     request((result) => {
       if (result.ok || result.error.code !== "no-space" || reserve === undefined) done(result);
-      else reserve.giveUp((freed) => (freed ? request(done) : done(result)));
+      else reserve.release((freed) => (freed ? request(done) : done(result)));
     });
   }
 
@@ -250,7 +250,7 @@ export class FileAppender {
     this.#busy = true;
   }
 
-  #finish(result: DiskResult<unknown>, done: Outcome): void {
+  #finish(result: DiskResult<unknown>, done: StepDone): void {
     this.#busy = false;
     const closing = this.#closing;
     if (closing === undefined) {

@@ -287,8 +287,8 @@ describe("GroupEngine", () => {
     const key = ({ entry, offset }: BodyRef): string => `${entry} ${offset}`;
     const fetch: RepairPeers["fetch"] = ({ target }, done) =>
       done(target.kind === "body" ? records.get(key(target)) : undefined);
-    const copies = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
-    const node = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
+    const repairPeers = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
+    const node = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
     node.start();
     const alive = sparse(node);
     const read = node.call<readonly Uint8Array[]>((done) => node.store.readBodies(alive, done));

@@ -402,11 +402,11 @@ describe("installing a snapshot", () => {
 
   test("a repair of an old entry that arrives after an install is harmless", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
-    const copies = (): RepairPeers => ({
+    const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
       fetch: (_, done) => answers.push(done),
     });
-    const to = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
+    const to = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
     const reads = readDamaged(to);
     to.disk.run();
     expect(answers.length).toBe(1);
@@ -437,11 +437,11 @@ describe("installing a snapshot", () => {
 
   test("a read that waits for a body repair fails with closed once, when a snapshot is installed", () => {
     const answers: ((bytes: Uint8Array | undefined) => void)[] = [];
-    const copies = (): RepairPeers => ({
+    const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
       fetch: (_, done) => answers.push(done),
     });
-    const to = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
+    const to = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
     to.start();
     const refs = to.add([body(77, 500)]);
     const log = to.disk.contents("wal/0000000001.seg");

@@ -16,8 +16,8 @@ function setUp() {
   const others: { body: Uint8Array | undefined } = { body: undefined };
   const fetch: RepairPeers["fetch"] = ({ target }, done) =>
     done(target.kind === "body" ? others.body : undefined);
-  const copies = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
-  const node = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
+  const repairPeers = (): RepairPeers => ({ serveFrom: () => undefined, fetch });
+  const node = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
   node.start();
   return { node, others };
 }

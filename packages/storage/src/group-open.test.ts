@@ -77,7 +77,7 @@ function openWithOneFault(node: ToyNode, refused: number): boolean {
   );
   const opened = node.open();
   if (opened?.ok !== true)
-    expect(opened, `request ${refused}`).toMatchObject({ refusal: { failure: { code: "io" } } });
+    expect(opened, `request ${refused}`).toMatchObject({ rejection: { failure: { code: "io" } } });
   node.disk.fault = undefined;
   node.open();
   return asked > refused;
@@ -163,7 +163,7 @@ describe("opening a group", () => {
     faultAfterWalRecovery(node, (request, path) =>
       request === "read" && path === LOG ? IO : undefined,
     );
-    expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "io" } } });
+    expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { code: "io" } } });
     node.disk.fault = undefined;
     node.open();
     expect(node.store.recovered).toMatchObject({ membershipEntries: [{ index }] });
@@ -296,7 +296,7 @@ describe("opening a group with corrupt state", () => {
         request !== "read" && path === refused ? IO : undefined,
       );
       const message = expect.stringContaining(why);
-      expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { message } } });
+      expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { message } } });
       node.disk.fault = undefined;
       node.open();
       expect(node.store.recovered.corruption?.code).toBe("damaged");
@@ -317,7 +317,9 @@ describe("opening a group with corrupt state", () => {
     }
     flip(node, `${FOLDER}/gen-00000001/manifest`, 30);
     node.disk.spaceBytes = 20_000;
-    expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "no-space" } } });
+    expect(node.open()).toMatchObject({
+      rejection: { kind: "disk", failure: { code: "no-space" } },
+    });
     node.disk.spaceBytes = 1_000_000;
     expect(node.open()?.ok).toBe(true);
     const hardState = { ...VOTED, incarnation: 0 };
@@ -357,7 +359,7 @@ describe("opening a group with corrupt state", () => {
         request === failing && path.startsWith(FOLDER)
           ? { code: "io", message: "cable out" }
           : undefined;
-      expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "io" } } });
+      expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { code: "io" } } });
       node.disk.fault = undefined;
       node.open();
       expect(node.store.recovered.corruption?.code).toBe("damaged");
@@ -373,7 +375,7 @@ describe("opening a group with corrupt log entries", () => {
     const asked: RepairRequest[] = [];
     let open = 0;
     let peak = 0;
-    const copies = (): RepairPeers => ({
+    const repairPeers = (): RepairPeers => ({
       serveFrom: () => undefined,
       fetch: (ask, done) => {
         asked.push(ask);
@@ -386,7 +388,7 @@ describe("opening a group with corrupt log entries", () => {
         });
       },
     });
-    const node = new ToyNode(crc32, { copies, limits: { cacheBytesMax: 0 } });
+    const node = new ToyNode(crc32, { repairPeers, limits: { cacheBytesMax: 0 } });
     node.start();
     const refs = Array.from({ length: 20 }, (_, at) => {
       node.term = 1 + Math.floor(at / 4);

@@ -24,10 +24,10 @@ import { type LoadedGeneration, loadGeneration } from "./checkpoint/load.ts";
 import { checkFileHeader, encodeFileHeader, numberInName } from "./file-header.ts";
 import {
   failureOf,
-  type Outcome,
   readWholeFile,
   runSteps,
   type SpaceReserve,
+  type StepDone,
   writeWholeFile,
 } from "./files.ts";
 import type { GroupPorts } from "./group/group-deps.ts";
@@ -55,7 +55,7 @@ export interface OpenContext {
   /** The group's state in the WAL, or undefined if the WAL has none. */
   readonly log: RecoveredGroup | undefined;
   /** Corruption outside the group's files that invalidates its state. */
-  readonly damage: StoreFailure | undefined;
+  readonly corruption: StoreFailure | undefined;
 }
 
 /** Opens the group. Corruption is reported in the result; only a disk error or a newer format fails the call. */
@@ -103,7 +103,7 @@ export function markDamaged(
     readonly why: StoreFailure;
     readonly reserve: SpaceReserve;
   },
-  done: Outcome,
+  done: StepDone,
 ): void {
   const { reserve } = mark;
   const folder = groupFolder(mark.group);
@@ -154,7 +154,7 @@ function readCorruptionMarker(ports: GroupPorts, done: StoreDone<never>): void {
 }
 
 /** Makes `number` the current generation, durably. */
-export function writeCurrent(ports: GroupPorts, number: number, done: Outcome): void {
+export function writeCurrent(ports: GroupPorts, number: number, done: StepDone): void {
   const identity = { kind: "current", group: ports.group, number } as const;
   const bytes = encodeFileHeader(identity, ports.crc32);
   const { disk, reserve } = ports;
@@ -184,8 +184,8 @@ function openGeneration(
     if (failure.code === "damaged") resetAfterCorruption(ports, { context, names, failure }, done);
     else done({ ok: false, failure });
   };
-  if (context.damage !== undefined) {
-    fail(context.damage);
+  if (context.corruption !== undefined) {
+    fail(context.corruption);
     return;
   }
   runSteps(
@@ -217,14 +217,14 @@ function openGeneration(
 }
 
 /** Creates the directory and fsyncs all of its ancestors. */
-function makeFolder(disk: Disk, folder: string, done: Outcome): void {
+function makeFolder(disk: Disk, folder: string, done: StepDone): void {
   const parents = folder.split("/").map((_, at, parts) => parts.slice(0, at).join("/"));
   runSteps(
     [
       (next) => disk.makeDirectory(folder, (made) => next(failureOf(made, folder))),
       ...parents.map(
         (parent) =>
-          (next: Outcome): void =>
+          (next: StepDone): void =>
             disk.syncDirectory(parent, (synced) => next(failureOf(synced, parent))),
       ),
     ],
@@ -464,7 +464,7 @@ function inProbation(before: HardState | undefined): HardState {
  * Empties the Raft log and records the probation in the same write. If the WAL has no space for that, startup fails:
  * the WAL would wait for a tick, and nothing calls `tick` before the node is running.
  */
-function resetLog(ports: GroupPorts, hardState: HardState, done: Outcome): void {
+function resetLog(ports: GroupPorts, hardState: HardState, done: StepDone): void {
   const append = { hardState, resetTo: LOG_START, failsWhenFull: true };
   const admission = ports.wal.append(ports.group, append, (result) =>
     done(result.ok ? undefined : { ...result.failure }),
@@ -477,11 +477,11 @@ function resetLog(ports: GroupPorts, hardState: HardState, done: Outcome): void 
 function quarantineGenerations(
   ports: GroupPorts,
   names: readonly DirectoryEntry[],
-  done: Outcome,
+  done: StepDone,
 ): void {
   const { disk, group } = ports;
   const folder = groupFolder(group);
-  const steps: ((next: Outcome) => void)[] = [];
+  const steps: ((next: StepDone) => void)[] = [];
   for (const { name } of names) {
     if (!name.startsWith("damaged-")) continue;
     const path = `${folder}/${name}`;

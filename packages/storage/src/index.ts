@@ -6,10 +6,10 @@
 
 export {
   FileAppender,
-  type Outcome,
   readWholeFile,
   renameDurably,
   runSteps,
+  type StepDone,
   writeWholeFile,
 } from "./files.ts";
 export type { GroupStoreLimits } from "./group/group-deps.ts";
@@ -26,7 +26,7 @@ export type {
 } from "./io/disk.ts";
 export { assertDiskPath } from "./io/disk.ts";
 export type { KnownMembers, MemberAddress } from "./node-members.ts";
-export { decodeNodeMeta, type NodeMeta, type OpenRefusal } from "./node-meta.ts";
+export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node-meta.ts";
 export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node-storage.ts";
 export { openNodeStorage } from "./node-storage.ts";
 export type {

@@ -41,7 +41,7 @@ export class MembersKeeper {
   }
 
   /** Records a membership or address change from the log entry at `index`. */
-  follow(members: readonly MemberAddress[], index: number): void {
+  update(members: readonly MemberAddress[], index: number): void {
     if (this.#known === undefined) return;
     const { founders, index: before } = this.#known;
     // Readmitting the bootstrap members does not count as a membership change.

@@ -257,15 +257,15 @@ describe("MembersFileWriter", () => {
 
   test("membership changes are written one at a time, and the latest one wins", () => {
     const { disk, kept: membersFile, onDisk, writes } = setUp(BOOTSTRAPPED);
-    membersFile.follow(THREE, 4);
+    membersFile.update(THREE, 4);
     expect([disk.pending, membersFile.isWritten]).toEqual([0, true]);
-    for (const id of [4, 5, 6]) membersFile.follow([...THREE, address(id)], id + 10);
+    for (const id of [4, 5, 6]) membersFile.update([...THREE, address(id)], id + 10);
     expect([disk.pending, membersFile.isWritten]).toEqual([1, false]);
     disk.run();
     expect([writes(), membersFile.isWritten]).toEqual([2, true]);
     expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: [...THREE, address(6)], index: 16 });
     // Returning to the founders after a change does not restore the bootstrap index.
-    membersFile.follow(THREE, 12);
+    membersFile.update(THREE, 12);
     disk.run();
     expect(onDisk()).toEqual({ ...BOOTSTRAPPED, members: THREE, index: 16 });
   });
@@ -273,7 +273,7 @@ describe("MembersFileWriter", () => {
   test("a write on a full disk can be retried, and an I/O error is reported", () => {
     const { disk, kept: membersFile, failures, onDisk } = setUp(BOOTSTRAPPED);
     disk.fault = failing("write", "members.tmp", "no-space");
-    membersFile.follow([address(1)], 7);
+    membersFile.update([address(1)], 7);
     disk.run();
     expect([failures, membersFile.isWritten, membersFile.known?.index]).toEqual([[], false, 7]);
     disk.fault = undefined;
@@ -281,14 +281,14 @@ describe("MembersFileWriter", () => {
     disk.run();
     expect(onDisk()).toMatchObject({ members: [address(1)], index: 7 });
     disk.fault = failing("write", "members.tmp");
-    membersFile.follow([address(2)], 8);
+    membersFile.update([address(2)], 8);
     disk.run();
     expect(failures).toMatchObject([{ code: "io" }]);
   });
 
   test("nothing is written if no members were configured", () => {
     const { disk, kept: membersFile } = setUp(undefined);
-    membersFile.follow(THREE, 4);
+    membersFile.update(THREE, 4);
     membersFile.write();
     expect([disk.pending, membersFile.known]).toEqual([0, undefined]);
   });

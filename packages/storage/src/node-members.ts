@@ -16,7 +16,7 @@
  */
 import type { Crc32, NewerFormat, NodeId, Random, ByteWriter as Writer } from "@kqueuey/base";
 import { ByteReader, ByteWriter, equalBytes, nodeId } from "@kqueuey/base";
-import { type Outcome, readWholeFile, writeWholeFile } from "./files.ts";
+import { readWholeFile, type StepDone, writeWholeFile } from "./files.ts";
 import type { Disk } from "./io/disk.ts";
 import type { StoreDone } from "./store-types.ts";
 
@@ -133,7 +133,7 @@ export function readMembers(
 }
 
 /** Atomically replaces the `members` file. */
-export function writeMembers(ports: MemberPorts, known: KnownMembers, done: Outcome): void {
+export function writeMembers(ports: MemberPorts, known: KnownMembers, done: StepDone): void {
   writeWholeFile(ports.disk, { path: PATH, bytes: encodeMembers(known, ports.crc32) }, done);
 }
 

@@ -45,7 +45,7 @@ const RECORDED_BOOT_MAX = 2 ** 48 - 1;
 const BOOT_PARTS = 2 ** 22;
 
 /** Why a data directory cannot be opened. Nothing in it was modified. */
-export type OpenRefusal =
+export type OpenRejection =
   | { readonly kind: "other-cluster"; readonly found: Uint8Array; readonly expected: Uint8Array }
   | { readonly kind: "other-node"; readonly found: NodeId; readonly expected: NodeId }
   /** The configured members differ from those in the directory. An unknown address is "". */
@@ -87,7 +87,7 @@ export function encodeNodeMeta(meta: NodeMeta, crc32: Crc32): Uint8Array {
 }
 
 /** Decodes the `node.meta` file, or returns why it cannot be used. */
-export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | OpenRefusal {
+export function decodeNodeMeta(bytes: Uint8Array, crc32: Crc32): NodeMeta | OpenRejection {
   const reader = new ByteReader(bytes);
   const magic = reader.u32();
   const format = reader.u16();
@@ -137,7 +137,7 @@ export interface ExpectedIdentity {
 /** The result of `openIdentity`. */
 export type IdentityResult =
   | { readonly ok: true; readonly value: Identity }
-  | { readonly ok: false; readonly refusal: OpenRefusal };
+  | { readonly ok: false; readonly refusal: OpenRejection };
 
 /** Validates the directory's identity and durably advances its boot number. An empty directory is initialised. */
 export function openIdentity(
@@ -147,7 +147,7 @@ export function openIdentity(
 ): void {
   const { disk, crc32 } = ports;
   const { clusterId, nodeId: id } = expected;
-  const refuse = (refusal: OpenRefusal): void => done({ ok: false, refusal });
+  const refuse = (refusal: OpenRejection): void => done({ ok: false, refusal });
   readWholeFile(disk, META_PATH, (read) => {
     if (!read.ok) {
       refuse({ kind: "disk", failure: read.failure });
@@ -181,7 +181,7 @@ function reconcileMembers(
   done: (result: IdentityResult) => void,
 ): void {
   const { expected, meta } = opening;
-  const refuse = (refusal: OpenRefusal): void => done({ ok: false, refusal });
+  const refuse = (refusal: OpenRejection): void => done({ ok: false, refusal });
   const { members: configured } = expected;
   if (configured === undefined) {
     recordBoot(ports, { meta, members: undefined, isWritten: false }, done);
@@ -253,7 +253,7 @@ function changedMembership(
 }
 
 /** Rejects a directory that contains data but no identity. */
-function checkEmpty(disk: Disk, done: (refusal: OpenRefusal | undefined) => void): void {
+function checkEmpty(disk: Disk, done: (refusal: OpenRejection | undefined) => void): void {
   disk.list("", (listed) => {
     if (!listed.ok) {
       done({ kind: "disk", failure: diskFailure(listed.error, "the data directory") });

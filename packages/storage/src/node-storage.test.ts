@@ -57,7 +57,7 @@ function open(disk: MemoryDisk, changes: Partial<NodeStorageConfig> = {}): OpenN
 
 function opened(disk: MemoryDisk, changes: Partial<NodeStorageConfig> = {}): NodeStorage {
   const result = open(disk, changes);
-  if (!result.ok) throw new Error(`open was rejected: ${result.refusal.kind}`);
+  if (!result.ok) throw new Error(`open was rejected: ${result.rejection.kind}`);
   return result.storage;
 }
 
@@ -80,7 +80,7 @@ describe("opening a data directory", () => {
     disk.crash();
     const third = opened(disk);
     expect(third.fresh).toBe(false);
-    expect(third.damage).toBeUndefined();
+    expect(third.corruption).toBeUndefined();
     expect(third.group(GROUP).recovered.hardState?.term).toBe(1);
   });
 
@@ -92,7 +92,7 @@ describe("opening a data directory", () => {
     disk.run();
     disk.crash();
     const storage = opened(disk);
-    expect([storage.fresh, storage.damage]).toEqual([false, undefined]);
+    expect([storage.fresh, storage.corruption]).toEqual([false, undefined]);
   });
 
   test("a missing WAL resets every group into probation, and is reported only once", () => {
@@ -107,13 +107,13 @@ describe("opening a data directory", () => {
       code: "damaged",
       message: "wal: the write-ahead log is missing, but node.meta records that it held data",
     };
-    expect([storage.fresh, storage.damage]).toEqual([false, damage]);
+    expect([storage.fresh, storage.corruption]).toEqual([false, damage]);
     for (const id of groups) {
       const { corruption: found, hardState } = storage.group(id).recovered;
       expect([found, hardState?.incarnation]).toEqual([damage, 0]);
     }
     disk.crash();
-    expect(opened(disk, { groups }).damage).toBeUndefined();
+    expect(opened(disk, { groups }).corruption).toBeUndefined();
   });
 
   test("every open increases the boot number", () => {
@@ -154,7 +154,7 @@ describe("opening a data directory", () => {
     const other = new Uint8Array(16).fill(2);
     expect(open(disk, { clusterId: other })).toEqual({
       ok: false,
-      refusal: { kind: "other-cluster", found: CLUSTER, expected: other },
+      rejection: { kind: "other-cluster", found: CLUSTER, expected: other },
     });
   });
 
@@ -164,7 +164,7 @@ describe("opening a data directory", () => {
     disk.crash();
     expect(open(disk, { nodeId: nodeId(2) })).toEqual({
       ok: false,
-      refusal: { kind: "other-node", found: 1, expected: 2 },
+      rejection: { kind: "other-node", found: 1, expected: 2 },
     });
   });
 
@@ -176,7 +176,7 @@ describe("opening a data directory", () => {
     bytes[4] = DIRECTORY_FORMAT + 1;
     expect(open(disk)).toEqual({
       ok: false,
-      refusal: {
+      rejection: {
         kind: "newer-format",
         what: "the directory",
         found: DIRECTORY_FORMAT + 1,
@@ -191,10 +191,10 @@ describe("opening a data directory", () => {
     disk.crash();
     const bytes = disk.contents("node.meta");
     bytes[20] = (bytes[20] ?? 0) ^ 4;
-    expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
+    expect(open(disk)).toMatchObject({ rejection: { kind: "damaged-identity" } });
     disk.remove("node.meta", () => undefined);
     disk.run();
-    expect(open(disk)).toMatchObject({ refusal: { kind: "damaged-identity" } });
+    expect(open(disk)).toMatchObject({ rejection: { kind: "damaged-identity" } });
   });
 
   test("an unreadable directory is rejected with the operating system's error message", () => {
@@ -203,7 +203,7 @@ describe("opening a data directory", () => {
       disk.fault = (_, path) =>
         path.startsWith(part) ? { code: "io", message: "cable out" } : undefined;
       const result = open(disk);
-      expect(result).toMatchObject({ refusal: { kind: "disk" } });
+      expect(result).toMatchObject({ rejection: { kind: "disk" } });
       expect(JSON.stringify(result)).toContain("cable out");
       disk.crash();
     }
@@ -259,11 +259,11 @@ describe("the membership of a directory", () => {
     const other = open(disk, { members: alone });
     expect(other).toEqual({
       ok: false,
-      refusal: { kind: "other-members", found: three, expected: alone },
+      rejection: { kind: "other-members", found: three, expected: alone },
     });
     disk.crash();
     const moved = three.map((each) => ({ ...each, address: "elsewhere:1" }));
-    expect(opened(disk, { members: moved }).namesMembers).toBe(true);
+    expect(opened(disk, { members: moved }).isMembershipPersisted).toBe(true);
   });
 
   test("a directory that predates the members file gets one when a quorum confirms the members", () => {
@@ -271,10 +271,10 @@ describe("the membership of a directory", () => {
     use(disk, opened(disk));
     disk.crash();
     const storage = opened(disk, { members: three });
-    expect(storage.namesMembers).toBe(false);
-    storage.membersAgreed();
+    expect(storage.isMembershipPersisted).toBe(false);
+    storage.confirmMembers();
     disk.run();
-    expect(storage.namesMembers).toBe(true);
+    expect(storage.isMembershipPersisted).toBe(true);
     disk.crash();
     expect(open(disk, { members: alone }).ok).toBe(false);
   });
@@ -283,12 +283,12 @@ describe("the membership of a directory", () => {
     const disk = new MemoryDisk();
     const storage = opened(disk, { members: three });
     use(disk, storage);
-    storage.followMembers(three, 5);
+    storage.updateMembers(three, 5);
     disk.run();
     expect(storage.members?.index).toBe(0);
     const four = { id: nodeId(4), address: "host-4:9325" };
-    storage.followMembers([...three.slice(0, 2), four], 9);
-    storage.followMembers([...three.slice(0, 2), { ...four, address: "moved:1" }], 9);
+    storage.updateMembers([...three.slice(0, 2), four], 9);
+    storage.updateMembers([...three.slice(0, 2), { ...four, address: "moved:1" }], 9);
     disk.run();
     disk.crash();
     const moved = three.map((each) => ({ ...each, address: "elsewhere:1" }));
@@ -303,7 +303,7 @@ describe("the membership of a directory", () => {
       node.start();
       node.disk.fault = (_, path) =>
         path.startsWith("members") ? { code: "io", message: "cable out" } : undefined;
-      node.storage?.followMembers(three, 9);
+      node.storage?.updateMembers(three, 9);
       if (isClosed) node.storage?.close(() => undefined);
       node.disk.run();
       expect(node.failures).toMatchObject(isClosed ? [] : [{ code: "io" }]);
@@ -333,7 +333,7 @@ describe("an open NodeStorage", () => {
       request === "write" && path === "node.meta.tmp"
         ? { code: "no-space", message: "full" }
         : undefined;
-    node.storage?.needFormat(2);
+    node.storage?.requireFormat(2);
     node.storage?.tick(monotonic(1));
     const { pending } = node.disk;
     node.storage?.tick(monotonic(2));
@@ -343,7 +343,7 @@ describe("an open NodeStorage", () => {
     node.disk.fault = undefined;
     node.run(100);
     expect(format(node)).toMatchObject({ format: 2, used: false });
-    node.storage?.needFormat(1);
+    node.storage?.requireFormat(1);
     node.append("noop", new Uint8Array(0));
     node.run(100);
     expect(format(node)).toMatchObject({ format: 2, used: true });
@@ -351,7 +351,7 @@ describe("an open NodeStorage", () => {
     node.storage?.tick(monotonic(node.nowMs + 1));
     expect(node.disk.pending).toBe(0);
     node.disk.fault = () => ({ code: "io", message: "cable out" });
-    node.storage?.needFormat(3);
+    node.storage?.requireFormat(3);
     node.run(100);
     expect(node.failures[0]).toMatchObject({ code: "io" });
   });
@@ -385,12 +385,12 @@ describe("an open NodeStorage", () => {
     const { node, groups, at } = damagedLog();
     node.open();
     const storage = must(node.storage, "the node runs");
-    expect(storage.damage).toMatchObject({ code: "damaged" });
-    expect(storage.damage?.message).toContain(`WAL segment 1 at offset ${at}`);
+    expect(storage.corruption).toMatchObject({ code: "damaged" });
+    expect(storage.corruption?.message).toContain(`WAL segment 1 at offset ${at}`);
     expect([storage.fresh, node.names("").includes("wal.damaged-1")]).toEqual([false, true]);
     for (const id of groups) {
       const { corruption, hardState, last } = storage.group(id).recovered;
-      expect([corruption, last.index]).toEqual([storage.damage, 0]);
+      expect([corruption, last.index]).toEqual([storage.corruption, 0]);
       expect(hardState).toEqual({ ...VOTED, incarnation: 0 });
     }
     node.open();
@@ -399,7 +399,7 @@ describe("an open NodeStorage", () => {
       const { corruption, hardState } = again.group(id).recovered;
       expect([corruption, hardState?.incarnation]).toEqual([undefined, 0]);
     }
-    expect(again.damage).toBeUndefined();
+    expect(again.corruption).toBeUndefined();
   });
 
   /** Creates two groups that have voted, then deletes their WAL. */
@@ -439,10 +439,10 @@ describe("an open NodeStorage", () => {
     const { node } = damagedLog();
     node.disk.fault = (request, path) =>
       request === refused && path === where ? { code: "io", message: "cable out" } : undefined;
-    expect(node.open()).toMatchObject({ refusal: { kind: "disk", failure: { code: "io" } } });
+    expect(node.open()).toMatchObject({ rejection: { kind: "disk", failure: { code: "io" } } });
     node.disk.fault = undefined;
     node.open();
-    expect(node.storage?.damage?.code).toBe("damaged");
+    expect(node.storage?.corruption?.code).toBe("damaged");
   });
 
   test("opening fails if the WAL is still corrupt after the quarantine", () => {
@@ -456,7 +456,7 @@ describe("an open NodeStorage", () => {
       code: "io",
       message: "the new WAL that replaced a corrupt one is also corrupt",
     };
-    expect(node.open()).toEqual({ ok: false, refusal: { kind: "disk", failure } });
+    expect(node.open()).toEqual({ ok: false, rejection: { kind: "disk", failure } });
   });
 
   test("the reserve file is created, and isLogFull reports a full disk", () => {
@@ -491,7 +491,7 @@ describe("an open NodeStorage", () => {
     node.disk.remove("wal", () => undefined);
     node.disk.run();
     node.open();
-    expect(node.storage?.damage?.code).toBe("damaged");
+    expect(node.storage?.corruption?.code).toBe("damaged");
   });
 
   test("closed storage does no more I/O, and close reports a failed final write", () => {
@@ -500,9 +500,9 @@ describe("an open NodeStorage", () => {
     node.start();
     const storage = must(node.storage, "the node runs");
     expect(node.call((done) => storage.close(done))).toEqual({ ok: true, value: undefined });
-    storage.needFormat(2);
-    storage.followMembers([...members, { id: nodeId(2), address: "host-2:9325" }], 9);
-    storage.membersAgreed();
+    storage.requireFormat(2);
+    storage.updateMembers([...members, { id: nodeId(2), address: "host-2:9325" }], 9);
+    storage.confirmMembers();
     storage.tick(monotonic(90_000));
     expect(node.disk.pending).toBe(0);
     node.start();
@@ -521,7 +521,7 @@ describe("an open NodeStorage", () => {
       node.start();
       node.add([new Uint8Array(9)]);
       const storage = must(node.storage, "the node runs");
-      storage.followMembers([...members, { id: nodeId(2), address: "host-2:9325" }], 9);
+      storage.updateMembers([...members, { id: nodeId(2), address: "host-2:9325" }], 9);
       const meta = { index: logIndex(1), term: term(1), membership: new Uint8Array(0) };
       expect(node.store.checkpoint(node.machine, meta, () => undefined)).toBe(true);
       for (let step = 0; step < steps; step++) {

@@ -3,7 +3,7 @@
  * validates that this node may use the data directory, and runs recovery.
  */
 import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
-import { type Outcome, runSteps } from "./files.ts";
+import { runSteps, type StepDone } from "./files.ts";
 import {
   DEFAULT_LIMITS,
   type GroupPorts,
@@ -18,7 +18,7 @@ import type { KnownMembers, MemberAddress } from "./node-members.ts";
 import {
   type Identity,
   type NodeMeta,
-  type OpenRefusal,
+  type OpenRejection,
   openIdentity,
   writeIdentity,
 } from "./node-meta.ts";
@@ -55,7 +55,7 @@ export interface NodeStorageConfig {
   /** Called with the directory's members before the WAL is read, because recovery may need repairs from them. */
   readonly onMembers?: (members: KnownMembers | undefined) => void;
   /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
-  readonly copies?: (group: GroupId) => RepairPeers;
+  readonly repairPeers?: (group: GroupId) => RepairPeers;
   /**
    * Called on a fatal failure (`io` or `damaged`). The process must stop, and after corruption the next start is in
    * probation. Also called with `no-space` each time that background work starts waiting for disk space.
@@ -66,7 +66,7 @@ export interface NodeStorageConfig {
 /** The result of `openNodeStorage`. */
 export type OpenNodeResult =
   | { readonly ok: true; readonly storage: NodeStorage }
-  | { readonly ok: false; readonly refusal: OpenRefusal };
+  | { readonly ok: false; readonly rejection: OpenRejection };
 
 /** A node's open data directory. */
 export interface NodeStorage {
@@ -78,20 +78,20 @@ export interface NodeStorage {
    */
   readonly boot: number;
   /** Set if the shared WAL was corrupt or missing. A corrupt WAL is quarantined, and every group starts empty. */
-  readonly damage: StoreFailure | undefined;
+  readonly corruption: StoreFailure | undefined;
   /** The groups that are open, ascending. */
   readonly groups: readonly GroupId[];
   group(id: GroupId): GroupStore;
   /** Whether the `members` file on disk is up to date. */
-  readonly namesMembers: boolean;
+  readonly isMembershipPersisted: boolean;
   /** The cluster's members as the directory knows them, or undefined if none were ever configured. */
   readonly members: KnownMembers | undefined;
   /** Persists the configured members, once a quorum is known to be operating with them. */
-  membersAgreed(): void;
+  confirmMembers(): void;
   /** Records a membership or address change from the log entry at `index`. */
-  followMembers(members: readonly MemberAddress[], index: number): void;
+  updateMembers(members: readonly MemberAddress[], index: number): void;
   /** Raises the directory's format, because the state now needs it. The next tick persists the change. */
-  needFormat(format: number): void;
+  requireFormat(format: number): void;
   /** Whether the disk is too full for another WAL segment. */
   readonly isLogFull: boolean;
   walStats(): WalStats;
@@ -116,15 +116,15 @@ interface Opening {
 
 interface OpenedLog {
   readonly wal: Wal;
-  readonly watch: WalFailureListener;
+  readonly listener: WalFailureListener;
   readonly fresh: boolean;
   readonly groups: ReadonlyMap<GroupId, RecoveredGroup>;
-  readonly damage: StoreFailure | undefined;
+  readonly corruption: StoreFailure | undefined;
 }
 
 /** Receives a WAL failure even if no append is pending. Unset until opening has finished. */
 interface WalFailureListener {
-  told: ((failure: StoreFailure) => void) | undefined;
+  onFailure: ((failure: StoreFailure) => void) | undefined;
 }
 
 /** After `close`, failures are not reported through `onFailure`; the result of `close` reports them. */
@@ -154,9 +154,9 @@ export function openNodeStorage(
 
 function refuse(opening: Opening, failure: StoreFailure): void {
   const { newer } = failure;
-  const refusal: OpenRefusal =
+  const rejection: OpenRejection =
     newer === undefined ? { kind: "disk", failure } : { kind: "newer-format", ...newer };
-  opening.done({ ok: false, refusal });
+  opening.done({ ok: false, rejection });
 }
 
 /** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new one is created. */
@@ -168,11 +168,11 @@ function openLog(
   const { config } = opening;
   const { meta } = opening.identity;
   const walConfig = config.wal ?? {};
-  const listener: WalFailureListener = { told: undefined };
+  const listener: WalFailureListener = { onFailure: undefined };
   const ports = {
     ...opening.ports,
     owedBytes: () => opening.reserve.owedBytes,
-    failed: (failure: WalFailure): void => listener.told?.({ ...failure }),
+    failed: (failure: WalFailure): void => listener.onFailure?.({ ...failure }),
   };
   openWal(ports, walConfig, (result) => {
     if (result.kind === "open") {
@@ -180,7 +180,7 @@ function openLog(
       const missing = recovered.fresh && meta.used && before === undefined;
       const lost = missing
         ? damage("wal", "the write-ahead log is missing, but node.meta records that it held data")
-        : before?.damage;
+        : before?.corruption;
       const groups = before === undefined ? recovered.groups : hardStatesOf(before.groups);
       const log = { wal, watch: listener, fresh: recovered.fresh, groups, damage: lost };
       if (lost === undefined || !missing) done(log);
@@ -204,7 +204,7 @@ function openLog(
       markAllGroupsCorrupt(opening, { why: failure, groups: idsOf(config, groups) }, () =>
         quarantineWal(opening.ports, walConfig, (moved) => {
           if (!moved.ok) refuse(opening, { ...moved.failure });
-          else openLog(opening, { damage: failure, groups }, done);
+          else openLog(opening, { corruption: failure, groups }, done);
         }),
       );
     }
@@ -222,7 +222,7 @@ function markAllGroupsCorrupt(
   const { why, groups } = mark;
   const steps = groups.map(
     (group) =>
-      (next: Outcome): void =>
+      (next: StepDone): void =>
         markDamaged(opening.ports.disk, { group, why, reserve: opening.reserve }, next),
   );
   runSteps(steps, (failure) => {
@@ -270,7 +270,7 @@ function openGroups(opening: Opening, log: OpenedLog): void {
   const next = (at: number): void => {
     const group = ids[at];
     if (group === undefined) {
-      const storage = new OpenStorage(opening, { log, engines, pacer, life: lifecycle, failed });
+      const storage = new OpenStorage(opening, { log, engines, pacer, lifecycle, failed });
       opening.done({ ok: true, storage });
       return;
     }
@@ -284,10 +284,10 @@ function openGroups(opening: Opening, log: OpenedLog): void {
       limits,
       reserve,
       pacer,
-      copies: config.copies?.(group),
+      copies: config.repairPeers?.(group),
       failed,
     };
-    const context = { log: log.groups.get(group), damage: log.damage };
+    const context = { log: log.groups.get(group), damage: log.corruption };
     openGroup(groupPorts, context, (opened) => {
       if (!opened.ok) {
         refuse(opening, opened.failure);
@@ -303,7 +303,7 @@ function openGroups(opening: Opening, log: OpenedLog): void {
 class OpenStorage implements NodeStorage {
   readonly fresh: boolean;
   readonly boot: number;
-  readonly damage: StoreFailure | undefined;
+  readonly corruption: StoreFailure | undefined;
   readonly #ports: Opening["ports"];
   readonly #wal: Wal;
   readonly #engines: ReadonlyMap<GroupId, GroupEngine>;
@@ -323,16 +323,16 @@ class OpenStorage implements NodeStorage {
       readonly log: OpenedLog;
       readonly engines: ReadonlyMap<GroupId, GroupEngine>;
       readonly pacer: Pacer;
-      readonly life: Lifecycle;
+      readonly lifecycle: Lifecycle;
       readonly failed: (failure: StoreFailure) => void;
     },
   ) {
     const { meta } = opening.identity;
     const { log, engines, failed } = parts;
     this.#members = new MembersKeeper(opening.ports, opening.identity, failed);
-    this.fresh = !meta.used && log.fresh && log.damage === undefined;
+    this.fresh = !meta.used && log.fresh && log.corruption === undefined;
     this.boot = meta.boot;
-    this.damage = log.damage;
+    this.corruption = log.corruption;
     this.#ports = opening.ports;
     this.#wal = log.wal;
     this.#engines = engines;
@@ -340,10 +340,10 @@ class OpenStorage implements NodeStorage {
     this.#pacer = parts.pacer;
     this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseObservationMs);
     this.#failed = failed;
-    this.#lifecycle = parts.life;
+    this.#lifecycle = parts.lifecycle;
     this.#meta = meta;
     this.#format = meta.format;
-    log.watch.told = failed;
+    log.listener.onFailure = failed;
   }
 
   get groups(): readonly GroupId[] {
@@ -354,7 +354,7 @@ class OpenStorage implements NodeStorage {
     return must(this.#engines.get(id), "the group is open");
   }
 
-  get namesMembers(): boolean {
+  get isMembershipPersisted(): boolean {
     return this.#members.isWritten;
   }
 
@@ -362,15 +362,15 @@ class OpenStorage implements NodeStorage {
     return this.#members.known;
   }
 
-  membersAgreed(): void {
+  confirmMembers(): void {
     if (!this.#lifecycle.isClosed) this.#members.write();
   }
 
-  followMembers(members: readonly MemberAddress[], index: number): void {
-    if (!this.#lifecycle.isClosed) this.#members.follow(members, index);
+  updateMembers(members: readonly MemberAddress[], index: number): void {
+    if (!this.#lifecycle.isClosed) this.#members.update(members, index);
   }
 
-  needFormat(format: number): void {
+  requireFormat(format: number): void {
     this.#format = Math.max(this.#format, format);
   }
 

@@ -17,7 +17,7 @@ function reserveSize(disk: MemoryDisk): number | undefined {
 
 function giveUp(disk: MemoryDisk, reserve: ReserveFile): boolean {
   const answers: boolean[] = [];
-  reserve.giveUp((freed) => answers.push(freed));
+  reserve.release((freed) => answers.push(freed));
   disk.run();
   expect(answers.length).toBe(1);
   return answers[0] === true;
@@ -61,7 +61,7 @@ test("concurrent releases of the reserve all succeed", () => {
   reserve.tick(0);
   disk.run();
   const answers: boolean[] = [];
-  for (let at = 0; at < 2; at++) reserve.giveUp((freed) => answers.push(freed));
+  for (let at = 0; at < 2; at++) reserve.release((freed) => answers.push(freed));
   disk.run();
   expect(answers).toEqual([true, true]);
 });

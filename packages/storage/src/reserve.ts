@@ -32,7 +32,7 @@ export class ReserveFile implements SpaceReserve {
     return this.#state === "absent" ? this.#bytes : 0;
   }
 
-  giveUp(done: (freed: boolean) => void): void {
+  release(done: (freed: boolean) => void): void {
     this.#nextAttemptMs = this.#nowMs + RETRY_MS;
     if (this.#state === "absent") {
       done(false);

@@ -8,7 +8,7 @@ import { MemoryDisk } from "./testing/memory-disk.ts";
 type Request = (disk: Disk, file: FileHandle, done: DiskDone<unknown>) => void;
 
 /** Creates an idle disk with one open file. */
-function setUp(): { below: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
+function setUp(): { inner: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
   const inner = new MemoryDisk();
   const disk = new SettlingDisk(inner);
   let file: FileHandle | undefined;
@@ -16,12 +16,12 @@ function setUp(): { below: MemoryDisk; disk: SettlingDisk; file: FileHandle } {
     if (opened.ok) file = opened.value;
   });
   inner.run();
-  return { below: inner, disk, file: must(file, "the file") };
+  return { inner, disk, file: must(file, "the file") };
 }
 
 /** Returns whether the disk was drained before the request ran, whether it was afterwards, and whether it succeeded. */
 function drainStates(request: Request): readonly boolean[] {
-  const { below: inner, disk, file } = setUp();
+  const { inner, disk, file } = setUp();
   let isDone = false;
   request(disk, file, ({ ok }) => {
     isDone = ok;
@@ -60,7 +60,7 @@ test.each<[string, Request]>([
 });
 
 test("draining waits for requests that completions start, and calls back once", () => {
-  const { below: inner, disk } = setUp();
+  const { inner, disk } = setUp();
   const happened: string[] = [];
   disk.rename("a", "b", () => disk.remove("b", () => happened.push("removed")));
   disk.settled(() => happened.push("drained"));

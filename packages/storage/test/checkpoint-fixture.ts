@@ -262,7 +262,7 @@ export class CheckpointFixture {
     return new Checkpointer({
       disk: this.disk,
       crc32,
-      reserve: { giveUp: (done) => done(false) },
+      reserve: { release: (done) => done(false) },
       generation: this.generation,
       map: this.map,
       durableIndex: () => logIndex(this.durable),

@@ -7,7 +7,7 @@ import { loadUnits } from "../src/checkpoint/load.ts";
 import { PageWriter } from "../src/checkpoint/page-writer.ts";
 import { type StreamedUnit, UnitStream } from "../src/checkpoint/unit-stream.ts";
 import { UnitTable } from "../src/checkpoint/unit-table.ts";
-import type { Outcome } from "../src/files.ts";
+import type { StepDone } from "../src/files.ts";
 import type { StoreFailure } from "../src/store-types.ts";
 import { MemoryDisk } from "../src/testing/memory-disk.ts";
 import { openFilesOf } from "../src/testing/open-files.ts";
@@ -39,7 +39,7 @@ class Pages {
     this.writer = new PageWriter({ disk, crc32: crc, reserve, folder, group, nextNumber });
   }
 
-  do(step: (done: Outcome) => void): void {
+  do(step: (done: StepDone) => void): void {
     const failures: (StoreFailure | undefined)[] = [];
     step((failure) => failures.push(failure));
     this.disk.run();

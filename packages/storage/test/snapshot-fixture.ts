@@ -23,7 +23,7 @@ export function portsOf(log: WalFixture): GroupPorts {
     group: GROUP,
     framing: TOY_FRAMING,
     limits: { ...DEFAULT_LIMITS, snapshotIdleMs: 1_000 },
-    reserve: { giveUp: (done) => done(false) },
+    reserve: { release: (done) => done(false) },
     pacer: new Pacer(10_000_000_000),
     copies: undefined,
     failed: () => undefined,

@@ -1,7 +1,7 @@
 /** What an SQS client of the AWS SDK for JavaScript needs to talk to a cluster in this process. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import type { MemoryDoors, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
+import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
 import { nothing } from "../nothing.ts";
 
 /** A request as the SDK's clients give it to their handlers. */
@@ -49,7 +49,7 @@ export interface SqsClientConfig {
 
 /** `noted` is called whenever something happens that the clock must know of. */
 export function sqsConfig(
-  doors: MemoryDoors,
+  doors: MemoryEndpoints,
   endpoint: string,
   noted: () => void,
 ): SqsClientConfig {

@@ -1,6 +1,6 @@
 /** The real engine in the test's process: no server, no socket, no disk, and time in the test's hand. */
 import { KQueueyError } from "@kqueuey/contract";
-import { MemoryCluster, MemoryDoors } from "@kqueuey/server/testing";
+import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import { createClient } from "../client.ts";
 import type { Client, ClientOptions } from "../client-types.ts";
 import { streamUrl } from "../endpoint.ts";
@@ -99,7 +99,7 @@ class RunningCluster implements LocalCluster {
   readonly sqs: SqsClientConfig;
   readonly history: string[] = [];
   readonly #cluster: MemoryCluster;
-  readonly #doors: MemoryDoors;
+  readonly #doors: MemoryEndpoints;
   readonly #time: ClusterTime;
   readonly #clients = new Set<Client>();
   #stuck = 0;
@@ -122,7 +122,7 @@ class RunningCluster implements LocalCluster {
       seed: seed + 1,
     });
     this.#time = new ClusterTime(this.#cluster, () => this.#needsTime());
-    this.#doors = new MemoryDoors(this.#cluster, {
+    this.#doors = new MemoryEndpoints(this.#cluster, {
       clientUrl,
       faults: rates,
       seed,

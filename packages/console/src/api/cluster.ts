@@ -1,8 +1,8 @@
 /** The cluster status, which every page needs. It is streamed once and shared through a React context. */
 import type { StatusResponse } from "@kqueuey/contract";
 import { createContext, useContext } from "react";
-import { type Live, useWatched } from "./live.ts";
-import { clusterApi, LASTING } from "./node.ts";
+import { type Live, useStream } from "./live.ts";
+import { clusterApi, NO_TIMEOUT } from "./node.ts";
 
 const NOT_LOADED: Live<StatusResponse> = {
   value: undefined,
@@ -20,11 +20,11 @@ export function useCluster(): Live<StatusResponse> {
 
 /** Subscribes to the cluster status. Only the root component calls this. */
 export function useClusterStatus(): Live<StatusResponse> {
-  return useWatched(watchStatus, identity);
+  return useStream(watchStatus, identity);
 }
 
 function watchStatus(signal: AbortSignal): AsyncIterable<StatusResponse> {
-  return clusterApi.watchStatus({}, { signal, ...LASTING });
+  return clusterApi.watchStatus({}, { signal, ...NO_TIMEOUT });
 }
 
 function identity(status: StatusResponse): StatusResponse {

@@ -1,8 +1,8 @@
 /** Detects dead-letter queues by peeking at a queue's first message, and caches the result for a minute. */
 import type { QueueFigures } from "@kqueuey/contract";
 import { sourceOf } from "../parts/dead-letter.ts";
-import { isForgotten } from "../words/findings.ts";
-import { lookApi } from "./node.ts";
+import { isUnconsumed } from "../words/findings.ts";
+import { inspectApi } from "./node.ts";
 import { problemOf } from "./problem.ts";
 
 interface CacheEntry {
@@ -19,7 +19,7 @@ export async function deadLetterQueuesOf(
   queues: readonly QueueFigures[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const unconsumed = queues.filter(isForgotten).map(({ queue }) => queue);
+  const unconsumed = queues.filter(isUnconsumed).map(({ queue }) => queue);
   const sinceMs = performance.now() - CACHE_TTL_MS;
   const uncached = unconsumed.filter((queue) => (cache.get(queue)?.atMs ?? sinceMs) <= sinceMs);
   await Promise.all(uncached.map((queue) => classify(queue, signal)));
@@ -32,7 +32,7 @@ async function classify(queue: string, signal: AbortSignal): Promise<void> {
   };
   const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
   try {
-    const { messages } = await lookApi.peekMessages(request, { signal });
+    const { messages } = await inspectApi.peekMessages(request, { signal });
     const [first] = messages;
     if (first !== undefined) store(sourceOf(first) !== undefined);
   } catch (error) {

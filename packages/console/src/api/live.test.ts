@@ -1,7 +1,7 @@
 /** Tests how the console consumes server streams and detects an unreachable node. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { keptAfter, tellAll } from "./live.ts";
-import { access, clusterApi, LASTING } from "./node.ts";
+import { consumeStream, valueAfterError } from "./live.ts";
+import { clusterApi, connectionState, NO_TIMEOUT } from "./node.ts";
 
 /** The abort signals of all requests. Each request gets one empty status and then stays open. */
 const requests: AbortSignal[] = [];
@@ -18,7 +18,7 @@ function respond(_address: string, { signal }: RequestInit): Promise<Response> {
   return Promise.resolve(new Response(body, { headers }));
 }
 
-const watch = (signal: AbortSignal) => clusterApi.watchStatus({}, { signal, ...LASTING });
+const watch = (signal: AbortSignal) => clusterApi.watchStatus({}, { signal, ...NO_TIMEOUT });
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -28,44 +28,48 @@ beforeEach(() => {
 afterEach(() => {
   vi.useRealTimers();
   vi.unstubAllGlobals();
-  access.set("unknown");
+  connectionState.set("unknown");
 });
 
 test("the stream is closed when handling a response throws", async () => {
   const fail = () => Promise.reject(new Error("There is no such queue."));
-  await expect(tellAll(watch, fail, new AbortController().signal)).rejects.toThrow("no such queue");
+  await expect(consumeStream(watch, fail, new AbortController().signal)).rejects.toThrow(
+    "no such queue",
+  );
   expect(requests.map(({ aborted }) => aborted)).toEqual([true]);
 });
 
 test("a silent node is marked unreachable until it responds again", async () => {
   const seen: string[] = [];
-  const read = async (): Promise<void> => void seen.push(access.get());
+  const read = async (): Promise<void> => void seen.push(connectionState.get());
   const once = async (): Promise<void> => {
-    const ended = expect(tellAll(watch, read, new AbortController().signal)).rejects.toThrow();
+    const ended = expect(
+      consumeStream(watch, read, new AbortController().signal),
+    ).rejects.toThrow();
     await vi.advanceTimersByTimeAsync(15_000);
     await ended;
   };
   await once();
-  expect(access.get()).toBe("unreachable");
+  expect(connectionState.get()).toBe("unreachable");
   await once();
   expect(seen).toEqual(["open", "open"]);
 });
 
 test("a stream timeout does not mark the node unreachable while another stream is active", async () => {
   const read = (): Promise<void> => Promise.resolve();
-  const ended = expect(tellAll(watch, read, new AbortController().signal)).rejects.toThrow();
+  const ended = expect(consumeStream(watch, read, new AbortController().signal)).rejects.toThrow();
   await vi.advanceTimersByTimeAsync(8_000);
   const status = new AbortController();
-  const statusStream = expect(tellAll(watch, read, status.signal)).rejects.toThrow();
+  const statusStream = expect(consumeStream(watch, read, status.signal)).rejects.toThrow();
   await vi.advanceTimersByTimeAsync(7_000);
   await ended;
-  expect(access.get()).toBe("open");
+  expect(connectionState.get()).toBe("open");
   status.abort();
   await statusStream;
 });
 
 test("the last value survives temporary errors, but not a deleted queue or denied access", () => {
   const kinds = ["unreachable", "retry", "no-queue", "denied"] as const;
-  const kept = kinds.filter((kind) => keptAfter({ kind, message: "" }, "seen") === "seen");
+  const kept = kinds.filter((kind) => valueAfterError({ kind, message: "" }, "seen") === "seen");
   expect(kept).toEqual(["unreachable", "retry"]);
 });

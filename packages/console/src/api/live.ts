@@ -1,8 +1,8 @@
 /** React hooks that keep cluster data up to date, by polling or streaming, while the page is visible. */
 import { useCallback, useEffect, useRef, useState } from "react";
-import { access } from "./node.ts";
+import { connectionState } from "./node.ts";
 import { type Problem, problemOf } from "./problem.ts";
-import { type Repetition, repeat } from "./repeat.ts";
+import { type RepeatHandle, repeat } from "./repeat.ts";
 
 /** Data that refreshes itself. */
 export interface Live<T> {
@@ -25,7 +25,7 @@ type Emit<T> = (value: T) => void;
 let lastResponseMs = Number.NEGATIVE_INFINITY;
 
 /** Polls `load`. A new `load` function restarts polling at once, so callers must memoise it with `useCallback`. */
-export function useLive<T>(
+export function usePolling<T>(
   load: (signal: AbortSignal) => Promise<T>,
   everyMs: number = REFRESH_MS,
 ): Live<T> {
@@ -37,20 +37,20 @@ export function useLive<T>(
 }
 
 /** Subscribes to the server stream that `watch` opens and maps each response with `read`. Both must be memoised. */
-export function useWatched<T, Item>(
+export function useStream<T, Item>(
   watch: (signal: AbortSignal) => AsyncIterable<Item>,
   read: (response: Item, signal: AbortSignal) => Promise<T> | T,
 ): Live<T> {
   const follow = useCallback(
     (signal: AbortSignal, emit: Emit<T>) =>
-      tellAll(watch, async (response) => emit(await read(response, signal)), signal),
+      consumeStream(watch, async (response) => emit(await read(response, signal)), signal),
     [watch, read],
   );
   return useRefreshing(follow, REFRESH_MS, true);
 }
 
 /** Passes each response of a stream to `read`, until `signal` is aborted or the stream times out. */
-export async function tellAll<Item>(
+export async function consumeStream<Item>(
   watch: (signal: AbortSignal) => AsyncIterable<Item>,
   read: (response: Item) => Promise<void>,
   signal: AbortSignal,
@@ -59,7 +59,7 @@ export async function tellAll<Item>(
   const onTimeout = (): void => {
     // The interceptor ignores aborted calls, so set the state here. Other streams count too: without a leader a node
     // sends no statistics but still sends its status.
-    if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) access.set("unreachable");
+    if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) connectionState.set("unreachable");
     ending.abort();
   };
   let timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
@@ -67,7 +67,7 @@ export async function tellAll<Item>(
     for await (const response of watch(AbortSignal.any([signal, ending.signal]))) {
       clearTimeout(timer);
       lastResponseMs = performance.now();
-      if (access.get() === "unreachable") access.set("open");
+      if (connectionState.get() === "unreachable") connectionState.set("open");
       await read(response);
       timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
     }
@@ -79,7 +79,7 @@ export async function tellAll<Item>(
 }
 
 /** Returns the value to keep showing after an error: none if the queue was deleted or access is now denied. */
-export function keptAfter<T>({ kind }: Problem, value: T | undefined): T | undefined {
+export function valueAfterError<T>({ kind }: Problem, value: T | undefined): T | undefined {
   return kind === "no-queue" || kind === "denied" ? undefined : value;
 }
 
@@ -92,7 +92,7 @@ function useRefreshing<T>(
     value: undefined,
     problem: undefined,
   });
-  const repetition = useRef<Repetition>(undefined);
+  const repetition = useRef<RepeatHandle>(undefined);
   useEffect(() => {
     const once = async (signal: AbortSignal): Promise<void> => {
       try {
@@ -102,10 +102,10 @@ function useRefreshing<T>(
       } catch (error) {
         const problem = problemOf(error);
         if (!signal.aborted)
-          setState(({ value }) => ({ value: keptAfter(problem, value), problem }));
+          setState(({ value }) => ({ value: valueAfterError(problem, value), problem }));
       }
     };
-    const running = repeat(once, { everyMs, lasts: isStream });
+    const running = repeat(once, { everyMs, isStream });
     repetition.current = running;
     return () => running.stop();
   }, [follow, everyMs, isStream]);

@@ -1,6 +1,6 @@
 /** Tests the errors of the console's membership API client. */
 import { afterEach, expect, test, vi } from "vitest";
-import { orderMembers, planRemoval } from "./members.ts";
+import { changeMember, planRemoval } from "./members.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -8,7 +8,7 @@ afterEach(() => {
 
 function rejection(status: number, body: object): Promise<void> {
   vi.stubGlobal("fetch", async () => Response.json(body, { status }));
-  return orderMembers({ action: "transfer", node: 2 });
+  return changeMember({ action: "transfer", node: 2 });
 }
 
 test("a rejected membership request reports the reason", async () => {
@@ -26,6 +26,6 @@ test("a membership request whose response was lost has an unknown outcome", asyn
   await expect(rejection(409, late)).rejects.toMatchObject({ isUndecided: false });
   vi.stubGlobal("fetch", () => Promise.reject(new DOMException("signal timed out")));
   const lost = { isUndecided: true, message: "The node did not respond." };
-  await expect(orderMembers({ action: "remove", node: 2 })).rejects.toMatchObject(lost);
+  await expect(changeMember({ action: "remove", node: 2 })).rejects.toMatchObject(lost);
   await expect(planRemoval(2)).rejects.toMatchObject({ isUndecided: false });
 });

@@ -28,22 +28,22 @@ type FailedResponse =
       readonly leaderUrl: string | undefined;
       readonly message: string;
       /** The request was received and may still take effect. */
-      readonly isUndecided?: boolean;
+      readonly isOutcomeUnknown?: boolean;
     }
   | { readonly kind: "refused"; readonly message: string };
 
 /** The member list, or the reason why this node does not provide it. */
-export type MembersAnswer =
+export type MembersResponse =
   | { readonly kind: "members"; readonly members: readonly Member[]; readonly level: NextLevel }
   | FailedResponse;
 
 /** A change that the console can request for a member. */
-export type MemberOrder =
+export type MemberRequest =
   | { readonly action: "transfer" | "remove"; readonly node: number }
   | { readonly action: "drain"; readonly node: number; readonly undo: boolean };
 
 /** Fetches the members and the state of the feature level. */
-export async function listMembers(signal: AbortSignal): Promise<MembersAnswer> {
+export async function listMembers(signal: AbortSignal): Promise<MembersResponse> {
   const result = await callMembersApi({ signal });
   if (result.kind !== "ok") return result;
   const { next, missing } = result.body;
@@ -58,23 +58,23 @@ export async function listMembers(signal: AbortSignal): Promise<MembersAnswer> {
 }
 
 /** A membership request failed, or its outcome is unknown. */
-export class OrderError extends Error {
+export class MemberRequestError extends Error {
   /** Whether the request may have taken effect despite the error. */
-  readonly isUndecided: boolean;
+  readonly isOutcomeUnknown: boolean;
 
   constructor(message: string, isOutcomeUnknown: boolean) {
     super(sentence(message));
-    this.isUndecided = isOutcomeUnknown;
+    this.isOutcomeUnknown = isOutcomeUnknown;
   }
 }
 
 /** Sends a change request. Throws a `MemberRequestError` if it failed or its outcome is unknown. */
-export async function orderMembers(request: MemberOrder): Promise<void> {
+export async function changeMember(request: MemberRequest): Promise<void> {
   await post(request);
 }
 
 /** The effect that removing a node would have. */
-export interface Plan {
+export interface RemovalPlan {
   readonly does: string;
   /** The number of voters afterwards. `mayFailAfter` is how many failures they can tolerate. */
   readonly votersAfter: number;
@@ -82,7 +82,7 @@ export interface Plan {
 }
 
 /** Performs a dry run of a removal. Throws with the reason if the node cannot be removed. */
-export async function planRemoval(node: number): Promise<Plan> {
+export async function planRemoval(node: number): Promise<RemovalPlan> {
   const { does, votersAfter, mayFailAfter } = await post({ action: "remove", node, dryRun: true });
   return {
     does: String(does),
@@ -91,15 +91,15 @@ export async function planRemoval(node: number): Promise<Plan> {
   };
 }
 
-async function post(request: MemberOrder & { readonly dryRun?: true }): Promise<JsonObject> {
+async function post(request: MemberRequest & { readonly dryRun?: true }): Promise<JsonObject> {
   const result = await callMembersApi({ method: "POST", body: JSON.stringify(request) }).catch(
     () => undefined,
   );
   if (result === undefined)
-    throw new OrderError("the node did not respond", request.dryRun !== true);
+    throw new MemberRequestError("the node did not respond", request.dryRun !== true);
   if (result.kind === "ok") return result.body;
-  const isOutcomeUnknown = result.kind === "elsewhere" && result.isUndecided === true;
-  throw new OrderError(result.message, isOutcomeUnknown);
+  const isOutcomeUnknown = result.kind === "elsewhere" && result.isOutcomeUnknown === true;
+  throw new MemberRequestError(result.message, isOutcomeUnknown);
 }
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -139,7 +139,7 @@ async function callMembersApi({
   if (response.status === 503) {
     const isOutcomeUnknown = body["code"] === "OUTCOME_UNKNOWN";
     const why = message ?? "The cluster has no leader.";
-    return { kind: "elsewhere", leaderUrl: undefined, message: why, isUndecided: isOutcomeUnknown };
+    return { kind: "elsewhere", leaderUrl: undefined, message: why, isOutcomeUnknown };
   }
   return { kind: "refused", message: message ?? "Your access key lacks the admin right." };
 }

@@ -15,25 +15,25 @@ import { createStore, type Store } from "../store.ts";
 import { problemOf } from "./problem.ts";
 
 /** Whether the node is reachable and whether it requires sign-in. */
-export type Access = "unknown" | "open" | "wants-key" | "unreachable";
+export type ConnectionState = "unknown" | "open" | "wants-key" | "unreachable";
 
 /** The access key that the user signed in with. */
 export const accessKey: Store<AccessKey | undefined> = createStore<AccessKey | undefined>(
   undefined,
 );
 /** The state of the connection to the node, updated by every call. */
-export const access: Store<Access> = createStore<Access>("unknown");
+export const connectionState: Store<ConnectionState> = createStore<ConnectionState>("unknown");
 
 const TIMEOUT_MS = 15_000;
 /** Call options for streams, which have no deadline. */
-export const LASTING = { timeoutMs: 0 };
+export const NO_TIMEOUT = { timeoutMs: 0 };
 
 const authenticate: Interceptor = (next) => async (request) => {
   const key = accessKey.get();
   if (key !== undefined) request.header.set("authorization", authorizationOf(key));
   try {
     const response = await next(request);
-    access.set("open");
+    connectionState.set("open");
     return response;
   } catch (error) {
     if (!request.signal.aborted) recordFailure(error);
@@ -43,8 +43,8 @@ const authenticate: Interceptor = (next) => async (request) => {
 
 function recordFailure(error: unknown): void {
   const { kind } = problemOf(error);
-  if (kind === "sign-in") access.set("wants-key");
-  else access.set(kind === "unreachable" ? "unreachable" : "open");
+  if (kind === "sign-in") connectionState.set("wants-key");
+  else connectionState.set(kind === "unreachable" ? "unreachable" : "open");
 }
 
 const transport = createConnectTransport({
@@ -58,6 +58,6 @@ const transport = createConnectTransport({
 /** The client for queue and message operations. */
 export const queueApi = createClient(QueueService, transport);
 /** The client for statistics and message inspection. */
-export const lookApi = createClient(LookService, transport);
+export const inspectApi = createClient(LookService, transport);
 /** The client for the cluster status. */
 export const clusterApi = createClient(ClusterService, transport);

@@ -2,7 +2,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { failureOf } from "./problem.ts";
+import { errorToastOf } from "./problem.ts";
 
 function rpcError(code: "OUTCOME_UNKNOWN" | "TASK_NOT_FOUND"): ConnectError {
   const value = errorToDetail(new KQueueyError(code, "no such task"));
@@ -11,9 +11,9 @@ function rpcError(code: "OUTCOME_UNKNOWN" | "TASK_NOT_FOUND"): ConnectError {
 }
 
 test("an operation is reported as rejected only if it certainly had no effect", () => {
-  const titleOf = (error: unknown): string => failureOf(error, "Refused").title;
+  const titleOf = (error: unknown): string => errorToastOf(error, "Refused").title;
   const unknown = "The outcome is unknown";
-  expect(failureOf(rpcError("TASK_NOT_FOUND"), "Refused")).toMatchObject({
+  expect(errorToastOf(rpcError("TASK_NOT_FOUND"), "Refused")).toMatchObject({
     title: "Refused",
     description: "No such task.",
   });

@@ -48,27 +48,27 @@ const UNKNOWN_OUTCOME_CODES: ReadonlySet<string> = new Set([
 ]);
 
 /** The content of an error toast. */
-export interface Failure {
+export interface ErrorToast {
   readonly title: string;
   readonly description: string;
   readonly type: "refused";
 }
 
 /** Builds the toast for a failed operation. It has the given title only if the operation certainly had no effect. */
-export function failureOf(error: unknown, rejectedTitle: string): Failure {
+export function errorToastOf(error: unknown, rejectedTitle: string): ErrorToast {
   const [detail] = ConnectError.from(error).findDetails(ErrorDetailSchema);
   const { kind, message } = problemOf(error);
   const isLost = kind === "unreachable" || kind === "retry";
   const isOutcomeUnknown = detail === undefined ? isLost : UNKNOWN_OUTCOME_CODES.has(detail.code);
-  return failure(isOutcomeUnknown, rejectedTitle, message);
+  return errorToast(isOutcomeUnknown, rejectedTitle, message);
 }
 
 /** Builds an error toast, whose title says so if the outcome is unknown. */
-export function failure(
+export function errorToast(
   isOutcomeUnknown: boolean,
   rejectedTitle: string,
   description: string,
-): Failure {
+): ErrorToast {
   const title = isOutcomeUnknown ? "The outcome is unknown" : rejectedTitle;
   return { title, description, type: "refused" };
 }

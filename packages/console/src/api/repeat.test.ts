@@ -44,7 +44,7 @@ test("a stream is aborted when the page is hidden, and restarted on refresh or w
       signal.addEventListener("abort", () => resolve());
     });
   };
-  const repetition = repeat(call, { everyMs: 2_000, lasts: true, page });
+  const repetition = repeat(call, { everyMs: 2_000, isStream: true, page });
   await vi.advanceTimersByTimeAsync(60_000);
   expect(signals.length).toBe(1);
   repetition.now();

@@ -1,29 +1,29 @@
 /** Repeats a call at an interval, never concurrently and only while the page is visible. */
 
 /** A handle to a repeating call. */
-export interface Repetition {
+export interface RepeatHandle {
   /** Calls immediately, or as soon as the call in flight has finished. */
   now(): void;
   stop(): void;
 }
 
 /** The part of `document` that reports the page's visibility. */
-export type Watched = EventTarget & Pick<Document, "hidden">;
+export type PageVisibility = EventTarget & Pick<Document, "hidden">;
 
 /** How a call is repeated. */
 export interface RepeatOptions {
   /** The delay between the end of one call and the start of the next. */
   readonly everyMs: number;
   /** Whether the call is a stream. A stream is aborted when the page is hidden or `now` is called. */
-  readonly lasts?: boolean;
-  readonly page?: Watched;
+  readonly isStream?: boolean;
+  readonly page?: PageVisibility;
 }
 
 /** Starts repeating `call`, which must never reject. */
 export function repeat(
   call: (signal: AbortSignal) => Promise<void>,
-  { everyMs, lasts = false, page = document }: RepeatOptions,
-): Repetition {
+  { everyMs, isStream = false, page = document }: RepeatOptions,
+): RepeatHandle {
   let stopped = false;
   let timer: ReturnType<typeof setTimeout> | undefined;
   let running: AbortController | undefined;
@@ -34,7 +34,7 @@ export function repeat(
     if (stopped) return;
     if (running !== undefined) {
       again = !page.hidden;
-      if (lasts) running.abort();
+      if (isStream) running.abort();
       return;
     }
     if (page.hidden) return;

@@ -85,6 +85,6 @@ export function sentence(text: string): string {
 const CLOCK = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 
 /** Formats a timestamp in the user's time zone. */
-export function moment(ms: number): string {
+export function timestamp(ms: number): string {
   return CLOCK.format(ms);
 }

@@ -4,9 +4,9 @@ import { type ReactNode, useEffect, useRef } from "react";
 interface PageProps {
   readonly title: string;
   /** Breadcrumbs above the title. */
-  readonly above?: ReactNode;
+  readonly breadcrumbs?: ReactNode;
   /** Badges beside the title. */
-  readonly marks?: ReactNode;
+  readonly badges?: ReactNode;
   readonly actions?: ReactNode;
   readonly children: ReactNode;
 }
@@ -14,7 +14,7 @@ interface PageProps {
 let visits = 0;
 
 /** Renders a page's heading and content. After navigation the heading gets the focus, as it would after a page load. */
-export function Page({ title, above, marks, actions, children }: PageProps): ReactNode {
+export function Page({ title, breadcrumbs, badges, actions, children }: PageProps): ReactNode {
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => {
     document.title = `${title} · KQueuey`;
@@ -24,12 +24,12 @@ export function Page({ title, above, marks, actions, children }: PageProps): Rea
     <>
       <header className="page__head">
         <div className="page__titles">
-          {above}
+          {breadcrumbs}
           <div className="page__title">
             <h1 ref={heading} tabIndex={-1}>
               {title}
             </h1>
-            {marks}
+            {badges}
           </div>
         </div>
         {actions !== undefined && <div className="page__actions">{actions}</div>}

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type PeekedMessage, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { wayBackOf } from "./dead-letter.ts";
+import { redriveDestinationOf } from "./dead-letter.ts";
 
 /** A message that the cluster dead-lettered. */
 const deadLettered = (deadLetterSource: string): PeekedMessage =>
@@ -15,8 +15,8 @@ function handlerCopy(from: string): PeekedMessage {
 }
 
 test("a redrive gets an explicit destination only if all dead letters came from that queue", () => {
-  expect(wayBackOf([deadLettered("orders"), deadLettered("bills")])).toBeUndefined();
-  expect(wayBackOf([handlerCopy("orders"), deadLettered("orders")])).toBe("orders");
-  expect(wayBackOf([handlerCopy("orders"), handlerCopy("bills")])).toBeUndefined();
-  expect(wayBackOf([deadLettered("bills"), handlerCopy("orders")])).toBeUndefined();
+  expect(redriveDestinationOf([deadLettered("orders"), deadLettered("bills")])).toBeUndefined();
+  expect(redriveDestinationOf([handlerCopy("orders"), deadLettered("orders")])).toBe("orders");
+  expect(redriveDestinationOf([handlerCopy("orders"), handlerCopy("bills")])).toBeUndefined();
+  expect(redriveDestinationOf([deadLettered("bills"), handlerCopy("orders")])).toBeUndefined();
 });

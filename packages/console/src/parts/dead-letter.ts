@@ -20,7 +20,7 @@ export function textAttribute({ attributes }: PeekedMessage, name: string): stri
  * handlers have no recorded source, so they need an explicit destination, which exists only if all messages name the
  * same queue.
  */
-export function wayBackOf(letters: readonly PeekedMessage[]): string | undefined {
+export function redriveDestinationOf(letters: readonly PeekedMessage[]): string | undefined {
   const copies = letters.filter(({ deadLetterSource }) => deadLetterSource === undefined);
   const named = copies.map(sourceOf).find((source) => source !== undefined);
   return letters.every((letter) => (sourceOf(letter) ?? named) === named) ? named : undefined;

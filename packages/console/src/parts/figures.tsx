@@ -26,7 +26,7 @@ interface StatsPanelProps {
 }
 
 /** Shows the current message counts, and charts of their history since the page was opened. */
-export function Figures({ label, figures, points, queueCount }: StatsPanelProps): ReactNode {
+export function StatsPanel({ label, figures, points, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
     figures === undefined || figures.oldestMs === 0n ? "none" : duration(Number(figures.oldestMs));
   return (

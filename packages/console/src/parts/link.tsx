@@ -1,9 +1,9 @@
 /** Client-side navigation between the console's pages. */
 import type { AnchorHTMLAttributes, MouseEvent, ReactNode } from "react";
-import { addressOf, goTo, type Place } from "../place.ts";
+import { goTo, pathOf, type Route } from "../place.ts";
 
 type LinkProps = Omit<AnchorHTMLAttributes<HTMLAnchorElement>, "href"> & {
-  readonly to: Place;
+  readonly to: Route;
   readonly children: ReactNode;
 };
 
@@ -17,7 +17,7 @@ export function Link({ to, children, ...rest }: LinkProps): ReactNode {
     goTo(to);
   };
   return (
-    <a {...rest} href={addressOf(to)} onClick={follow}>
+    <a {...rest} href={pathOf(to)} onClick={follow}>
       {children}
     </a>
   );

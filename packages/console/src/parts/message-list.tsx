@@ -1,7 +1,7 @@
 /** The expandable list of peeked messages. */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { duration, moment, plural } from "../figures/words.ts";
+import { duration, plural, timestamp } from "../figures/words.ts";
 import { MessageBody } from "./body.tsx";
 import { sourceOf, textAttribute } from "./dead-letter.ts";
 import { Fact } from "./fact.tsx";
@@ -90,7 +90,7 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   const isNamed = sender !== "" && sender !== "anonymous";
   const facts: (readonly [string, ReactNode])[] = [
     ["Id", <code key="id">{message.messageId}</code>],
-    ["Sent", `${moment(Number(message.sentAtMs))}${isNamed ? ` by ${sender}` : ""}`],
+    ["Sent", `${timestamp(Number(message.sentAtMs))}${isNamed ? ` by ${sender}` : ""}`],
     ["Received", message.receiveCount === 0 ? "never" : plural(message.receiveCount, "time")],
   ];
   if (groupId !== undefined) facts.push(["Group", groupId]);

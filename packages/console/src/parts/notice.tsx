@@ -1,7 +1,7 @@
 /** Components for findings and for empty, loading and error states. */
 import type { ReactNode } from "react";
 import type { Problem } from "../api/problem.ts";
-import { addressOf, currentPath } from "../place.ts";
+import { currentPath, pathOf } from "../place.ts";
 import { useStore } from "../store.ts";
 import type { Finding } from "../words/findings.ts";
 import { Link } from "./link.tsx";
@@ -12,12 +12,12 @@ export function Notices({ findings }: { readonly findings: readonly Finding[] })
   if (findings.length === 0) return null;
   return (
     <ul className="notices" aria-label="What needs attention">
-      {findings.map(({ level, title, advice, place }) => (
+      {findings.map(({ level, title, advice, route }) => (
         <li key={title} className={`notice notice--${level}`}>
           <span className="notice__mark" aria-hidden="true" />
           <div>
             <p className="notice__title">
-              {addressOf(place) === here ? title : <Link to={place}>{title}</Link>}
+              {pathOf(route) === here ? title : <Link to={route}>{title}</Link>}
             </p>
             <p className="notice__advice">{advice}</p>
           </div>
@@ -49,12 +49,12 @@ interface LoadingProps {
 }
 
 /** A placeholder for content that has not loaded: the loading text, or the error. */
-export function Awaited({ asking, problem }: LoadingProps): ReactNode {
-  return problem === undefined ? <Empty title={asking} /> : <Trouble problem={problem} />;
+export function Loading({ asking, problem }: LoadingProps): ReactNode {
+  return problem === undefined ? <Empty title={asking} /> : <LoadError problem={problem} />;
 }
 
 /** Shows why content could not be loaded. */
-export function Trouble({ problem }: { readonly problem: Problem }): ReactNode {
+export function LoadError({ problem }: { readonly problem: Problem }): ReactNode {
   const title = TITLES[problem.kind] ?? "This could not be loaded";
   return (
     <div className="empty" role="status">

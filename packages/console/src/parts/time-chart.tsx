@@ -3,7 +3,7 @@ import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { HISTORY_MS, isGap, type Point } from "../figures/history.ts";
-import { followColours } from "../theme.ts";
+import { onThemeChange } from "../theme.ts";
 
 /** One series of the chart. */
 export interface Line {
@@ -39,7 +39,7 @@ export function TimeChart({ title, points, lines, format }: TimeChartProps): Rea
       made.setSize({ width: box.clientWidth, height: HEIGHT }),
     );
     resized.observe(box);
-    const unsubscribe = followColours(() => made.redraw(false));
+    const unsubscribe = onThemeChange(() => made.redraw(false));
     return () => {
       unsubscribe();
       resized.disconnect();

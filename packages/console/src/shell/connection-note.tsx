@@ -2,15 +2,15 @@
 import type { NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../api/cluster.ts";
-import { access } from "../api/node.ts";
+import { connectionState } from "../api/node.ts";
 import { useStore } from "../store.ts";
-import { standstillOf } from "../words/findings.ts";
+import { outageOf } from "../words/findings.ts";
 
 /** Warns that the page may be out of date, and links to other nodes' consoles if this node is unreachable. */
-export function ConnectionNote(): ReactNode {
+export function ConnectionBanner(): ReactNode {
   const { value: status } = useCluster();
-  const isUnreachable = useStore(access) === "unreachable";
-  const outage = status && standstillOf(status);
+  const isUnreachable = useStore(connectionState) === "unreachable";
+  const outage = status && outageOf(status);
   return (
     <div role="status" className="connection">
       {isUnreachable ? (

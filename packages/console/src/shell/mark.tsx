@@ -2,7 +2,7 @@
 import type { ReactNode } from "react";
 
 /** Draws the logo: three lines that stand for queued messages. */
-export function Mark(): ReactNode {
+export function Logo(): ReactNode {
   return (
     <svg className="mark" viewBox="0 0 32 32" aria-hidden="true">
       <rect width="32" height="32" rx="8" />

@@ -6,37 +6,37 @@ import { useCluster } from "../api/cluster.ts";
 import { accessKey } from "../api/node.ts";
 import { Icon, type IconName } from "../parts/icon.tsx";
 import { Link } from "../parts/link.tsx";
-import type { Place } from "../place.ts";
+import type { Route } from "../place.ts";
 import { useStore } from "../store.ts";
 import { THEMES, type Theme, theme } from "../theme.ts";
-import { ConnectionNote } from "./connection-note.tsx";
-import { Mark } from "./mark.tsx";
+import { ConnectionBanner } from "./connection-note.tsx";
+import { Logo } from "./mark.tsx";
 
 interface Section {
-  readonly place: Place;
+  readonly route: Route;
   readonly name: string;
   readonly icon: IconName;
-  readonly pages: readonly Place["page"][];
+  readonly pages: readonly Route["page"][];
 }
 
 const SECTIONS: readonly Section[] = [
-  { place: { page: "overview" }, name: "Overview", icon: "overview", pages: ["overview"] },
+  { route: { page: "overview" }, name: "Overview", icon: "overview", pages: ["overview"] },
   {
-    place: { page: "queues" },
+    route: { page: "queues" },
     name: "Queues",
     icon: "queues",
     pages: ["queues", "queue", "message"],
   },
-  { place: { page: "cluster" }, name: "Cluster", icon: "cluster", pages: ["cluster"] },
+  { route: { page: "cluster" }, name: "Cluster", icon: "cluster", pages: ["cluster"] },
 ];
 
 interface ShellProps {
-  readonly place: Place;
+  readonly route: Route;
   readonly children: ReactNode;
 }
 
 /** Renders the navigation, the cluster id, the theme switch and the connection banner around a page. */
-export function Shell({ place, children }: ShellProps): ReactNode {
+export function Shell({ route, children }: ShellProps): ReactNode {
   const { value: status } = useCluster();
   return (
     <div className="shell">
@@ -45,13 +45,13 @@ export function Shell({ place, children }: ShellProps): ReactNode {
       </a>
       <header className="shell__bar">
         <Link to={{ page: "overview" }} className="shell__home">
-          <Mark />
+          <Logo />
           <span className="shell__product">KQueuey</span>
           <span className="shell__cluster">{status?.clusterId}</span>
         </Link>
         <nav aria-label="Console" className="shell__nav">
-          {SECTIONS.map(({ place: to, name, icon, pages }) => (
-            <Link key={name} to={to} aria-current={pages.includes(place.page) ? "page" : undefined}>
+          {SECTIONS.map(({ route: to, name, icon, pages }) => (
+            <Link key={name} to={to} aria-current={pages.includes(route.page) ? "page" : undefined}>
               <Icon name={icon} />
               {name}
             </Link>
@@ -63,7 +63,7 @@ export function Shell({ place, children }: ShellProps): ReactNode {
         </div>
       </header>
       <div className="shell__body">
-        <ConnectionNote />
+        <ConnectionBanner />
         <main id="main">{children}</main>
       </div>
     </div>

@@ -4,13 +4,13 @@ import type { ReactNode } from "react";
 import { accessKey, clusterApi } from "../api/node.ts";
 import { problemOf } from "../api/problem.ts";
 import { Field, Form, textIn } from "../parts/form.tsx";
-import { Mark } from "./mark.tsx";
+import { Logo } from "./mark.tsx";
 
 /** Asks for the access key that all later calls use. */
 export function SignIn(): ReactNode {
   return (
     <main className="signin">
-      <Mark />
+      <Logo />
       <h1>Sign in</h1>
       <p className="quiet">This cluster requires authentication. Sign in with an access key.</p>
       <Form action="Sign in" onSubmit={signIn}>

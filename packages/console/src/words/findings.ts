@@ -1,7 +1,7 @@
 /** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
 import type { NodeStatus, QueueFigures, StatusResponse } from "@kqueuey/contract";
 import { count, duration, plural } from "../figures/words.ts";
-import type { Place, QueueTab } from "../place.ts";
+import type { QueueTab, Route } from "../place.ts";
 import { type Level, wordsFor } from "./conditions.ts";
 
 /** A problem or an informational note. */
@@ -10,10 +10,10 @@ export interface Finding {
   readonly title: string;
   readonly advice: string;
   /** The page with the details. */
-  readonly place: Place;
+  readonly route: Route;
 }
 
-const CLUSTER: Place = { page: "cluster" };
+const CLUSTER: Route = { page: "cluster" };
 
 const ORDER: readonly Level[] = ["bad", "warn", "note"];
 
@@ -22,8 +22,8 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
   const { nodes } = status;
   const unreachable = nodes.filter(({ healthy }) => !healthy);
   const voters = votersAmong(nodes);
-  const spare = voters.filter(canVote).length - majorityOf(voters.length);
-  const outage = standstillOf(status);
+  const spare = voters.filter(canVote).length - quorumOf(voters.length);
+  const outage = outageOf(status);
   const findings = [
     ...(outage === undefined ? [] : [outage]),
     ...unreachable.map((node) => unreachableFinding(node, spare)),
@@ -33,7 +33,7 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
 }
 
 /** Returns the quorum size for a number of voters. */
-export function majorityOf(voters: number): number {
+export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 
@@ -48,13 +48,13 @@ function canVote({ healthy, role }: NodeStatus): boolean {
 }
 
 /** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
-export function standstillOf({ leader, nodes }: StatusResponse): Finding | undefined {
+export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined {
   // Trust a healthy leader over the count: it would step down without a quorum, and an unreachable node may be a
   // learner.
   if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
   const voters = votersAmong(nodes);
   const able = voters.filter(canVote).length;
-  const missing = majorityOf(voters.length) - able;
+  const missing = quorumOf(voters.length) - able;
   if (missing > 0) {
     const unreachable = voters.filter(({ healthy }) => !healthy).length;
     const can = able + unreachable === voters.length ? "are reachable" : "can vote";
@@ -66,7 +66,7 @@ export function standstillOf({ leader, nodes }: StatusResponse): Finding | undef
       level: "bad",
       title: `Quorum lost, queues unavailable: only ${able} of ${voters.length} nodes ${can}`,
       advice: next,
-      place: CLUSTER,
+      route: CLUSTER,
     };
   }
   if (leader !== undefined) return undefined;
@@ -74,7 +74,7 @@ export function standstillOf({ leader, nodes }: StatusResponse): Finding | undef
     level: "warn",
     title: "Leader election in progress",
     advice: "This takes about a second. No data is lost, and clients retry automatically.",
-    place: CLUSTER,
+    route: CLUSTER,
   };
 }
 
@@ -88,7 +88,7 @@ function unreachableFinding({ id }: NodeStatus, spare: number): Finding {
     spare < 0
       ? "Restart the node: it catches up automatically."
       : `${others} Restart the node: it catches up automatically.`;
-  return { level: "warn", title: `Node ${id} is unreachable`, advice, place: CLUSTER };
+  return { level: "warn", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
 }
 
 function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
@@ -102,7 +102,7 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
 const UNCONSUMED_MS = 60_000;
 
 /** Whether a queue has old messages and no sign of a consumer. */
-export function isForgotten(stats: QueueFigures): boolean {
+export function isUnconsumed(stats: QueueFigures): boolean {
   const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = stats;
   const hasNoConsumer = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
   return available > 0 && hasNoConsumer && Number(oldestMs) >= UNCONSUMED_MS;
@@ -120,13 +120,13 @@ export function queueFindings(
     const { queue, available, isPaused } = stats;
     const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
     const found = (title: string, advice: string, tab: QueueTab = "now"): Finding[] => [
-      { level: "note", title, advice, place: { page: "queue", queue, tab } },
+      { level: "note", title, advice, route: { page: "queue", queue, tab } },
     ];
     if (isPaused && available > 0) {
       const advice = `${waiting}. Resume the queue to continue delivery.`;
       return found(`${queue} is paused`, advice);
     }
-    if (!isForgotten(stats)) return [];
+    if (!isUnconsumed(stats)) return [];
     if (deadLetterQueues.has(queue)) {
       const title = `${queue} holds ${plural(available, "dead letter")}`;
       return found(title, "Check why they failed, then redrive them.", "dead-letters");

@@ -1,47 +1,47 @@
 /** Tests how `AccessControl` identifies callers and how it behaves before the node has caught up. */
 import { expect, test } from "vitest";
 import { createLogger } from "../observe/log.ts";
-import { Access } from "./access.ts";
-import { Audit } from "./audit.ts";
-import { Hearing } from "./hearing.ts";
-import { holdKey } from "./held-key.ts";
+import { AccessControl } from "./access.ts";
+import { AuditLog } from "./audit.ts";
+import { CatchUpGate } from "./hearing.ts";
+import { loadKey } from "./held-key.ts";
 
 const wallMs = (): number => 0;
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
 
 test("before a node has caught up, monitoring is allowed and administration is told to retry", () => {
   let isCaughtUp = false;
-  const access = new Access({
+  const access = new AccessControl({
     auth: "off",
-    isClosed: () => isCaughtUp,
+    isSecured: () => isCaughtUp,
     keys: new Map(),
     policyOf: () => undefined,
-    audit: new Audit({ node: 1, logger, wallMs }),
-    hearing: new Hearing(() => isCaughtUp, 0),
+    audit: new AuditLog({ node: 1, logger, wallMs }),
+    catchUp: new CatchUpGate(() => isCaughtUp, 0),
     wallMs,
   });
   const credentials = { authorization: undefined, from: undefined, what: "GET /" };
-  expect(() => access.guardOf("watch")(credentials)).not.toThrow();
-  expect(() => access.guardOf("admin")(credentials)).toThrow(
+  expect(() => access.guardFor("watch")(credentials)).not.toThrow();
+  expect(() => access.guardFor("admin")(credentials)).toThrow(
     "has not caught up with its cluster yet",
   );
   isCaughtUp = true;
-  expect(() => access.guardOf("watch")(credentials)).toThrow("no access key was provided");
+  expect(() => access.guardFor("watch")(credentials)).toThrow("no access key was provided");
 });
 
 test("an access key is accepted by HTTP Basic authentication or as a bearer token", () => {
-  const access = new Access({
+  const access = new AccessControl({
     auth: "all",
-    isClosed: () => true,
-    keys: new Map([["shop", holdKey("shop", "s3cret:/+x")]]),
+    isSecured: () => true,
+    keys: new Map([["shop", loadKey("shop", "s3cret:/+x")]]),
     policyOf: () => undefined,
-    audit: new Audit({ node: 1, logger, wallMs }),
-    hearing: new Hearing(() => true, 0),
+    audit: new AuditLog({ node: 1, logger, wallMs }),
+    catchUp: new CatchUpGate(() => true, 0),
     wallMs,
   });
   const encoded = btoa("shop:s3cret:/+x");
   const identify = (authorization: string): string =>
-    access.identify({ authorization, from: undefined, what: "GET /" });
+    access.identify({ authorization, from: undefined, operation: "GET /" });
   const good = [`Basic ${encoded}`, `bearer ${encoded}`, "Bearer shop:s3cret:/+x"];
   expect(good.map(identify)).toEqual(["shop", "shop", "shop"]);
   for (const bad of [

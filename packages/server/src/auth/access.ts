@@ -7,30 +7,30 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import type { AuthMode } from "../config/spec.ts";
 import type { Connection } from "../http/exchange.ts";
-import type { Guard, Knock } from "../http/guard.ts";
-import type { Audit } from "./audit.ts";
+import type { Guard, RequestCredentials } from "../http/guard.ts";
+import type { AuditLog } from "./audit.ts";
 import type { Authenticate } from "./authenticator.ts";
-import type { Judge } from "./guarded-broker.ts";
-import { type Hearing, notYet } from "./hearing.ts";
-import { goodSecrets, type HeldKey, hasSecret, type KeyBook } from "./held-key.ts";
-import { KeyConnections } from "./key-connections.ts";
-import { CALL_ACTIONS, CALL_NEEDS, GRANTABLE, type Need } from "./needs.ts";
-import type { PolicyJudge } from "./policy-judge.ts";
-import type { Room } from "./queue-room.ts";
-import { type Action, EVERY_RIGHT, type Rights } from "./rights.ts";
-import { Throttle } from "./throttle.ts";
+import type { Authorizer } from "./guarded-broker.ts";
+import { type CatchUpGate, notCaughtUpError } from "./hearing.ts";
+import { hasSecret, type KeyLookupSource, type LoadedKey, validSecrets } from "./held-key.ts";
+import { ConnectionLimiter } from "./key-connections.ts";
+import { CALL_ACTIONS, CALL_PERMISSIONS, GRANTABLE, type Permission } from "./needs.ts";
+import type { PolicyEvaluator } from "./policy-judge.ts";
+import type { QueueQuota } from "./queue-room.ts";
+import { type Action, ALL_RIGHTS, type Rights } from "./rights.ts";
+import { RateLimiter } from "./throttle.ts";
 
 /** The dependencies of `AccessControl`. */
-export interface AccessOptions {
+export interface AccessControlDeps {
   /** The authentication mode in the node's configuration. */
   readonly auth: AuthMode;
   /** Whether the cluster has been secured, which requires a key from every caller regardless of the configuration. */
-  readonly isClosed: () => boolean;
-  readonly keys: KeyBook;
+  readonly isSecured: () => boolean;
+  readonly keys: KeyLookupSource;
   /** Returns a queue's access policy, or undefined if it has none. */
-  readonly policyOf: (queue: string) => PolicyJudge | undefined;
-  readonly audit: Audit;
-  readonly hearing: Hearing;
+  readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
+  readonly audit: AuditLog;
+  readonly catchUp: CatchUpGate;
   /** The wall clock. */
   readonly wallMs: () => number;
 }
@@ -38,40 +38,40 @@ export interface AccessOptions {
 interface KeyLookup {
   readonly id: string;
   /** Undefined if no key has this id. */
-  readonly key: HeldKey | undefined;
+  readonly key: LoadedKey | undefined;
 }
 
 /** The principal of a caller that was not authenticated. */
 export const ANONYMOUS = "anonymous";
 
 /** Identifies callers and decides what they may do. */
-export class Access implements Judge {
-  readonly #deps: AccessOptions;
-  readonly audit: Audit;
-  readonly #throttle = new Throttle(() => performance.now());
-  readonly #connections = new KeyConnections();
+export class AccessControl implements Authorizer {
+  readonly #deps: AccessControlDeps;
+  readonly audit: AuditLog;
+  readonly #throttle = new RateLimiter(() => performance.now());
+  readonly #connections = new ConnectionLimiter();
   #authenticate: Promise<Authenticate> | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
   #lastLookup: KeyLookup | undefined;
 
-  constructor(deps: AccessOptions) {
+  constructor(deps: AccessControlDeps) {
     this.#deps = deps;
     this.audit = deps.audit;
   }
 
   /** The effective authentication mode. */
   get auth(): AuthMode {
-    const { auth, isClosed } = this.#deps;
-    return auth === "all" || isClosed() ? "all" : auth;
+    const { auth, isSecured } = this.#deps;
+    return auth === "all" || isSecured() ? "all" : auth;
   }
 
   /** Whether the node has caught up with its cluster and therefore knows the effective mode. */
-  get knows(): boolean {
-    return this.#deps.hearing.isOver;
+  get isCaughtUp(): boolean {
+    return this.#deps.catchUp.isCaughtUp;
   }
 
   get pending(): Promise<void> | undefined {
-    return this.#deps.hearing.pending;
+    return this.#deps.catchUp.pending;
   }
 
   /**
@@ -79,7 +79,7 @@ export class Access implements Judge {
    * loaded.
    */
   get authenticate(): Authenticate | undefined {
-    return this.auth === "off" && this.#deps.hearing.isOver ? undefined : this.#verify;
+    return this.auth === "off" && this.#deps.catchUp.isCaughtUp ? undefined : this.#verify;
   }
 
   readonly #verify: Authenticate = async (request) => {
@@ -90,7 +90,7 @@ export class Access implements Judge {
     const id = await authenticate(request).catch((error: unknown) => {
       const answer = error instanceof Error && "kind" in error ? String(error.kind) : "INTERNAL";
       const what = request.header("x-amz-target") ?? "SQS";
-      this.audit.refused({ who: ANONYMOUS, from: request.from, what, answer });
+      this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
       throw error;
     });
     if (id !== undefined) this.#countConnection(id, request.connection);
@@ -102,21 +102,26 @@ export class Access implements Judge {
    * presented. A valid key is recognized even when none is required, so that its connection keeps working once the
    * cluster is secured.
    */
-  readonly identify = (credentials: Knock): string => {
+  readonly identify = (credentials: RequestCredentials): string => {
     const { authorization } = credentials;
     const id = authorization === undefined ? undefined : this.#verifiedKeyId(authorization);
     if (id !== undefined) {
       this.#countConnection(id, credentials.connection);
       return id;
     }
-    if (authorization !== undefined && !this.#deps.hearing.isOver) throw notYet();
+    if (authorization !== undefined && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
     if (this.auth !== "all") return ANONYMOUS;
     const what =
       authorization === undefined
         ? "no access key was provided"
         : "the access key or its secret is invalid";
-    const { from, what: operation } = credentials;
-    this.audit.refused({ who: ANONYMOUS, from, what: operation, answer: "UNAUTHENTICATED" });
+    const { from, operation } = credentials;
+    this.audit.recordRejection({
+      who: ANONYMOUS,
+      from,
+      what: operation,
+      answer: "UNAUTHENTICATED",
+    });
     const how = "by HTTP Basic authentication or as the bearer token ID:SECRET";
     throw new KQueueyError(
       "UNAUTHENTICATED",
@@ -128,7 +133,9 @@ export class Access implements Judge {
    * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
    * that opened the connection may expire while it is open.
    */
-  openerOf(credentials: Knock): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
+  connectionCallerOf(
+    credentials: RequestCredentials,
+  ): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
     const { from, isEncrypted } = credentials;
     const id = this.identify(credentials);
     if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
@@ -140,7 +147,7 @@ export class Access implements Judge {
       get principal() {
         const key = keys.get(id);
         const isValid =
-          key === undefined || goodSecrets(key, wallMs()).some(({ text }) => text === secret);
+          key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
         if (!isValid) return `${id} (old secret)`; // No key can have this id, so authorization fails.
         return id;
       },
@@ -148,15 +155,15 @@ export class Access implements Judge {
   }
 
   /** Creates a guard that admits only callers whose key has the permission `required`. */
-  guardOf(required: Action | "key" | "nothing"): Guard {
+  guardFor(required: Action | "key" | "nothing"): Guard {
     if (required === "nothing") return () => undefined;
     return (credentials) => {
-      if (required === "admin" && !this.#deps.hearing.isOver) throw notYet();
+      if (required === "admin" && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
       const principal = this.identify(credentials);
-      const rejection = checkPermission(principal, this.#rightsOf(principal), { need: required });
+      const rejection = checkPermission(principal, this.#rightsOf(principal), { required });
       if (rejection === undefined) return;
-      const { from, what } = credentials;
-      this.audit.refused({ who: principal, from, what, answer: rejection.code });
+      const { from, operation } = credentials;
+      this.audit.recordRejection({ who: principal, from, what: operation, answer: rejection.code });
       throw rejection;
     };
   }
@@ -164,10 +171,10 @@ export class Access implements Judge {
   refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
-    const required = CALL_NEEDS[call];
+    const required = CALL_PERMISSIONS[call];
     // A key with the right `all` owns every queue, so no queue policy applies to it.
     if (queue === undefined || rights === undefined || rights.isAll) {
-      return checkPermission(principal, rights, { need: required, queue });
+      return checkPermission(principal, rights, { required, queue });
     }
     const policy = this.#deps.policyOf(queue);
     const actions = CALL_ACTIONS[call];
@@ -175,7 +182,7 @@ export class Access implements Judge {
       const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
       return new KQueueyError("ACCESS_DENIED", text, { details: { right: required, queue } });
     }
-    const refusal = checkPermission(principal, rights, { need: required, queue });
+    const refusal = checkPermission(principal, rights, { required, queue });
     if (refusal === undefined || policy === undefined) return refusal;
     // A policy that allows any action on a queue also makes the queue visible.
     const granted =
@@ -183,21 +190,26 @@ export class Access implements Judge {
     return policy.allows(context, granted) ? undefined : refusal;
   }
 
-  throttled({ principal }: CallContext, bytes: number): KQueueyError | undefined {
+  consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
     const lookup = this.#lastLookup?.id === principal ? this.#lastLookup : this.#keyOf(principal);
     const limits = lookup.key?.limits;
     return limits === undefined ? undefined : this.#throttle.take(principal, limits, bytes);
   }
 
-  told({ principal: who, from }: CallContext, what: string, on?: string, error?: unknown): void {
+  recordAudit(
+    { principal: who, from }: CallContext,
+    what: string,
+    on?: string,
+    error?: unknown,
+  ): void {
     const answer = error === undefined ? "done" : KQueueyError.from(error).code;
     const act = { who, from, what, on, answer };
-    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.refused(act);
-    else this.audit.acted(act);
+    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.recordRejection(act);
+    else this.audit.recordAction(act);
   }
 
-  sight(context: CallContext): ((queue: string) => boolean) | undefined {
+  visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined {
     const rights = this.#rightsOf(context.principal);
     if (rights === undefined) return () => false;
     if (rights.seesAll) return undefined;
@@ -205,28 +217,28 @@ export class Access implements Judge {
     return (queue) => rights.sees(queue) || policyOf(queue)?.allows(context, GRANTABLE) === true;
   }
 
-  roomOf({ principal }: CallContext): Room | undefined {
+  queueQuotaOf({ principal }: CallContext): QueueQuota | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
     const key = this.#deps.keys.get(principal);
     const max = key?.limits?.queues;
     if (key === undefined || max === undefined) return undefined;
-    return { id: principal, most: max, manages: (queue) => key.rights.allows("manage", queue) };
+    return { id: principal, max, manages: (queue) => key.rights.allows("manage", queue) };
   }
 
   /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */
   #countConnection(id: string, connection: Connection | undefined): void {
     if (connection === undefined || this.auth === "off") return;
     const max = this.#deps.keys.get(id)?.limits?.connections;
-    const refusal = max === undefined ? undefined : this.#connections.enter(id, max, connection);
+    const refusal = max === undefined ? undefined : this.#connections.admit(id, max, connection);
     if (refusal !== undefined) throw refusal;
   }
 
   /** The principal's rights, or undefined if a key is required and the principal has no valid one. */
   #rightsOf(principal: string): Rights | undefined {
     const { auth } = this;
-    if (auth === "off") return EVERY_RIGHT;
+    if (auth === "off") return ALL_RIGHTS;
     // The `keys` mode covers only the SQS API, so anonymous native API calls are allowed.
-    if (principal === ANONYMOUS) return auth === "keys" ? EVERY_RIGHT : undefined;
+    if (principal === ANONYMOUS) return auth === "keys" ? ALL_RIGHTS : undefined;
     return this.#keyOf(principal).key?.rights;
   }
 
@@ -239,14 +251,14 @@ export class Access implements Judge {
   #verifiedKeyId(authorization: string): string | undefined {
     const { id, secret } = parseAuthorization(authorization);
     const { keys, wallMs } = this.#deps;
-    return hasSecret(goodSecrets(keys.get(id), wallMs()), secret) ? id : undefined;
+    return hasSecret(validSecrets(keys.get(id), wallMs()), secret) ? id : undefined;
   }
 
   async #makeAuthenticator(): Promise<Authenticate> {
     const { createAuthenticator } = await import("./authenticator.ts");
     const { keys, wallMs } = this.#deps;
     const secretsOf = (id: string): readonly string[] =>
-      goodSecrets(keys.get(id), wallMs()).map(({ text }) => text);
+      validSecrets(keys.get(id), wallMs()).map(({ text }) => text);
     return createAuthenticator({ secretsOf, wallMs });
   }
 }
@@ -267,7 +279,7 @@ function parseAuthorization(authorization: string): {
 function checkPermission(
   principal: string,
   rights: Rights | undefined,
-  { need: required, queue }: { readonly need: Need; readonly queue?: string | undefined },
+  { required, queue }: { readonly required: Permission; readonly queue?: string | undefined },
 ): KQueueyError | undefined {
   if (rights === undefined) {
     return new KQueueyError(
@@ -285,7 +297,7 @@ function checkPermission(
   });
 }
 
-function hasPermission(rights: Rights, required: Need, queue: string | undefined): boolean {
+function hasPermission(rights: Rights, required: Permission, queue: string | undefined): boolean {
   if (required === "key") return true;
   if (required === "see") return queue !== undefined && rights.sees(queue);
   return rights.allows(required, queue);

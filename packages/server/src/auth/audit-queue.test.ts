@@ -34,7 +34,7 @@ async function setUp(after: () => void = () => undefined) {
 
 test("when one audit record is rejected, only that record is reported as lost", async () => {
   const { queue, stored, complaints: loggedErrors } = await setUp();
-  for (const who of ["a", "b", "x".repeat(2_000), "c"]) queue.keep({ ...RECORD, who });
+  for (const who of ["a", "b", "x".repeat(2_000), "c"]) queue.enqueue({ ...RECORD, who });
   await expect
     .poll(() => loggedErrors.mock.calls)
     .toEqual([["audit.lost", expect.objectContaining({ records: 1 })]]);
@@ -47,7 +47,7 @@ test("an audit record is stored once even if the response to its send is lost", 
     sends += 1;
     if (sends === 1) throw new KQueueyError("UNAVAILABLE", "the leader did not respond");
   });
-  queue.keep(RECORD);
+  queue.enqueue(RECORD);
   await expect.poll(() => sends, { timeout: 20_000 }).toBe(2);
   expect(await stored()).toBe(1);
 });

@@ -27,7 +27,7 @@ export class AuditQueue {
     this.#logger = logger;
   }
 
-  readonly keep = (record: AuditRecord): void => {
+  readonly enqueue = (record: AuditRecord): void => {
     if (this.#waiting.length >= WAITING_MAX) {
       this.#lost += 1;
       return;

@@ -5,7 +5,7 @@ import { CallAborter } from "../broker/call-signal.ts";
 import { createLogger } from "../observe/log.ts";
 import { connect, sqsJson } from "../testing/door-calls.ts";
 import { startGuardedNode } from "../testing/guarded-node.ts";
-import { Audit, type AuditRecord } from "./audit.ts";
+import { AuditLog, type AuditRecord } from "./audit.ts";
 import { AuditQueue } from "./audit-queue.ts";
 
 test("actions and rejections are recorded in the log and the audit queue, without bodies or secrets", async () => {
@@ -82,32 +82,33 @@ test("behind a trusted proxy, every endpoint records the client's address", asyn
 test("a repeated rejection is logged once per ten seconds, with a count", () => {
   let nowMs = 0;
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const audit = new Audit({ node: 1, logger, wallMs: () => nowMs });
+  const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
   const records: AuditRecord[] = [];
-  audit.keep = (record) => records.push(record);
+  audit.sink = (record) => records.push(record);
   const act = { who: "shop", from: "10.0.0.1", what: "receive", on: "q", answer: "ACCESS_DENIED" };
-  for (let times = 0; times < 1_000; times++) audit.refused(act);
-  audit.refused({ ...act, on: "other", what: "x".repeat(10_000) });
+  for (let times = 0; times < 1_000; times++) audit.recordRejection(act);
+  audit.recordRejection({ ...act, on: "other", what: "x".repeat(10_000) });
   audit.tick();
   expect(records).toMatchObject([{ on: "q" }, { on: "other", what: "x".repeat(200) }]);
   nowMs += 10_000;
   audit.tick();
   expect(records).toHaveLength(3);
   expect(records[2]).toMatchObject({ on: "q", times: 999 });
-  for (let client = 0; client < 5_000; client++) audit.refused({ ...act, from: `${client}` });
+  for (let client = 0; client < 5_000; client++)
+    audit.recordRejection({ ...act, from: `${client}` });
   expect(records).toHaveLength(3 + 1_000);
 });
 
 test("rejections are still recorded after the clock is set back", () => {
   let nowMs = Date.UTC(2040, 0);
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
-  const audit = new Audit({ node: 1, logger, wallMs: () => nowMs });
+  const audit = new AuditLog({ node: 1, logger, wallMs: () => nowMs });
   const records: AuditRecord[] = [];
-  audit.keep = (record) => records.push(record);
+  audit.sink = (record) => records.push(record);
   const act = { who: "shop", from: "10.0.0.1", what: "receive", on: "q", answer: "ACCESS_DENIED" };
-  audit.refused(act);
+  audit.recordRejection(act);
   nowMs = Date.UTC(2026, 0);
-  audit.refused(act);
+  audit.recordRejection(act);
   expect(records).toMatchObject([{ at: "2040-01-01T00:00:00.000Z" }, { on: "q" }]);
 });
 
@@ -129,9 +130,9 @@ test("a record that arrives just as the previous batch completes is sent without
     };
     const createQueue = async () => ({ created: true });
     const queue = new AuditQueue("audit", { send, createQueue }, logger);
-    queue.keep(record);
+    queue.enqueue(record);
     for (let microtask = 0; microtask < microtasks; microtask++) await Promise.resolve();
-    queue.keep(record);
+    queue.enqueue(record);
     await new Promise((resolve) => setImmediate(resolve));
     expect([microtasks, sent]).toEqual([microtasks, 2]);
   }

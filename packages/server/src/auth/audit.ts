@@ -6,7 +6,7 @@
 import type { LogFields, Logger } from "../observe/log.ts";
 
 /** An audited call. The property names are fields of the log output and must stay stable. */
-export interface Act {
+export interface AuditEvent {
   /** The access key id, or "anonymous". */
   readonly who: string;
   /** The caller's remote address. */
@@ -20,14 +20,14 @@ export interface Act {
 }
 
 /** An event with its timestamp and node. `times` counts the aggregated repeats of a rejection. */
-export type AuditRecord = Act & {
+export type AuditRecord = AuditEvent & {
   readonly at: string;
   readonly node: number;
   readonly times?: number;
 };
 
 /** The dependencies of `AuditLog`. */
-export interface AuditOptions {
+export interface AuditLogDeps {
   readonly node: number;
   readonly logger: Logger;
   readonly wallMs: () => number;
@@ -40,26 +40,26 @@ const REJECTIONS_MAX = 1_000;
 const OPERATION_LENGTH_MAX = 200;
 
 /** Writes audit events and aggregates repeated rejections. */
-export class Audit {
+export class AuditLog {
   /** An additional destination for the records. */
-  keep: ((record: AuditRecord) => void) | undefined;
-  readonly #options: AuditOptions;
+  sink: ((record: AuditRecord) => void) | undefined;
+  readonly #options: AuditLogDeps;
   readonly #rejections = new Map<
     string,
-    { readonly act: Act; readonly untilMs: number; times: number }
+    { readonly event: AuditEvent; readonly untilMs: number; times: number }
   >();
 
-  constructor(options: AuditOptions) {
+  constructor(options: AuditLogDeps) {
     this.#options = options;
   }
 
   /** Records an action by an authorized caller, whether or not it succeeded. */
-  acted(event: Act): void {
+  recordAction(event: AuditEvent): void {
     this.#write("info", event);
   }
 
   /** Records a rejected call, or counts it if the same rejection was logged within the window. */
-  refused(rejection: Act): void {
+  recordRejection(rejection: AuditEvent): void {
     const event = { ...rejection, what: rejection.what.slice(0, OPERATION_LENGTH_MAX) };
     const nowMs = this.#options.wallMs();
     const name = JSON.stringify([event.who, event.from, event.what, event.on, event.answer]);
@@ -70,7 +70,7 @@ export class Audit {
     }
     this.tick();
     if (this.#rejections.size >= REJECTIONS_MAX) return;
-    this.#rejections.set(name, { act: event, untilMs: nowMs + AGGREGATION_WINDOW_MS, times: 0 });
+    this.#rejections.set(name, { event, untilMs: nowMs + AGGREGATION_WINDOW_MS, times: 0 });
     this.#write("warn", event);
   }
 
@@ -79,18 +79,18 @@ export class Audit {
     const nowMs = this.#options.wallMs();
     for (const [name, rejection] of this.#rejections) {
       if (isInWindow(rejection, nowMs)) continue;
-      const { act: event, times } = rejection;
+      const { event, times } = rejection;
       this.#rejections.delete(name);
       if (times > 0) this.#write("warn", event, times);
     }
   }
 
-  #write(level: "info" | "warn", event: Act, times?: number): void {
+  #write(level: "info" | "warn", event: AuditEvent, times?: number): void {
     const { node, logger, wallMs } = this.#options;
     const repeated = times === undefined ? {} : { times };
     const fields: LogFields = { ...event, ...repeated };
     logger[level](level === "info" ? "audit.act" : "audit.refused", fields);
-    this.keep?.({ at: new Date(wallMs()).toISOString(), node, ...event, ...repeated });
+    this.sink?.({ at: new Date(wallMs()).toISOString(), node, ...event, ...repeated });
   }
 }
 

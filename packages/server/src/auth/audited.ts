@@ -1,26 +1,26 @@
 /** Wrappers that record administrative HTTP requests in the audit log. */
 import type { PlainHandler, PlainResponse } from "../http/exchange.ts";
-import type { Guard, Knock } from "../http/guard.ts";
-import type { Audit } from "./audit.ts";
+import type { Guard, RequestCredentials } from "../http/guard.ts";
+import type { AuditLog } from "./audit.ts";
 
 /** What the wrappers need: the audit log and a way to identify the caller. */
 export interface Auditor {
-  readonly audit: Audit;
-  identify(credentials: Knock): string;
+  readonly audit: AuditLog;
+  identify(credentials: RequestCredentials): string;
 }
 
 /** Wraps a handler so that its mutating requests are audited. GET and HEAD requests are not. */
-export function auditPlain(handler: PlainHandler, { audit, identify }: Auditor): PlainHandler {
+export function auditMutations(handler: PlainHandler, { audit, identify }: Auditor): PlainHandler {
   return {
     ...handler,
     async handle(request) {
       const { from, method, path } = request;
       if (method === "GET" || method === "HEAD") return handler.handle(request);
-      const what = `${method} ${path}`;
-      const who = identify({ authorization: request.header("authorization"), from, what });
+      const operation = `${method} ${path}`;
+      const who = identify({ authorization: request.header("authorization"), from, operation });
       const response = await handler.handle(request);
       const answer = response.status < 400 ? "done" : String(response.status);
-      audit.acted({ who, from, what, on: keyIdIn(response), answer });
+      audit.recordAction({ who, from, what: operation, on: keyIdIn(response), answer });
       return response;
     },
   };
@@ -38,10 +38,10 @@ function keyIdIn({ body }: PlainResponse): string | undefined {
  * Wraps a guard so that it also audits the requests that it admits. It is used for backups, which expose all of the
  * cluster's data.
  */
-export function auditPassing(guard: Guard, { audit, identify }: Auditor): Guard {
+export function auditAdmissions(guard: Guard, { audit, identify }: Auditor): Guard {
   return (credentials) => {
     guard(credentials);
-    const { from, what } = credentials;
-    audit.acted({ who: identify(credentials), from, what, answer: "begun" });
+    const { from, operation } = credentials;
+    audit.recordAction({ who: identify(credentials), from, what: operation, answer: "begun" });
   };
 }

@@ -5,11 +5,11 @@ import {
   presign,
   type SigningOptions,
   signHeader,
-  type ToSign,
+  type UnsignedRequest,
 } from "../testing/request-signer.ts";
 import { SqsCaller, type SqsReply } from "../testing/sqs-caller.ts";
 import { createAuthenticator } from "./authenticator.ts";
-import { dateOf } from "./signature.ts";
+import { formatAmzDate } from "./signature.ts";
 
 const NOW_MS = Date.UTC(2026, 10, 24, 12, 0, 0);
 const MINUTE_MS = 60_000;
@@ -35,7 +35,7 @@ const OPTIONS: SigningOptions = {
   signedHeaders: ["content-type", "host", "x-amz-date", "x-amz-target"],
 };
 
-function jsonRequest(changes: Partial<ToSign> = {}): ToSign {
+function jsonRequest(changes: Partial<UnsignedRequest> = {}): UnsignedRequest {
   return {
     method: "POST",
     path: "/",
@@ -54,7 +54,7 @@ function jsonRequest(changes: Partial<ToSign> = {}): ToSign {
 
 /** Sends `request` with the header `authorization`, which may have been computed for a different request. */
 async function send(
-  request: ToSign,
+  request: UnsignedRequest,
   authorization: string | undefined,
   origin?: string,
 ): Promise<SqsReply> {
@@ -70,7 +70,7 @@ async function send(
 }
 
 async function signed(
-  changes: Partial<ToSign> = {},
+  changes: Partial<UnsignedRequest> = {},
   options: Partial<SigningOptions> = {},
 ): Promise<[number, string]> {
   const request = jsonRequest(changes);
@@ -82,7 +82,7 @@ function outcomeOf(reply: SqsReply): [number, string] {
   return [reply.status, code === "" ? "" : `${code}: ${String(reply.output["message"])}`];
 }
 
-function withHeaders(headers: Readonly<Record<string, string>>): Partial<ToSign> {
+function withHeaders(headers: Readonly<Record<string, string>>): Partial<UnsignedRequest> {
   return { headers: { ...jsonRequest().headers, ...headers } };
 }
 
@@ -123,7 +123,7 @@ describe("signatures in the Authorization header", () => {
     expect(await signed({}, { region: "r-0" })).toEqual(ACCEPTED);
   });
 
-  test.each<[string, Partial<ToSign>]>([
+  test.each<[string, Partial<UnsignedRequest>]>([
     [
       "a query",
       {
@@ -207,7 +207,7 @@ describe("signatures in the Authorization header", () => {
     ).toEqual(wrong);
   });
 
-  test.each<[string, Partial<ToSign>]>([
+  test.each<[string, Partial<UnsignedRequest>]>([
     ["another body", { body: '{"QueueNamePrefix":"a"}' }],
     ["another path", { path: "/000000000000/q" }],
     ["another method", { method: "PUT" }],
@@ -261,7 +261,7 @@ describe("signatures in the Authorization header", () => {
 
   test("a clock skew of up to fifteen minutes in either direction is accepted", async () => {
     const at = (offsetMs: number): Promise<[number, string]> => {
-      const date = dateOf(NOW_MS + offsetMs);
+      const date = formatAmzDate(NOW_MS + offsetMs);
       return signed(withHeaders({ "x-amz-date": date }), { date });
     };
     expect(await at(-15 * MINUTE_MS)).toEqual(ACCEPTED);
@@ -325,7 +325,7 @@ describe("signatures in the Authorization header", () => {
 });
 
 describe("presigned URLs", () => {
-  const request: ToSign = {
+  const request: UnsignedRequest = {
     method: "GET",
     path: "/000000000000/q",
     query: [
@@ -351,7 +351,7 @@ describe("presigned URLs", () => {
   }
 
   function presignedAt(at: number, expires: string): string {
-    return presign(request, { ...options, date: dateOf(at) }, expires);
+    return presign(request, { ...options, date: formatAmzDate(at) }, expires);
   }
 
   test("a presigned URL is valid from its signing time until it expires", async () => {

@@ -13,7 +13,7 @@ import {
 import { echo, SqsError } from "../api/sqs/errors.ts";
 import { decodeQuery } from "../api/sqs/protocol/query-parameters.ts";
 import type { PlainRequest } from "../http/exchange.ts";
-import { dateOf, millisOf, readSignature, type Signature } from "./signature.ts";
+import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
 
 /**
  * Returns the id of the access key that signed the request, or undefined if no signature is required. Throws
@@ -22,7 +22,7 @@ import { dateOf, millisOf, readSignature, type Signature } from "./signature.ts"
 export type Authenticate = (request: PlainRequest) => Promise<string | undefined>;
 
 /** The dependencies of `createAuthenticator`. */
-export interface AuthenticatorOptions {
+export interface AuthenticatorDeps {
   /** The currently valid secrets of an access key. Empty for an unknown id. */
   readonly secretsOf: (id: string) => readonly string[];
   /** The wall clock. */
@@ -42,7 +42,7 @@ const GUARDED_HEADERS = [
 ] as const;
 
 /** Creates a signature verifier that caches derived signing keys. */
-export function createAuthenticator(options: AuthenticatorOptions): Authenticate {
+export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
   const signingKeys = new Map<string, Buffer>();
   return async (request) => {
     const signature = readSignature(request);
@@ -120,21 +120,21 @@ function checkScope(signature: Signature): void {
 
 function checkTime(signature: Signature, nowMs: number): void {
   const { date, expiresSeconds } = signature;
-  const signedAtMs = millisOf(date) ?? 0;
+  const signedAtMs = parseAmzDate(date) ?? 0;
   const endMs = signedAtMs + (expiresSeconds === undefined ? SKEW_MS : expiresSeconds * 1_000);
   if (nowMs > endMs) {
-    const now = dateOf(nowMs);
-    const earliest = dateOf(nowMs - SKEW_MS);
+    const now = formatAmzDate(nowMs);
+    const earliest = formatAmzDate(nowMs - SKEW_MS);
     throw signatureRejected(
       expiresSeconds === undefined
         ? `Signature expired: ${date} is now earlier than ${earliest} (${now} - ${SKEW_MINUTES} min.)`
-        : `Signature expired: ${dateOf(endMs)} is now earlier than ${now}.`,
+        : `Signature expired: ${formatAmzDate(endMs)} is now earlier than ${now}.`,
     );
   }
   if (signedAtMs > nowMs + SKEW_MS) {
-    const latest = dateOf(nowMs + SKEW_MS);
+    const latest = formatAmzDate(nowMs + SKEW_MS);
     throw signatureRejected(
-      `Signature not yet current: ${date} is still later than ${latest} (${dateOf(nowMs)} + ${SKEW_MINUTES} min.)`,
+      `Signature not yet current: ${date} is still later than ${latest} (${formatAmzDate(nowMs)} + ${SKEW_MINUTES} min.)`,
     );
   }
 }

@@ -5,7 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
-import { type HeldKey, holdSecret, type KeyBook } from "./held-key.ts";
+import { type KeyLookupSource, type LoadedKey, loadSecret } from "./held-key.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { Rights } from "./rights.ts";
 import { SealingKey } from "./sealing.ts";
@@ -21,16 +21,16 @@ interface CacheEntry {
   /** The stored record that the key was decrypted from. The entry is stale if the record differs. */
   readonly text: string;
   readonly sealingKeys: readonly SealingKey[];
-  readonly key: HeldKey | undefined;
+  readonly key: LoadedKey | undefined;
 }
 
 /** The dependencies of `ClusterKeys`. */
-export interface ClusterKeysOptions {
+export interface ClusterKeysDeps {
   readonly settings: ClusterSettings;
   /** The operator's sealing keys; the first one encrypts. If empty, the cluster generates its own. */
   readonly sealingKeys: readonly SealingKey[];
   /** Called when none of this node's sealing keys can decrypt the secret of the access key `id`. */
-  readonly onSealed: (id: string) => void;
+  readonly onUndecryptable: (id: string) => void;
   /**
    * Returns a counter that changes whenever a setting may have changed. Without it, every lookup reads the settings.
    */
@@ -38,7 +38,7 @@ export interface ClusterKeysOptions {
 }
 
 /** Looks up, decrypts and caches the cluster's access keys. */
-export class ClusterKeys implements KeyBook {
+export class ClusterKeys implements KeyLookupSource {
   readonly #settings: ClusterSettings;
   readonly #onUndecryptable: (id: string) => void;
   readonly #changes: (() => number) | undefined;
@@ -46,21 +46,21 @@ export class ClusterKeys implements KeyBook {
   #sealingKeys: readonly SealingKey[];
   #generated: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
 
-  constructor(options: ClusterKeysOptions) {
+  constructor(options: ClusterKeysDeps) {
     this.#settings = options.settings;
     this.#sealingKeys = options.sealingKeys;
-    this.#onUndecryptable = options.onSealed;
+    this.#onUndecryptable = options.onUndecryptable;
     this.#changes = options.changes;
   }
 
   /** Replaces the operator's sealing keys and clears the cache. */
-  renew(sealingKeys: readonly SealingKey[]): void {
+  setSealingKeys(sealingKeys: readonly SealingKey[]): void {
     this.#sealingKeys = sealingKeys;
     this.#generated = undefined;
     this.#cache.clear();
   }
 
-  get(id: string): HeldKey | undefined {
+  get(id: string): LoadedKey | undefined {
     const found = this.#find(id);
     if (found !== undefined && found.key === undefined) this.#onUndecryptable(id);
     return found?.key;
@@ -94,7 +94,7 @@ export class ClusterKeys implements KeyBook {
   }
 
   /** The sealing key that encrypts new secrets. Generates the cluster's own key if necessary. */
-  async sealer(): Promise<SealingKey> {
+  async encryptionKey(): Promise<SealingKey> {
     const [first] = this.#sealingKeys;
     if (first !== undefined) return first;
     const fresh = Buffer.from(crypto.getRandomValues(new Uint8Array(32))).toString("base64");
@@ -108,7 +108,7 @@ export class ClusterKeys implements KeyBook {
   }
 
   /** Decrypts a secret. Returns undefined if none of this node's sealing keys can decrypt it. */
-  open(id: string, sealed: string): string | undefined {
+  decrypt(id: string, sealed: string): string | undefined {
     return decryptWith(this.#decryptionKeys(), sealed, id);
   }
 
@@ -128,12 +128,12 @@ function decryptRecord(
   id: string,
   { secret: sealed, before, allow, limits }: KeyRecord,
   sealingKeys: readonly SealingKey[],
-): HeldKey | undefined {
+): LoadedKey | undefined {
   const secret = decryptWith(sealingKeys, sealed, id);
   if (secret === undefined) return undefined;
   const old = before === undefined ? undefined : decryptWith(sealingKeys, before.secret, id);
-  const previous = old === undefined ? [] : [holdSecret(old, before?.untilMs)];
-  return { id, secrets: [holdSecret(secret), ...previous], rights: new Rights(allow), limits };
+  const previous = old === undefined ? [] : [loadSecret(old, before?.untilMs)];
+  return { id, secrets: [loadSecret(secret), ...previous], rights: new Rights(allow), limits };
 }
 
 function decryptWith(
@@ -142,7 +142,7 @@ function decryptWith(
   keyId: string,
 ): string | undefined {
   for (const sealingKey of sealingKeys) {
-    const text = sealingKey.open(sealed, keyId);
+    const text = sealingKey.decrypt(sealed, keyId);
     if (text !== undefined) return text;
   }
   return undefined;

@@ -8,35 +8,35 @@ import { METHOD, type MethodName } from "@kqueuey/contract";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ACTION_NAMES } from "../api/sqs/actions/registry.ts";
 import {
-  askStream,
+  callOnStream,
   connect,
   firstOfWatch,
-  lastingCalls,
   openStream,
   path,
   sqsJson,
   sqsQuery,
   stream,
+  streamingMethods,
   WATCHED,
   watch,
 } from "../testing/door-calls.ts";
-import { CHECKS, Doors } from "../testing/door-checks.ts";
-import { NATIVE, type Needs, PATHS, type Row, SQS } from "../testing/door-table.ts";
+import { AccessFixture, CHECKS } from "../testing/door-checks.ts";
+import { type ExpectedPermission, NATIVE, PATHS, type Row, SQS } from "../testing/door-table.ts";
 import { startGuardedNode } from "../testing/guarded-node.ts";
-import { PATH_NEEDS } from "./needs.ts";
+import { PATH_PERMISSIONS } from "./needs.ts";
 
-let fixture: Doors;
+let fixture: AccessFixture;
 
 beforeAll(async () => {
-  fixture = await Doors.open();
+  fixture = await AccessFixture.open();
 });
 afterAll(() => fixture[Symbol.asyncDispose]());
 
 test("the permission table has a row for every call and path", () => {
   expect(Object.keys(SQS).sort()).toEqual([...ACTION_NAMES].sort());
   expect(Object.keys(NATIVE).sort()).toEqual(Object.keys(METHOD).sort());
-  expect(Object.keys(WATCHED).sort()).toEqual(lastingCalls().toSorted());
-  expect(Object.keys(PATHS)).toEqual(Object.keys(PATH_NEEDS));
+  expect(Object.keys(WATCHED).sort()).toEqual(streamingMethods().toSorted());
+  expect(Object.keys(PATHS)).toEqual(Object.keys(PATH_PERMISSIONS));
 });
 
 describe.each([
@@ -54,7 +54,11 @@ describe.each([
 
 function listed(
   rows: Readonly<Record<string, Row>>,
-): readonly { readonly call: string; readonly needs: Needs; readonly input?: JsonObject }[] {
+): readonly {
+  readonly call: string;
+  readonly needs: ExpectedPermission;
+  readonly input?: JsonObject;
+}[] {
   return Object.entries(rows).map(([call, [needs, input]]) => ({
     call,
     needs,
@@ -113,9 +117,9 @@ test("securing an open cluster requires a key from every caller, including on st
   await using open = await startGuardedNode({ auth: "off" });
   const socket = await openStream(open.url, undefined);
   if (socket === undefined) throw new Error("the anonymous caller could not open a stream");
-  expect(await askStream(socket, "listQueues", {})).toBe("allowed");
+  expect(await callOnStream(socket, "listQueues", {})).toBe("allowed");
   await open.keys.secure("admin", "test");
-  expect(await askStream(socket, "listQueues", {})).toBe("unauthenticated");
+  expect(await callOnStream(socket, "listQueues", {})).toBe("unauthenticated");
   expect(await connect("listQueues", {})(open.url, undefined)).toBe("unauthenticated");
   socket.terminate();
 });

@@ -1,6 +1,6 @@
 /** Tests which combinations of authentication mode and listen address produce an exposure warning. */
 import { describe, expect, it } from "vitest";
-import { adviceOnOpenDoors } from "./exposure-warning.ts";
+import { exposureWarning } from "./exposure-warning.ts";
 
 describe("exposureWarning", () => {
   const loopback = { host: "127.0.0.1", port: 9324 };
@@ -34,7 +34,7 @@ describe("exposureWarning", () => {
       "plaintext",
     ],
   ] as const)("%s", (_what, auth, clientListen, part) => {
-    const advice = adviceOnOpenDoors({ auth, clientListen, clientTlsDirectory: undefined });
+    const advice = exposureWarning({ auth, clientListen, clientTlsDirectory: undefined });
     if (part === undefined) expect(advice).toBeUndefined();
     else expect(advice).toContain(part);
   });

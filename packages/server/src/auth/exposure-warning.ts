@@ -8,7 +8,7 @@ import type { ServerConfig } from "../config/spec.ts";
  * because anyone who can reach it could also read the node's disk. The `keys` mode is warned about even on loopback,
  * where a proxy may expose it, because the operator may believe that it protects every API.
  */
-export function adviceOnOpenDoors({
+export function exposureWarning({
   auth,
   clientListen,
   clientTlsDirectory,

@@ -4,24 +4,29 @@
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
-import { CALL_NEEDS } from "./needs.ts";
-import { checkRoom, QueueTurns, type Room } from "./queue-room.ts";
-import { listSeenFigures } from "./seen-figures.ts";
+import { CALL_PERMISSIONS } from "./needs.ts";
+import { CreateQueueSerializer, checkQueueQuota, type QueueQuota } from "./queue-room.ts";
+import { listVisibleQueueStats } from "./seen-figures.ts";
 
 /** The access control decisions that the wrapper needs. */
-export interface Judge {
+export interface Authorizer {
   /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
   /** Returns the error if the caller may not make the call, and undefined if it may. */
   refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
   /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
-  throttled(context: CallContext, bytes: number): KQueueyError | undefined;
+  consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
   /** Records the outcome of an administrative call, or a rejection, in the audit log. */
-  told(context: CallContext, what: keyof Broker, on: string | undefined, error?: unknown): void;
+  recordAudit(
+    context: CallContext,
+    what: keyof Broker,
+    on: string | undefined,
+    error?: unknown,
+  ): void;
   /** Returns a predicate for the queues that the caller may see, or undefined if it may see all. */
-  sight(context: CallContext): ((queue: string) => boolean) | undefined;
+  visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined;
   /** The caller's queue quota, or undefined if it has none. */
-  roomOf(context: CallContext): Room | undefined;
+  queueQuotaOf(context: CallContext): QueueQuota | undefined;
 }
 
 type QueueCall = Exclude<keyof Broker, "listQueues" | "listQueueFigures" | "clusterStatus">;
@@ -44,9 +49,9 @@ type GuardCall = <Rest extends unknown[], T>(
   sizeOf?: (...rest: Rest) => number,
 ) => Call<Rest, T>;
 
-function createCallGuard(authorizer: Judge): GuardCall {
+function createCallGuard(authorizer: Authorizer): GuardCall {
   return (name, call, targetsOf, sizeOf) => {
-    const required = CALL_NEEDS[name];
+    const required = CALL_PERMISSIONS[name];
     const checked: typeof call = (context, queue, ...rest) => {
       let rejection = authorizer.refusal(context, name, queue);
       if (targetsOf !== undefined) {
@@ -55,18 +60,18 @@ function createCallGuard(authorizer: Judge): GuardCall {
         }
       }
       if (rejection !== undefined) {
-        authorizer.told(context, name, queue, rejection);
+        authorizer.recordAudit(context, name, queue, rejection);
         return Promise.reject(rejection);
       }
       if (required !== "see") {
-        const throttled = authorizer.throttled(context, sizeOf?.(...rest) ?? 0);
+        const throttled = authorizer.consumeRateLimit(context, sizeOf?.(...rest) ?? 0);
         if (throttled !== undefined) return Promise.reject(throttled);
       }
       const done = call(context, queue, ...rest);
       if (required === "manage") {
         done.then(
-          () => authorizer.told(context, name, queue),
-          (error: unknown) => authorizer.told(context, name, queue, error),
+          () => authorizer.recordAudit(context, name, queue),
+          (error: unknown) => authorizer.recordAudit(context, name, queue, error),
         );
       }
       return done;
@@ -80,7 +85,7 @@ function createCallGuard(authorizer: Judge): GuardCall {
 }
 
 /** Returns a broker that checks every call with `authorizer`. */
-export function guardBroker(broker: Broker, authorizer: Judge): Broker {
+export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
   const guarded = createCallGuard(authorizer);
   return {
     createQueue: guarded("createQueue", createWithinQuota(broker, authorizer), ({ attributes }) => [
@@ -106,14 +111,14 @@ export function guardBroker(broker: Broker, authorizer: Judge): Broker {
       // Dead-lettered messages are in another queue, whose name is known only now.
       const rejection = authorizer.refusal(context, "peekMessages", page.queue);
       if (rejection === undefined) return page;
-      authorizer.told(context, "peekMessages", page.queue, rejection);
+      authorizer.recordAudit(context, "peekMessages", page.queue, rejection);
       throw rejection;
     }),
     explainMessage: guarded("explainMessage", (...args) => broker.explainMessage(...args)),
     listQueueFigures: async (context, query) => {
       const sees = await visibilityFilterFor(authorizer, context, "listQueueFigures");
       if (sees === undefined) return broker.listQueueFigures(context, query);
-      return listSeenFigures(broker, context, { ...query, sees });
+      return listVisibleQueueStats(broker, context, { ...query, sees });
     },
     startMoveTask: guarded(
       "startMoveTask",
@@ -137,7 +142,7 @@ export function guardBroker(broker: Broker, authorizer: Judge): Broker {
     clusterStatus: async (context) => {
       authorizeOrThrow(authorizer, context, "clusterStatus");
       const status = await broker.clusterStatus(context);
-      const sees = authorizer.sight(context);
+      const sees = authorizer.visibilityFilter(context);
       if (sees === undefined) return status;
       const pausedQueues = status.pausedQueues.filter(sees);
       return { ...status, pausedQueues, lastBackup: undefined };
@@ -146,37 +151,37 @@ export function guardBroker(broker: Broker, authorizer: Judge): Broker {
 }
 
 /** Wraps `createQueue` with the caller's queue quota. */
-function createWithinQuota(broker: Broker, authorizer: Judge): Broker["createQueue"] {
-  const serializer = new QueueTurns();
+function createWithinQuota(broker: Broker, authorizer: Authorizer): Broker["createQueue"] {
+  const serializer = new CreateQueueSerializer();
   return (context, queue, options) => {
-    const quota = authorizer.roomOf(context);
+    const quota = authorizer.queueQuotaOf(context);
     if (quota === undefined) return broker.createQueue(context, queue, options);
-    return serializer.take(quota.id, async () => {
-      await checkRoom(broker, context, { quota, queue });
+    return serializer.run(quota.id, async () => {
+      await checkQueueQuota(broker, context, { quota, queue });
       return broker.createQueue(context, queue, options);
     });
   };
 }
 
 async function visibilityFilterFor(
-  authorizer: Judge,
+  authorizer: Authorizer,
   context: CallContext,
   name: "listQueues" | "listQueueFigures",
-): Promise<ReturnType<Judge["sight"]>> {
+): Promise<ReturnType<Authorizer["visibilityFilter"]>> {
   await authorizer.pending;
   authorizeOrThrow(authorizer, context, name);
-  return authorizer.sight(context);
+  return authorizer.visibilityFilter(context);
 }
 
 /** Authorizes a call that is not about one queue. Audits and throws the rejection. */
 function authorizeOrThrow(
-  authorizer: Judge,
+  authorizer: Authorizer,
   context: CallContext,
   name: Exclude<keyof Broker, QueueCall>,
 ): void {
   const rejection = authorizer.refusal(context, name);
   if (rejection === undefined) return;
-  authorizer.told(context, name, undefined, rejection);
+  authorizer.recordAudit(context, name, undefined, rejection);
   throw rejection;
 }
 
@@ -191,7 +196,7 @@ type TargetQueues = readonly (string | undefined)[];
  * decides what goes into it.
  */
 function authorizeTarget(
-  authorizer: Judge,
+  authorizer: Authorizer,
   context: CallContext,
   queue: string,
 ): KQueueyError | undefined {

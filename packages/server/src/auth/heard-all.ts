@@ -7,7 +7,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
  * Entries of the log are applied once they are known to be committed, which a node that starts learns from the leader,
  * bit by bit. It is where the others were when it first heard from them, or, if it leads, where its own log ended.
  */
-export function hearingOf(
+export function createCatchUpCheck(
   engine: Pick<NodeEngine, "replica" | "reports">,
   monotonicMs: () => MonotonicMs,
 ): () => boolean {

@@ -6,7 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 
 const LOOK_EVERY_MS = 10;
 
-export class Hearing {
+export class CatchUpGate {
   readonly #hasHeard: () => boolean;
   readonly #timeoutMs: number;
   #isOver = false;
@@ -18,7 +18,7 @@ export class Hearing {
   }
 
   /** Whether the node knows. */
-  get isOver(): boolean {
+  get isCaughtUp(): boolean {
     this.look();
     return this.#isOver;
   }
@@ -30,7 +30,7 @@ export class Hearing {
 
   /** Undefined once the node knows; else settles when it does, or fails with UNAVAILABLE. */
   get pending(): Promise<void> | undefined {
-    if (this.isOver) return undefined;
+    if (this.isCaughtUp) return undefined;
     this.#wait ??= this.#listen().finally(() => {
       this.#wait = undefined;
     });
@@ -40,13 +40,13 @@ export class Hearing {
   async #listen(): Promise<void> {
     const endMs = performance.now() + this.#timeoutMs;
     while (!this.#hasHeard()) {
-      if (performance.now() >= endMs) throw notYet();
+      if (performance.now() >= endMs) throw notCaughtUpError();
       await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
     }
   }
 }
 
-export function notYet(): KQueueyError {
+export function notCaughtUpError(): KQueueyError {
   const text =
     "this node has not heard from its cluster yet, so it can't say who may come in: try again";
   return new KQueueyError("UNAVAILABLE", text);

@@ -3,11 +3,11 @@
  * check of its secret.
  */
 import { hash, timingSafeEqual } from "node:crypto";
-import { EVERY_RIGHT, Rights } from "./rights.ts";
+import { ALL_RIGHTS, Rights } from "./rights.ts";
 import type { KeyLimits } from "./throttle.ts";
 
 /** A secret of an access key, with its SHA-256 digest. */
-export interface HeldSecret {
+export interface LoadedSecret {
   readonly text: string;
   readonly digest: Buffer;
   /** The wall-clock time at which this secret expires. Set only for the previous secret of a rotated key. */
@@ -15,21 +15,21 @@ export interface HeldSecret {
 }
 
 /** An access key with its plaintext secrets and parsed rights. */
-export interface HeldKey {
+export interface LoadedKey {
   readonly id: string;
   /** Newest first. */
-  readonly secrets: readonly HeldSecret[];
+  readonly secrets: readonly LoadedSecret[];
   readonly rights: Rights;
   readonly limits?: KeyLimits | undefined;
 }
 
 /** Looks up access keys by id. */
-export interface KeyBook {
-  get(id: string): HeldKey | undefined;
+export interface KeyLookupSource {
+  get(id: string): LoadedKey | undefined;
 }
 
 /** Prepares a secret for comparison. */
-export function holdSecret(text: string, untilMs?: number): HeldSecret {
+export function loadSecret(text: string, untilMs?: number): LoadedSecret {
   return { text, digest: digestOf(text), untilMs };
 }
 
@@ -39,7 +39,7 @@ function digestOf(text: string): Buffer {
 }
 
 /** The secrets of `key` that have not expired. Empty if there is no key. */
-export function goodSecrets(key: HeldKey | undefined, nowMs: number): readonly HeldSecret[] {
+export function validSecrets(key: LoadedKey | undefined, nowMs: number): readonly LoadedSecret[] {
   if (key === undefined) return [];
   const { secrets } = key;
   return secrets.some(({ untilMs }) => untilMs !== undefined && untilMs <= nowMs)
@@ -47,12 +47,12 @@ export function goodSecrets(key: HeldKey | undefined, nowMs: number): readonly H
     : secrets;
 }
 
-const DUMMY_SECRET = holdSecret("");
+const DUMMY_SECRET = loadSecret("");
 
 /**
  * Whether `text` is one of the secrets. It takes the same time for an unknown key, so that key ids cannot be probed.
  */
-export function hasSecret(secrets: readonly HeldSecret[], text: string): boolean {
+export function hasSecret(secrets: readonly LoadedSecret[], text: string): boolean {
   const presented = digestOf(text);
   let isSame = false;
   for (const { digest } of secrets.length === 0 ? [DUMMY_SECRET] : secrets) {
@@ -62,7 +62,7 @@ export function hasSecret(secrets: readonly HeldSecret[], text: string): boolean
 }
 
 /** Creates a key with a single secret and the rights `allow`, or with all rights if `allow` is omitted. */
-export function holdKey(id: string, secret: string, allow?: readonly string[]): HeldKey {
-  const rights = allow === undefined ? EVERY_RIGHT : new Rights(allow);
-  return { id, secrets: [holdSecret(secret)], rights };
+export function loadKey(id: string, secret: string, allow?: readonly string[]): LoadedKey {
+  const rights = allow === undefined ? ALL_RIGHTS : new Rights(allow);
+  return { id, secrets: [loadSecret(secret)], rights };
 }

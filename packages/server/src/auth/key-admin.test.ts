@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
-import { goodSecrets, hasSecret, holdKey } from "./held-key.ts";
+import { hasSecret, loadKey, validSecrets } from "./held-key.ts";
 import { KeyAdmin } from "./key-admin.ts";
 import { SealingKey } from "./sealing.ts";
 
@@ -16,11 +16,15 @@ function setUp(
 ) {
   const time = { nowMs: 1_000 };
   const undecryptable: string[] = [];
-  const keys = new ClusterKeys({ settings, sealingKeys, onSealed: (id) => undecryptable.push(id) });
-  const fileKeys = new Map([["ops", holdKey("ops", "s")]]);
+  const keys = new ClusterKeys({
+    settings,
+    sealingKeys,
+    onUndecryptable: (id) => undecryptable.push(id),
+  });
+  const fileKeys = new Map([["ops", loadKey("ops", "s")]]);
   const admin = new KeyAdmin({ settings, keys, fileKeys, wallMs: () => time.nowMs });
   const accepts = (id: string, secret: string): boolean =>
-    hasSecret(goodSecrets(keys.get(id), time.nowMs), secret);
+    hasSecret(validSecrets(keys.get(id), time.nowMs), secret);
   const stored = (): string => JSON.stringify(settings.list(""));
   return { settings, keys, admin, time, unopened: undecryptable, opens: accepts, stored };
 }
@@ -139,11 +143,11 @@ test("secrets can be re-encrypted from any sealing key to another", async () => 
   const { secret, sealed } = await admin.create("shop", ["all"], "ops");
   const { secret: old } = await admin.rotate("shop", 60_000);
   expect(sealed).toBe(false);
-  keys.renew([OPERATOR_KEY]);
+  keys.setSealingKeys([OPERATOR_KEY]);
   expect(await admin.reseal()).toBe(1);
-  keys.renew([NEXT_KEY, OPERATOR_KEY]);
+  keys.setSealingKeys([NEXT_KEY, OPERATOR_KEY]);
   expect(await admin.reseal()).toBe(1);
-  keys.renew([NEXT_KEY]);
+  keys.setSealingKeys([NEXT_KEY]);
   expect([accepts("shop", secret), accepts("shop", old)]).toEqual([true, true]);
   const without = setUp([OPERATOR_KEY], settings);
   // Reported on every lookup, because the node condition clears when it is no longer reported.

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import type { ClusterKeys } from "./cluster-keys.ts";
-import { goodSecrets, hasSecret, type KeyBook } from "./held-key.ts";
+import { hasSecret, type KeyLookupSource, validSecrets } from "./held-key.ts";
 import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
 import { ALL, checkRights } from "./rights.ts";
 import { checkLimits, type KeyLimits } from "./throttle.ts";
@@ -15,10 +15,10 @@ import { checkLimits, type KeyLimits } from "./throttle.ts";
  * The setting that exists once the cluster has been secured. All nodes then require a key, regardless of their
  * configuration.
  */
-export const CLOSED = "access/closed";
+export const SECURED_SETTING = "access/closed";
 
 /** The public description of an access key. */
-export interface KeyFacts {
+export interface KeyInfo {
   readonly id: string;
   readonly allow: readonly string[];
   readonly limits?: KeyLimits;
@@ -30,7 +30,7 @@ export interface KeyFacts {
 }
 
 /** A key description with its new secret, which cannot be retrieved again. */
-export interface NewKey extends KeyFacts {
+export interface NewKey extends KeyInfo {
   readonly secret: string;
   /** Whether the secret is encrypted with the operator's sealing key rather than one stored next to it. */
   readonly sealed: boolean;
@@ -49,31 +49,31 @@ const SUPPLIED_SECRET_PATTERN = /^[\w-]{40,128}$/;
 const ATTEMPTS_MAX = 10;
 
 /** The dependencies of `KeyAdmin`. */
-export interface KeyAdminOptions {
+export interface KeyAdminDeps {
   readonly settings: ClusterSettings;
   readonly keys: ClusterKeys;
   /** The keys in this node's key file. A cluster key may not reuse one of their ids. */
-  readonly fileKeys: KeyBook;
+  readonly fileKeys: KeyLookupSource;
   /** The wall clock. */
   readonly wallMs: () => number;
 }
 
 /** The administrative operations on the cluster's access keys. */
 export class KeyAdmin {
-  readonly #deps: KeyAdminOptions;
+  readonly #deps: KeyAdminDeps;
 
-  constructor(deps: KeyAdminOptions) {
+  constructor(deps: KeyAdminDeps) {
     this.#deps = deps;
   }
 
-  list(): readonly KeyFacts[] {
+  list(): readonly KeyInfo[] {
     return this.#deps.settings.list(KEY_PREFIX).flatMap(({ name, value }) => {
       const record = readKeyRecord(value);
       return record === undefined ? [] : [this.#infoOf(name.slice(KEY_PREFIX.length), record)];
     });
   }
 
-  show(id: string): KeyFacts {
+  show(id: string): KeyInfo {
     return this.#infoOf(id, this.#find(id).record);
   }
 
@@ -142,7 +142,7 @@ export class KeyAdmin {
   async #markRevoking(id: string): Promise<void> {
     const { settings } = this.#deps;
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
-      const secured = settings.get(CLOSED);
+      const secured = settings.get(SECURED_SETTING);
       if (secured === undefined) return;
       const { going, ...rest } = parseSecuredSetting(secured);
       const keys = this.list().filter(({ allow }) => mayAdminister(allow));
@@ -151,7 +151,7 @@ export class KeyAdmin {
         throw lastAdministratorError(id);
       const leaving = keys.filter((key) => key.id === id || going.includes(uniqueKeyName(key)));
       const value = JSON.stringify({ ...rest, going: leaving.map(uniqueKeyName) });
-      if (await settings.put(CLOSED, value, { from: secured })) return;
+      if (await settings.put(SECURED_SETTING, value, { from: secured })) return;
     }
     throw new KQueueyError(
       "UNAVAILABLE",
@@ -162,10 +162,10 @@ export class KeyAdmin {
   /** Re-encrypts every secret with the current first sealing key, and returns the number of access keys. */
   async reseal(): Promise<number> {
     const { settings, keys } = this.#deps;
-    const encryptionKey = await keys.sealer();
+    const encryptionKey = await keys.encryptionKey();
     const resealed = (id: string, sealed: string): string => {
-      const secret = keys.open(id, sealed);
-      if (secret !== undefined) return encryptionKey.seal(secret, id);
+      const secret = keys.decrypt(id, sealed);
+      if (secret !== undefined) return encryptionKey.encrypt(secret, id);
       const text = `no sealing key of this node can decrypt the secret of ${id}: add the key that encrypted it to sealingKeyFile`;
       throw new KQueueyError("CONFIG_INVALID", text);
     };
@@ -197,7 +197,7 @@ export class KeyAdmin {
     }
     const former =
       suppliedSecret === undefined ? undefined : this.#administratorWith(id, suppliedSecret);
-    if (former === undefined && settings.get(CLOSED) !== undefined) {
+    if (former === undefined && settings.get(SECURED_SETTING) !== undefined) {
       throw new KQueueyError(
         "INVALID_ARGUMENT",
         "this cluster is already secured and requires access keys",
@@ -206,7 +206,9 @@ export class KeyAdmin {
     const fields = { allow: [ALL], createdBy: by };
     const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
     // Write only if absent: a concurrent call may have set it, and revocations may have been recorded in it since.
-    await settings.put(CLOSED, JSON.stringify({ sinceMs: wallMs(), by }), { from: undefined });
+    await settings.put(SECURED_SETTING, JSON.stringify({ sinceMs: wallMs(), by }), {
+      from: undefined,
+    });
     return key;
   }
 
@@ -215,7 +217,7 @@ export class KeyAdmin {
     const { settings, keys, wallMs } = this.#deps;
     const record = readKeyRecord(settings.get(KEY_PREFIX + id));
     if (record === undefined || !mayAdminister(record.allow)) return undefined;
-    if (!hasSecret(goodSecrets(keys.get(id), wallMs()), secret)) return undefined;
+    if (!hasSecret(validSecrets(keys.get(id), wallMs()), secret)) return undefined;
     return { ...this.#infoOf(id, record), secret, sealed: keys.isSealedByOperator };
   }
 
@@ -224,8 +226,8 @@ export class KeyAdmin {
     secret: string,
   ): Promise<{ readonly sealed: boolean; readonly text: string }> {
     const { keys } = this.#deps;
-    const encryptionKey = await keys.sealer();
-    return { sealed: keys.isSealedByOperator, text: encryptionKey.seal(secret, id) };
+    const encryptionKey = await keys.encryptionKey();
+    return { sealed: keys.isSealedByOperator, text: encryptionKey.encrypt(secret, id) };
   }
 
   async #update(id: string, edit: (record: KeyRecord) => KeyRecord): Promise<KeyRecord> {
@@ -258,7 +260,7 @@ export class KeyAdmin {
     );
   }
 
-  #infoOf(id: string, record: KeyRecord): KeyFacts {
+  #infoOf(id: string, record: KeyRecord): KeyInfo {
     const { allow, limits, createdAtMs, createdBy, rotatedAtMs, before } = record;
     const isInGracePeriod = before !== undefined && before.untilMs > this.#deps.wallMs();
     return {
@@ -286,7 +288,7 @@ function parseSecuredSetting(text: string): { readonly going: readonly unknown[]
 }
 
 /** Identifies one incarnation of a key, because its id can be reused after a revocation. */
-function uniqueKeyName({ id, createdAt }: KeyFacts): string {
+function uniqueKeyName({ id, createdAt }: KeyInfo): string {
   return `${id} ${createdAt}`;
 }
 

@@ -9,12 +9,12 @@ import type { Connection } from "../http/exchange.ts";
 const LINGER_MS = 1_000;
 
 /** Counts the open connections of each access key. */
-export class KeyConnections {
+export class ConnectionLimiter {
   readonly #open = new Map<string, number>();
   readonly #keyIds = new WeakMap<Connection, Set<string>>();
 
   /** Counts the connection for the key. Returns THROTTLED if the key already has `max` other connections. */
-  enter(id: string, max: number, connection: Connection): KQueueyError | undefined {
+  admit(id: string, max: number, connection: Connection): KQueueyError | undefined {
     // The client disconnected while it was being authenticated.
     if (connection.destroyed) return undefined;
     const keyIds = this.#keyIds.get(connection) ?? this.#track(connection);

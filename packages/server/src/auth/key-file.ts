@@ -4,13 +4,13 @@
  */
 import { type AccessKeys, readAccessKeys } from "../config/access-keys.ts";
 import type { Logger } from "../observe/log.ts";
-import { type HeldKey, holdKey, type KeyBook } from "./held-key.ts";
+import { type KeyLookupSource, type LoadedKey, loadKey } from "./held-key.ts";
 
 /** Looks up the access keys of the key file. */
-export class KeyFile implements KeyBook {
+export class KeyFile implements KeyLookupSource {
   readonly #path: string | undefined;
   readonly #logger: Logger;
-  #keys: ReadonlyMap<string, HeldKey>;
+  #keys: ReadonlyMap<string, LoadedKey>;
 
   /** Without a path there are no keys. */
   constructor(path: string | undefined, logger: Logger) {
@@ -19,7 +19,7 @@ export class KeyFile implements KeyBook {
     this.#keys = path === undefined ? new Map() : loadKeys(readAccessKeys(path));
   }
 
-  get(id: string): HeldKey | undefined {
+  get(id: string): LoadedKey | undefined {
     return this.#keys.get(id);
   }
 
@@ -39,6 +39,6 @@ export class KeyFile implements KeyBook {
   }
 }
 
-function loadKeys(keys: AccessKeys): ReadonlyMap<string, HeldKey> {
-  return new Map([...keys].map(([id, { secret, allow }]) => [id, holdKey(id, secret, allow)]));
+function loadKeys(keys: AccessKeys): ReadonlyMap<string, LoadedKey> {
+  return new Map([...keys].map(([id, { secret, allow }]) => [id, loadKey(id, secret, allow)]));
 }

@@ -4,18 +4,18 @@ import { Agent, request } from "node:http";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import { CallAborter } from "../broker/call-signal.ts";
-import { connect, openStream, type Shown, sqsJson } from "../testing/door-calls.ts";
+import { connect, openStream, sqsJson, type TestKey } from "../testing/door-calls.ts";
 import { type GuardedNode, startGuardedNode } from "../testing/guarded-node.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { guardBroker } from "./guarded-broker.ts";
-import { KeyConnections } from "./key-connections.ts";
+import { ConnectionLimiter } from "./key-connections.ts";
 import type { KeyLimits } from "./throttle.ts";
 
 async function makeKey(
   node: GuardedNode,
   allow: readonly string[],
   limits: KeyLimits,
-): Promise<Shown> {
+): Promise<TestKey> {
   return { id: "shop", secret: (await node.keys.create("shop", allow, "test", limits)).secret };
 }
 
@@ -28,10 +28,10 @@ class FakeConnection extends EventEmitter {
 }
 
 test("a connection counts for every key that was presented on it, until it closes", () => {
-  const connections = new KeyConnections();
+  const connections = new ConnectionLimiter();
   const [one, two, three] = [new FakeConnection(), new FakeConnection(), new FakeConnection()];
   const enter = (id: string, connection: FakeConnection): string | undefined =>
-    connections.enter(id, 2, connection)?.code;
+    connections.admit(id, 2, connection)?.code;
   expect([enter("shop", one), enter("shop", one), enter("shop", two)]).toEqual([
     undefined,
     undefined,
@@ -46,11 +46,11 @@ test("a connection counts for every key that was presented on it, until it close
 });
 
 test("a connection that closed before authentication finished does not count against the limit", () => {
-  const connections = new KeyConnections();
+  const connections = new ConnectionLimiter();
   const closed = new FakeConnection();
   closed.destroy();
   const codes = [closed, new FakeConnection(), new FakeConnection()].map(
-    (connection) => connections.enter("shop", 1, connection)?.code,
+    (connection) => connections.admit("shop", 1, connection)?.code,
   );
   expect(codes).toEqual([undefined, undefined, "THROTTLED"]);
 });
@@ -58,7 +58,7 @@ test("a connection that closed before authentication finished does not count aga
 /** Makes a request through `agent`. Returns the status and a promise that resolves when the connection closes. */
 async function getStatus(
   url: string,
-  key: Shown,
+  key: TestKey,
   agent: Agent,
 ): Promise<{ readonly status: number | undefined; readonly closed: Promise<void> }> {
   return new Promise((resolve, reject) => {
@@ -127,10 +127,10 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
   const guarded = guardBroker(broker, {
     pending: undefined,
     refusal: () => undefined,
-    throttled: () => undefined,
-    told: () => undefined,
-    sight: () => undefined,
-    roomOf: () => ({ id: "shop", most: 2, manages: () => true }),
+    consumeRateLimit: () => undefined,
+    recordAudit: () => undefined,
+    visibilityFilter: () => undefined,
+    queueQuotaOf: () => ({ id: "shop", max: 2, manages: () => true }),
   });
   const context = { principal: "shop", signal: new CallAborter() };
   const options = { attributes: {}, extra: {}, tags: {} };

@@ -6,10 +6,10 @@ import type { Broker } from "../broker/broker.ts";
 import type { Action } from "./rights.ts";
 
 /** A required permission: an action, `see` (any right on the queue) or `key` (any valid key). */
-export type Need = Action | "see" | "key";
+export type Permission = Action | "see" | "key";
 
 /** The permission that each broker method requires. */
-export const CALL_NEEDS: Readonly<Record<keyof Broker, Need>> = {
+export const CALL_PERMISSIONS: Readonly<Record<keyof Broker, Permission>> = {
   createQueue: "manage",
   describeQueue: "see",
   /** The result omits the queues that the key may not see. */
@@ -100,7 +100,7 @@ export type GuardedPath =
 /**
  * The permission that each path requires. `nothing` is for orchestrators and load balancers, which probe without a key.
  */
-export const PATH_NEEDS: Readonly<Record<GuardedPath, Action | "key" | "nothing">> = {
+export const PATH_PERMISSIONS: Readonly<Record<GuardedPath, Action | "key" | "nothing">> = {
   "/healthz": "nothing",
   "/readyz": "nothing",
   "/clusterz": "key",

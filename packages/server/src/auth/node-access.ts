@@ -7,19 +7,19 @@ import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { Access } from "./access.ts";
-import { Audit } from "./audit.ts";
+import { AccessControl } from "./access.ts";
+import { AuditLog } from "./audit.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
-import { adviceOnOpenDoors } from "./exposure-warning.ts";
-import { hearingOf } from "./heard-all.ts";
-import { Hearing } from "./hearing.ts";
-import { CLOSED, KeyAdmin } from "./key-admin.ts";
+import { exposureWarning } from "./exposure-warning.ts";
+import { createCatchUpCheck } from "./heard-all.ts";
+import { CatchUpGate } from "./hearing.ts";
+import { KeyAdmin, SECURED_SETTING } from "./key-admin.ts";
 import { KeyFile } from "./key-file.ts";
 import { QueuePolicies } from "./queue-policies.ts";
-import { changesOf, untilChanged } from "./setting-changes.ts";
+import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */
-export interface NodeAccessParts {
+export interface NodeAccessDeps {
   readonly engine: Pick<NodeEngine, "replica" | "reports">;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
@@ -28,7 +28,7 @@ export interface NodeAccessParts {
 
 /** Owns a node's `AccessControl` and `KeyAdmin`, and reloads their key files. */
 export class NodeAccess {
-  readonly access: Access;
+  readonly access: AccessControl;
   readonly keys: KeyAdmin;
   readonly #config: ServerConfig;
   readonly #logger: Logger;
@@ -37,35 +37,36 @@ export class NodeAccess {
   readonly #clusterKeys: ClusterKeys;
 
   /** Throws CONFIG_INVALID if the access key file or the sealing key file is unusable. */
-  constructor(config: ServerConfig, deps: NodeAccessParts) {
+  constructor(config: ServerConfig, deps: NodeAccessDeps) {
     const { settings, conditions, logger } = deps;
     const wallMs = (): number => nodeClock.nowMs();
     this.#config = config;
     this.#logger = logger;
     this.#conditions = conditions;
     this.#fileKeys = new KeyFile(config.accessKeysFile, logger);
-    const changes = changesOf(deps.engine);
+    const changes = createChangeCounter(deps.engine);
     this.#clusterKeys = new ClusterKeys({
       settings,
       changes,
       sealingKeys: readSealingKeys(config.sealingKeyFile),
-      onSealed: (key) => conditions.meet("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
+      onUndecryptable: (key) =>
+        conditions.meet("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE }),
     });
     const [fileKeys, keys] = [this.#fileKeys, this.#clusterKeys];
     this.keys = new KeyAdmin({ settings, keys, fileKeys, wallMs });
-    const isCaughtUp = hearingOf(deps.engine, () => nodeClock.monotonicMs());
-    const audit = new Audit({ node: config.nodeId, logger, wallMs });
-    this.access = new Access({
+    const isCaughtUp = createCatchUpCheck(deps.engine, () => nodeClock.monotonicMs());
+    const audit = new AuditLog({ node: config.nodeId, logger, wallMs });
+    this.access = new AccessControl({
       audit,
       auth: config.auth,
-      isClosed: untilChanged(changes, () => settings.get(CLOSED) !== undefined),
+      isSecured: cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined),
       // Keys from the file take precedence, so that an operator who is locked out can regain access with one.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
       policyOf: new QueuePolicies(deps.engine, {
         account: config.sqsAccount,
         region: config.sqsRegion,
       }).of,
-      hearing: new Hearing(isCaughtUp, config.requestTimeoutMs),
+      catchUp: new CatchUpGate(isCaughtUp, config.requestTimeoutMs),
       wallMs,
     });
   }
@@ -73,9 +74,9 @@ export class NodeAccess {
   /** Flushes the audit log and updates the exposure warning. Call it about once a second. */
   tick(): void {
     this.access.audit.tick();
-    if (!this.access.knows) return;
+    if (!this.access.isCaughtUp) return;
     const { auth } = this.access;
-    const advice = adviceOnOpenDoors({ ...this.#config, auth });
+    const advice = exposureWarning({ ...this.#config, auth });
     const address = formatAddress(this.#config.clientListen);
     this.#conditions.set("auth.open", advice !== undefined, { address, auth, advice });
   }
@@ -84,7 +85,7 @@ export class NodeAccess {
   reload(): void {
     this.#fileKeys.reload();
     try {
-      this.#clusterKeys.renew(readSealingKeys(this.#config.sealingKeyFile));
+      this.#clusterKeys.setSealingKeys(readSealingKeys(this.#config.sealingKeyFile));
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       this.#logger.error("keys.refused", {

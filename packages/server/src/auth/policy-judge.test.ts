@@ -1,24 +1,24 @@
 /** Tests how queue policies are evaluated for access keys. */
 import { expect, test } from "vitest";
-import { type Asker, PolicyJudge } from "./policy-judge.ts";
+import { type PolicyCaller, PolicyEvaluator } from "./policy-judge.ts";
 
 const RESOURCE = { account: "000000000000", region: "us-east-1", queue: "orders" };
 const ARN = "arn:aws:sqs:us-east-1:000000000000:orders";
 const USER = "arn:aws:iam::000000000000:user/shop";
 const ROOT = "arn:aws:iam::000000000000:root";
-const SHOP: Asker = { principal: "shop", from: "10.0.0.7", isEncrypted: false };
+const SHOP: PolicyCaller = { principal: "shop", from: "10.0.0.7", isEncrypted: false };
 
-function evaluatorFor(statement: object | string): PolicyJudge {
+function evaluatorFor(statement: object | string): PolicyEvaluator {
   const all = { Principal: "*", Action: "sqs:*", Resource: ARN };
   const policy = { Version: "2012-10-17", Statement: [{ ...all, ...Object(statement) }] };
-  return new PolicyJudge(
+  return new PolicyEvaluator(
     typeof statement === "string" ? statement : JSON.stringify(policy),
     RESOURCE,
   );
 }
 
 /** Returns whether the statement allows as an Allow, and whether it denies as a Deny. */
-function evaluate(statement: object, overrides: Partial<Asker> = {}): [boolean, boolean] {
+function evaluate(statement: object, overrides: Partial<PolicyCaller> = {}): [boolean, boolean] {
   const caller = { ...SHOP, ...overrides };
   return [
     evaluatorFor({ ...statement, Effect: "Allow" }).allows(caller, ["SendMessage"]),
@@ -119,5 +119,7 @@ test("a pattern with many asterisks is matched without exponential backtracking"
     Resource: `${"*a".repeat(40)}*b`,
   };
   const text = JSON.stringify({ Version: "2012-10-17", Statement: [statement] });
-  expect(new PolicyJudge(text, { ...RESOURCE, queue }).allows(SHOP, ["SendMessage"])).toBe(false);
+  expect(new PolicyEvaluator(text, { ...RESOURCE, queue }).allows(SHOP, ["SendMessage"])).toBe(
+    false,
+  );
 });

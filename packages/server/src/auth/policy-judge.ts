@@ -11,7 +11,7 @@ import { parsePolicy } from "./policy.ts";
 import { isStatement } from "./policy-statements.ts";
 
 /** The caller that a policy is evaluated for. */
-export interface Asker {
+export interface PolicyCaller {
   /** The access key id. */
   readonly principal: string;
   readonly from?: string | undefined;
@@ -20,7 +20,7 @@ export interface Asker {
 
 /** A three-valued result. Undefined means that the match cannot be determined. */
 type Match = boolean | undefined;
-type Matcher = (caller: Asker, action: string) => Match;
+type Matcher = (caller: PolicyCaller, action: string) => Match;
 
 interface Statement {
   readonly isAllow: boolean;
@@ -28,23 +28,23 @@ interface Statement {
 }
 
 /** The queue that a policy belongs to, as the parts of its ARN. */
-export interface PolicyPlace {
+export interface PolicyResource {
   readonly account: string;
   readonly region: string;
   readonly queue: string;
 }
 
 /** A compiled queue policy. */
-export class PolicyJudge {
+export class PolicyEvaluator {
   readonly #statements: readonly Statement[];
 
-  constructor(text: string, resource: PolicyPlace) {
+  constructor(text: string, resource: PolicyResource) {
     const statements = parsePolicy(text)?.statements ?? [undefined];
     this.#statements = statements.map((statement) => readStatement(statement, resource));
   }
 
   /** Whether the policy denies any of `actions`, which are names such as `SendMessage`. */
-  denies(caller: Asker, actions: readonly string[]): boolean {
+  denies(caller: PolicyCaller, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
         !statement.isAllow &&
@@ -53,7 +53,7 @@ export class PolicyJudge {
   }
 
   /** Whether the policy allows any of `actions`. */
-  allows(caller: Asker, actions: readonly string[]): boolean {
+  allows(caller: PolicyCaller, actions: readonly string[]): boolean {
     return this.#statements.some(
       (statement) =>
         statement.isAllow && actions.some((action) => evaluate(statement, caller, action) === true),
@@ -63,7 +63,7 @@ export class PolicyJudge {
 
 const UNKNOWN: Matcher = () => undefined;
 
-function evaluate({ tests }: Statement, caller: Asker, action: string): Match {
+function evaluate({ tests }: Statement, caller: PolicyCaller, action: string): Match {
   return all(tests.map((test) => test(caller, action)));
 }
 
@@ -81,7 +81,7 @@ function not(match: Match): Match {
   return match === undefined ? undefined : !match;
 }
 
-function readStatement(statement: unknown, resource: PolicyPlace): Statement {
+function readStatement(statement: unknown, resource: PolicyResource): Statement {
   const isAllow = isMembers(statement) && statement["Effect"] === "Allow";
   if (!isMembers(statement) || !isStatement(statement)) return { isAllow, tests: [UNKNOWN] };
   const { Condition: condition } = statement;
@@ -109,7 +109,7 @@ function readActions(statement: Members): Matcher {
   return (_asker, action) => patterns.some((isLike) => isLike(action)) !== isNegated;
 }
 
-function readResources(statement: Members, { account, region, queue }: PolicyPlace): Matcher {
+function readResources(statement: Members, { account, region, queue }: PolicyResource): Matcher {
   const isNegated = "NotResource" in statement;
   const resources = stringsOf(statement[isNegated ? "NotResource" : "Resource"] ?? "*");
   const arn = `arn:aws:sqs:${region}:${account}:${queue}`;

@@ -68,7 +68,7 @@ function hasOnly(members: Members, names: readonly string[]): boolean {
 }
 
 /** Normalizes a policy, so that two policies compare equal if they differ only in member order and statement ids. */
-export function policyMeaning(text: string): string {
+export function normalizePolicy(text: string): string {
   try {
     return JSON.stringify(JSON.parse(text), (key, value: unknown) => {
       if (!isMembers(value)) return key === "Sid" ? undefined : value;

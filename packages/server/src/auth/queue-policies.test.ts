@@ -2,12 +2,12 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import {
+  type AccessOutcome,
+  type ApiCall,
   connect,
-  type Door,
-  type Shown,
   sqsJson,
   stream,
-  type Verdict,
+  type TestKey,
 } from "../testing/door-calls.ts";
 import { type GuardedNode, startGuardedNode } from "../testing/guarded-node.ts";
 
@@ -17,7 +17,7 @@ const receive = sqsJson("ReceiveMessage", QUEUE);
 const getAttributes = sqsJson("GetQueueAttributes", QUEUE);
 
 let node: GuardedNode;
-const keys = new Map<string, Shown>();
+const keys = new Map<string, TestKey>();
 
 beforeAll(async () => {
   node = await startGuardedNode();
@@ -34,7 +34,7 @@ beforeAll(async () => {
 });
 afterAll(() => node[Symbol.asyncDispose]());
 
-function callAs(id: string, call: Door): Promise<Verdict> {
+function callAs(id: string, call: ApiCall): Promise<AccessOutcome> {
   return call(node.url, keys.get(id));
 }
 
@@ -55,7 +55,8 @@ test("an Allow adds to a key's rights on every API until the policy is removed",
     stream("send", { queue: "orders", messages: [{ text: "x" }] }),
     getAttributes,
   ];
-  const outcomes = (): Promise<Verdict[]> => Promise.all(calls.map((call) => callAs("shop", call)));
+  const outcomes = (): Promise<AccessOutcome[]> =>
+    Promise.all(calls.map((call) => callAs("shop", call)));
   expect(new Set(await outcomes())).toEqual(new Set(["denied"]));
   await setPolicy({ Effect: "Allow", Principal: user("shop"), Action: "sqs:SendMessage" });
   expect(new Set(await outcomes())).toEqual(new Set(["allowed"]));

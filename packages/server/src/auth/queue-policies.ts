@@ -5,7 +5,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
-import { PolicyJudge, type PolicyPlace } from "./policy-judge.ts";
+import { PolicyEvaluator, type PolicyResource } from "./policy-judge.ts";
 
 /** The maximum number of cached queues. */
 const CACHE_MAX = 20_000;
@@ -15,22 +15,22 @@ interface CacheEntry {
   readonly machine: unknown;
   readonly changes: number;
   readonly text: string | undefined;
-  readonly judge: PolicyJudge | undefined;
+  readonly judge: PolicyEvaluator | undefined;
 }
 
 /** Looks up the compiled policy of a queue. */
 export class QueuePolicies {
   readonly #engine: Pick<NodeEngine, "replica">;
-  readonly #identity: Omit<PolicyPlace, "queue">;
+  readonly #identity: Omit<PolicyResource, "queue">;
   readonly #cache = new Map<string, CacheEntry>();
 
-  constructor(engine: Pick<NodeEngine, "replica">, identity: Omit<PolicyPlace, "queue">) {
+  constructor(engine: Pick<NodeEngine, "replica">, identity: Omit<PolicyResource, "queue">) {
     this.#engine = engine;
     this.#identity = identity;
   }
 
   /** The policy of `queue`, or undefined if the queue has none or does not exist. */
-  readonly of = (queue: string): PolicyJudge | undefined => {
+  readonly of = (queue: string): PolicyEvaluator | undefined => {
     const cached = this.#cache.get(queue);
     const machine = cached === undefined ? undefined : this.#engine.replica(cached.group)?.machine;
     if (cached === undefined || machine === undefined) return this.#refresh(queue, cached);
@@ -39,7 +39,7 @@ export class QueuePolicies {
     return isSame ? cached.judge : this.#refresh(queue, cached);
   };
 
-  #refresh(queue: string, cached: CacheEntry | undefined): PolicyJudge | undefined {
+  #refresh(queue: string, cached: CacheEntry | undefined): PolicyEvaluator | undefined {
     const entry = this.#engine.replica(CATALOGUE)?.machine.findQueue(queue);
     const machine = entry && this.#engine.replica(entry.group)?.machine;
     if (entry === undefined || machine === undefined) return undefined;
@@ -57,7 +57,7 @@ export class QueuePolicies {
     return evaluator;
   }
 
-  #compile(text: string | undefined, queue: string): PolicyJudge | undefined {
-    return text === undefined ? undefined : new PolicyJudge(text, { ...this.#identity, queue });
+  #compile(text: string | undefined, queue: string): PolicyEvaluator | undefined {
+    return text === undefined ? undefined : new PolicyEvaluator(text, { ...this.#identity, queue });
   }
 }

@@ -3,10 +3,10 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 
 /** The queue quota of one access key. */
-export interface Room {
+export interface QueueQuota {
   /** The access key id. */
   readonly id: string;
-  readonly most: number;
+  readonly max: number;
   /**
    * Whether the key may manage the queue. Every such queue counts against the quota, regardless of which key created
    * it.
@@ -18,12 +18,12 @@ export interface Room {
 const SCAN_PAGE_SIZE = 1_000;
 
 /** Throws LIMIT_REACHED if the quota is used up and `queue` does not exist yet. */
-export async function checkRoom(
+export async function checkQueueQuota(
   broker: Pick<Broker, "listQueues">,
   context: CallContext,
-  { quota, queue }: { readonly quota: Room; readonly queue: string },
+  { quota, queue }: { readonly quota: QueueQuota; readonly queue: string },
 ): Promise<void> {
-  const { id, most, manages } = quota;
+  const { id, max, manages } = quota;
   let count = 0;
   let after = "";
   for (;;) {
@@ -35,9 +35,9 @@ export async function checkRoom(
     if (last === undefined || names.length < SCAN_PAGE_SIZE) break;
     after = last;
   }
-  if (count < most) return;
-  const text = `the access key ${id} has a limit of ${most} queues and already manages ${count}: delete one, or use a key with a higher limit`;
-  throw new KQueueyError("LIMIT_REACHED", text, { details: { queues: count, queuesMax: most } });
+  if (count < max) return;
+  const text = `the access key ${id} has a limit of ${max} queues and already manages ${count}: delete one, or use a key with a higher limit`;
+  throw new KQueueyError("LIMIT_REACHED", text, { details: { queues: count, queuesMax: max } });
 }
 
 /** A call that has waited longer than this fails as retryable, because the cluster may be unavailable. */
@@ -47,10 +47,10 @@ const WAIT_MS_MAX = 5_000;
  * Runs each access key's CreateQueue calls one at a time. Concurrent calls would not count each other against the
  * quota.
  */
-export class QueueTurns {
+export class CreateQueueSerializer {
   readonly #last = new Map<string, Promise<void>>();
 
-  take<T>(id: string, create: () => Promise<T>): Promise<T> {
+  run<T>(id: string, create: () => Promise<T>): Promise<T> {
     const sinceMs = performance.now();
     const result = (this.#last.get(id) ?? Promise.resolve()).then(() => {
       if (performance.now() - sinceMs <= WAIT_MS_MAX) return create();

@@ -1,6 +1,6 @@
 /** Tests the syntax of access key rights and how their queue patterns match. */
 import { describe, expect, test } from "vitest";
-import { checkRights, describeWrongRight, EVERY_RIGHT, RIGHTS_MAX, Rights } from "./rights.ts";
+import { ALL_RIGHTS, checkRights, describeInvalidRight, RIGHTS_MAX, Rights } from "./rights.ts";
 
 describe("access key rights", () => {
   test.each([
@@ -39,7 +39,7 @@ describe("access key rights", () => {
     expect(new Rights(["watch:orders-*"]).allows("watch")).toBe(false);
     expect(new Rights(["watch"]).allows("watch")).toBe(true);
     expect(new Rights(["watch"]).allows("admin")).toBe(false);
-    expect(EVERY_RIGHT.allows("admin")).toBe(true);
+    expect(ALL_RIGHTS.allows("admin")).toBe(true);
   });
 
   test.each([
@@ -49,7 +49,7 @@ describe("access key rights", () => {
     ["SEND:orders", '"SEND:orders" is not a valid right'],
     ["toString:x", "is not a valid right"],
   ])("%s is rejected as a right", (text, expected) => {
-    expect(describeWrongRight(text)).toContain(expected);
+    expect(describeInvalidRight(text)).toContain(expected);
   });
 
   test("a key must have at least one right and at most RIGHTS_MAX", () => {

@@ -30,7 +30,7 @@ export const RIGHT_FORM =
 const PATTERN = /^[\w.*-]{1,80}$/;
 
 /** Returns why `text` is not a valid right, or undefined if it is valid. */
-export function describeWrongRight(text: string): string | undefined {
+export function describeInvalidRight(text: string): string | undefined {
   if (text === ALL) return undefined;
   const [action, pattern] = splitRight(text);
   if (!isAction(action)) return `"${text}" is not a valid right; a right is ${RIGHT_FORM}`;
@@ -47,7 +47,7 @@ export function checkRights(rights: readonly string[]): void {
       ? `a key needs at least one right: specify ${RIGHT_FORM}`
       : rights.length > RIGHTS_MAX
         ? `${rights.length} rights are too many: at most ${RIGHTS_MAX} are allowed; use patterns to cover several queues`
-        : rights.map(describeWrongRight).find((problemText) => problemText !== undefined);
+        : rights.map(describeInvalidRight).find((problemText) => problemText !== undefined);
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
@@ -158,4 +158,4 @@ function hasParts(name: string, parts: readonly string[]): boolean {
 }
 
 /** The rights of an unrestricted caller. */
-export const EVERY_RIGHT: Rights = new Rights([ALL]);
+export const ALL_RIGHTS: Rights = new Rights([ALL]);

@@ -9,27 +9,29 @@ describe("sealing keys", () => {
   const key = new SealingKey(TEXT);
 
   test("a secret decrypts only with the same sealing key and for the same access key", () => {
-    const sealed = key.seal("hush", "shop");
+    const sealed = key.encrypt("hush", "shop");
     expect(sealed).not.toContain("hush");
-    expect(new SealingKey(TEXT).open(sealed, "shop")).toBe("hush");
-    expect(key.open(sealed, "worker")).toBeUndefined();
-    expect(new SealingKey(`${TEXT}!`).open(sealed, "shop")).toBeUndefined();
-    expect(key.seal("hush", "shop")).not.toBe(sealed);
+    expect(new SealingKey(TEXT).decrypt(sealed, "shop")).toBe("hush");
+    expect(key.decrypt(sealed, "worker")).toBeUndefined();
+    expect(new SealingKey(`${TEXT}!`).decrypt(sealed, "shop")).toBeUndefined();
+    expect(key.encrypt("hush", "shop")).not.toBe(sealed);
   });
 
   test("a modified or truncated ciphertext does not decrypt", () => {
-    const sealed = key.seal("hush", "shop");
+    const sealed = key.encrypt("hush", "shop");
     const [name, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");
     bytes[15] = (bytes[15] ?? 0) ^ 1;
     const wrong = [`${name}.${bytes.toString("base64")}`, sealed.slice(0, 20), `${name}.`, ""];
-    for (const text of wrong) expect(key.open(text, "shop")).toBeUndefined();
+    for (const text of wrong) expect(key.decrypt(text, "shop")).toBeUndefined();
   });
 
   test("the sealing key file has one sufficiently long key per line, and errors never reveal a key", () => {
     expect(
-      parseSealingKeys(`# new\n${TEXT}\n\n${TEXT}-old\r\n`, "f").map(({ name }) => name),
-    ).toEqual([key.name, new SealingKey(`${TEXT}-old`).name]);
+      parseSealingKeys(`# new\n${TEXT}\n\n${TEXT}-old\r\n`, "f").map(
+        ({ fingerprint }) => fingerprint,
+      ),
+    ).toEqual([key.fingerprint, new SealingKey(`${TEXT}-old`).fingerprint]);
     expect(() => parseSealingKeys("\n", "f")).toThrow("f contains no sealing key");
     expect(() => parseSealingKeys(`${TEXT}\nshort`, "f")).toThrow(
       /number 2 is too short: a key must have at least 32/,

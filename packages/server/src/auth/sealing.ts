@@ -14,30 +14,30 @@ const TAG_BYTES = 16;
 
 export class SealingKey {
   /** A short fingerprint that identifies the key without revealing it. */
-  readonly name: string;
+  readonly fingerprint: string;
   readonly #key: Buffer;
 
   constructor(text: string) {
     this.#key = derive(text, "seal");
-    this.name = derive(text, "name").toString("hex", 0, 4);
+    this.fingerprint = derive(text, "name").toString("hex", 0, 4);
   }
 
   /** Encrypts a secret. `keyId` is authenticated with it, so the result decrypts only for that access key. */
-  seal(secret: string, keyId: string): string {
+  encrypt(secret: string, keyId: string): string {
     const iv = randomBytes(IV_BYTES);
     const cipher = createCipheriv("aes-256-gcm", this.#key, iv).setAAD(Buffer.from(keyId));
     const sealed = [iv, cipher.update(secret, "utf8"), cipher.final(), cipher.getAuthTag()];
-    return `${this.name}.${Buffer.concat(sealed).toString("base64")}`;
+    return `${this.fingerprint}.${Buffer.concat(sealed).toString("base64")}`;
   }
 
   /**
    * Decrypts a secret. Returns undefined if it was encrypted with another sealing key or for another access key, or has
    * been modified.
    */
-  open(sealed: string, keyId: string): string | undefined {
+  decrypt(sealed: string, keyId: string): string | undefined {
     const [fingerprint, encoded = ""] = sealed.split(".");
     const bytes = Buffer.from(encoded, "base64");
-    if (fingerprint !== this.name || bytes.length < IV_BYTES + TAG_BYTES) return undefined;
+    if (fingerprint !== this.fingerprint || bytes.length < IV_BYTES + TAG_BYTES) return undefined;
     const decipher = createDecipheriv("aes-256-gcm", this.#key, bytes.subarray(0, IV_BYTES))
       .setAAD(Buffer.from(keyId))
       .setAuthTag(bytes.subarray(-TAG_BYTES));

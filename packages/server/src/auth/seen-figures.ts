@@ -11,7 +11,7 @@ import type {
 const SCAN_PAGE_SIZE = 1_000;
 
 /** Lists the statistics of the queues for which `query.sees` is true. */
-export async function listSeenFigures(
+export async function listVisibleQueueStats(
   broker: Pick<InspectApi, "listQueueFigures">,
   context: CallContext,
   query: QueueStatsQuery & { readonly sees: (queue: string) => boolean },

@@ -6,7 +6,7 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
 /** Returns a function whose result changes whenever a setting may have changed on this node. */
-export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {
+export function createChangeCounter(engine: Pick<NodeEngine, "replica">): () => number {
   let seen: { readonly machine: unknown; readonly changes: number } | undefined;
   let count = 0;
   return () => {
@@ -22,7 +22,7 @@ export function changesOf(engine: Pick<NodeEngine, "replica">): () => number {
 }
 
 /** Memoizes `read` until `changes` returns a different number. */
-export function untilChanged<T>(changes: () => number, read: () => T): () => T {
+export function cacheUntilChanged<T>(changes: () => number, read: () => T): () => T {
   let cached: { readonly at: number; readonly value: T } | undefined;
   return () => {
     const at = changes();

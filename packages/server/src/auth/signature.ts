@@ -11,7 +11,7 @@ const ALGORITHM = "AWS4-HMAC-SHA256";
 
 /** The parsed signature of a request. */
 export interface Signature {
-  readonly place: "header" | "query";
+  readonly location: "header" | "query";
   readonly accessKeyId: string;
   /** The date of the credential scope, such as "20261124". */
   readonly scopeDate: string;
@@ -69,7 +69,7 @@ function readHeader(head: RequestHead, authorization: string): Signature {
     );
   }
   return {
-    place: "header",
+    location: "header",
     ...readCredential(parts.get("Credential") ?? ""),
     ...readRest(parts.get("SignedHeaders") ?? "", parts.get("Signature") ?? "", date),
     expiresSeconds: undefined,
@@ -93,7 +93,7 @@ function readQuery(query: ReadonlyMap<string, string>): Signature {
   if (expiresSeconds < 1 || expiresSeconds > EXPIRES_SECONDS_MAX) {
     throw incomplete(`X-Amz-Expires must be between 1 and ${EXPIRES_SECONDS_MAX} seconds.`);
   }
-  return { place: "query", ...credential, ...rest, expiresSeconds };
+  return { location: "query", ...credential, ...rest, expiresSeconds };
 }
 
 /** A presigned URL is valid for at most a week. */
@@ -117,14 +117,14 @@ function readRest(
   signature: string,
   date: string,
 ): Pick<Signature, "signedHeaders" | "signature" | "date"> {
-  if (millisOf(date) === undefined) {
+  if (parseAmzDate(date) === undefined) {
     throw incomplete(`Date must be in ISO-8601 'basic format'. Got '${echo(date)}'.`);
   }
   return { signedHeaders: signedHeaders.toLowerCase().split(";"), signature, date };
 }
 
 /** Parses a time such as "20261124T120000Z" into epoch milliseconds. Returns undefined if it is invalid. */
-export function millisOf(date: string): number | undefined {
+export function parseAmzDate(date: string): number | undefined {
   const match = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/.exec(date);
   if (match === null) return undefined;
   const [, year, month, day, hour, minute, second] = match;
@@ -133,13 +133,13 @@ export function millisOf(date: string): number | undefined {
 }
 
 /** Formats epoch milliseconds like "20261124T120000Z". */
-export function dateOf(millis: number): string {
+export function formatAmzDate(millis: number): string {
   return new Date(millis).toISOString().replace(/[-:]|\.\d{3}/g, "");
 }
 
 /** Converts a Date header to the ISO 8601 basic format, unless it already has that format. */
 function basicDate(date: string | undefined): string | undefined {
-  if (date === undefined || millisOf(date) !== undefined) return date;
+  if (date === undefined || parseAmzDate(date) !== undefined) return date;
   const millis = Date.parse(date);
-  return Number.isNaN(millis) ? date : dateOf(millis);
+  return Number.isNaN(millis) ? date : formatAmzDate(millis);
 }

@@ -1,10 +1,10 @@
 /** Tests the per-key rate limits. */
 import { expect, test } from "vitest";
-import { checkLimits, type KeyLimits, Throttle } from "./throttle.ts";
+import { checkLimits, type KeyLimits, RateLimiter } from "./throttle.ts";
 
 test("a key is limited to its calls and bytes per second, with a burst of one second's worth", () => {
   let nowMs = 0;
-  const throttle = new Throttle(() => nowMs);
+  const throttle = new RateLimiter(() => nowMs);
   const limits = { callsPerSecond: 10, bytesPerSecond: 1_000 };
   const take = (bytes = 0, id = "shop"): boolean => throttle.take(id, limits, bytes) === undefined;
   expect(Array.from({ length: 12 }, () => take())).toEqual([
@@ -29,7 +29,7 @@ test("a key is limited to its calls and bytes per second, with a burst of one se
 });
 
 test("a key that is recreated with a byte limit is not charged for earlier unlimited use", () => {
-  const throttle = new Throttle(() => 0);
+  const throttle = new RateLimiter(() => 0);
   const take = (limits: KeyLimits, bytes: number): boolean =>
     throttle.take("shop", limits, bytes) === undefined;
   expect(take({ bytesPerSecond: 1_000 }, 1)).toBe(true);

@@ -59,7 +59,7 @@ class TokenBucket {
 const TRACKED_KEYS_MAX = 10_000;
 
 /** Enforces the call and byte rates of each access key. */
-export class Throttle {
+export class RateLimiter {
   readonly #monotonicMs: () => number;
   readonly #buckets = new Map<
     string,

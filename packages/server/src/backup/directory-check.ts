@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { describeNewer, type WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { type Inspected, Inspection, type Salvage } from "@kqueuey/replica";
-import type { OpenRefusal, SnapshotSender, StoreDone } from "@kqueuey/storage";
+import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { findUser } from "../host/directory-lock.ts";
@@ -77,7 +77,7 @@ async function refuseUsed(directory: string, what: string): Promise<void> {
 }
 
 /** Why nothing can be read there. */
-export function refusalText(refusal: OpenRefusal): string {
+export function refusalText(refusal: OpenRejection): string {
   switch (refusal.kind) {
     case "newer-format":
       return describeNewer(refusal);

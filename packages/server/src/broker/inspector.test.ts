@@ -5,7 +5,7 @@ import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/bas
 import { queueId, sequence } from "@kqueuey/queue";
 import type { LookAnswer } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -173,8 +173,8 @@ async function withInspectResponse(answer: (nowMs: number) => LookAnswer): Promi
   const { broker, node } = cluster;
   await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
   const nowMs = must(node.engine.clusterNow(CATALOGUE, monotonic(cluster.time.nowMs)), "a time");
-  const spy = new HeardEngine(node.engine);
-  spy.answer = ({ kind }) =>
+  const spy = new EngineSpy(node.engine);
+  spy.stub = ({ kind }) =>
     kind === "look" ? { kind: "looked", answer: answer(nowMs) } : undefined;
   return cluster;
 }

@@ -2,7 +2,7 @@
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { MoveTasks } from "./move-tasks.ts";
@@ -73,7 +73,7 @@ test("only one task runs per queue, and a cancelled task still names its deleted
 
 test("a destination's name is stored only once for repeated tasks", async () => {
   const cluster = await setUp();
-  const spy = new HeardEngine(cluster.node.engine);
+  const spy = new EngineSpy(cluster.node.engine);
   const moves = new MoveTasks(new QueueCalls(cluster.node.engine));
   const startAndCancel = async (): Promise<string> => {
     const { taskId } = await moves.start(call, "dead", {
@@ -91,14 +91,14 @@ test("a destination's name is stored only once for repeated tasks", async () => 
 
 test("a move task fails if the source queue is gone or the destination is in another group", async () => {
   const cluster = await setUp();
-  const spy = new HeardEngine(cluster.node.engine);
+  const spy = new EngineSpy(cluster.node.engine);
   const calls = new QueueCalls(cluster.node.engine);
   const moves = new MoveTasks(calls);
   const start = (): Promise<unknown> => moves.start(call, "dead", { destination: "other" });
-  spy.answer = ({ kind }) =>
+  spy.stub = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(start()).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  spy.answer = () => undefined;
+  spy.stub = () => undefined;
   const elsewhere = { queueId: queueId(2), group: groupId(1) };
   calls.directory.findAtLeader = () => Promise.resolve(elsewhere);
   await expect(start()).rejects.toMatchObject({ code: "UNSUPPORTED" });

@@ -1,7 +1,7 @@
 /** Tests creating, updating, purging and deleting queues, including races, retries and interrupted operations. */
 import { validateCommand } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -164,13 +164,13 @@ test.each([
     const cluster = new MemoryCluster();
     const admin = adminOf(cluster);
     const deadLetter = { queue: "q", maximumReceives: 3 };
-    const spy = new HeardEngine(cluster.node.engine);
-    spy.answer = (request) =>
+    const spy = new EngineSpy(cluster.node.engine);
+    spy.stub = (request) =>
       request.kind === "command" && kindOf(request.command) === "createQueue"
         ? { kind: "failed", code: "UNAVAILABLE", message: "no leader" }
         : undefined;
     await expect(create(admin, "q", { deadLetter })).rejects.toThrow("no leader");
-    spy.answer = () => undefined;
+    spy.stub = () => undefined;
     cluster.advance(laterMs);
     expect(await create(admin, "q", { deadLetter })).toEqual({ created });
     expect(await admin.describe(call, "q")).toMatchObject({ attributes: { deadLetter } });
@@ -227,13 +227,13 @@ test("a half-deleted queue cannot be recreated until the leader completes the de
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "q");
-  const spy = new HeardEngine(cluster.node.engine);
-  spy.answer = () => {
-    spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  const spy = new EngineSpy(cluster.node.engine);
+  spy.stub = () => {
+    spy.stub = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
     return undefined;
   };
   await expect(admin.delete(call, "q")).rejects.toThrow("no leader");
-  spy.answer = () => undefined;
+  spy.stub = () => undefined;
   await expect(create(admin, "q")).rejects.toThrow("queue q is being deleted: try again shortly");
   cluster.advance(60_000);
   expect(await create(admin, "q")).toEqual({ created: true });
@@ -243,11 +243,11 @@ test("create reports a concurrent deletion as QUEUE_NOT_FOUND and passes other f
   const cluster = new MemoryCluster();
   const admin = adminOf(cluster);
   await create(admin, "q");
-  const spy = new HeardEngine(cluster.node.engine);
-  spy.answer = ({ kind }) =>
+  const spy = new EngineSpy(cluster.node.engine);
+  spy.stub = ({ kind }) =>
     kind === "describe" ? { kind: "described", view: undefined } : undefined;
   await expect(create(admin, "q")).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
-  spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  spy.stub = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
   const deadLetter = { queue: "q", maximumReceives: 3 };
   await expect(create(admin, "other", { deadLetter })).rejects.toThrow("no leader");
 });

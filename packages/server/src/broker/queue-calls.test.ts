@@ -4,7 +4,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { CallContext, Delivery } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -38,7 +38,7 @@ async function handleOf(delivery: Promise<Delivery>): Promise<string> {
 
 test("the broker does not ask the leader for data that the local replica has", async () => {
   const { broker, node } = new MemoryCluster();
-  const spy = new HeardEngine(node.engine);
+  const spy = new EngineSpy(node.engine);
   const requestsOf = async (pending: Promise<unknown>): Promise<string> => {
     await pending;
     return spy.takeKinds();
@@ -98,7 +98,7 @@ test("calls reach a recreated queue even if the local replica still lists the de
 
 test("a call is retried only if the name now refers to a different queue", async () => {
   const { cluster, calls } = await setUp();
-  const spy = new HeardEngine(cluster.node.engine);
+  const spy = new EngineSpy(cluster.node.engine);
   const attempt = async (code: "QUEUE_NOT_FOUND" | "UNAVAILABLE"): Promise<unknown[]> => {
     const queueIds: number[] = [];
     const fail = (location: { readonly queueId: number }): Promise<never> => {
@@ -120,8 +120,8 @@ test("a call is retried only if the name now refers to a different queue", async
 
 test("an unexpected reply to a queue lookup is an INTERNAL error", async () => {
   const { cluster, calls } = await setUp();
-  const spy = new HeardEngine(cluster.node.engine);
-  spy.answer = () => ({ kind: "listed", names: [] });
+  const spy = new EngineSpy(cluster.node.engine);
+  spy.stub = () => ({ kind: "listed", names: [] });
   const found = calls.directory.findAtLeader("q", undefined);
   await expect(found).rejects.toMatchObject({ code: "INTERNAL" });
 });

@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { requestIdBytes } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, ReceiptResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -149,7 +149,7 @@ test("the request id of a packed tombstone covers the receipt bytes and is stabl
     const packed = (await broker.receive(call, "q", { maxMessages })).packed();
     runs.push(must(packed, "new messages").receipts);
   }
-  const spy = new HeardEngine(cluster.node.engine);
+  const spy = new EngineSpy(cluster.node.engine);
   const named = { ...call, requestId: "r" };
   expect(show(await actions.tombstoneRuns(named, "q", runs))).toEqual(["done", "done"]);
   // The first byte is the kind of the id.
@@ -199,10 +199,10 @@ test("a long failure reason is truncated at a character boundary", async () => {
 test("with an older leader, releases fall back to a plain release that has no reason and counts the receive", async () => {
   const { cluster, broker, actions } = await setUp(2);
   const [a = "", b = ""] = await receive(broker, 2);
-  const spy = new HeardEngine(cluster.node.engine);
+  const spy = new EngineSpy(cluster.node.engine);
   const rejectOnce = (): void => {
-    spy.answer = () => {
-      spy.answer = () => undefined;
+    spy.stub = () => {
+      spy.stub = () => undefined;
       return { kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } };
     };
   };

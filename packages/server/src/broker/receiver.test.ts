@@ -3,7 +3,7 @@ import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { ReceiveOptions } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -15,7 +15,7 @@ const call = { principal: "tester", signal: new CallAborter() };
 interface Fixture {
   readonly cluster: MemoryCluster;
   readonly calls: QueueCalls;
-  readonly spy: HeardEngine;
+  readonly spy: EngineSpy;
   /** Resolves with the number of messages received, or with the error. */
   receive(options?: Partial<ReceiveOptions>): Promise<unknown>;
 }
@@ -27,7 +27,7 @@ async function setUp(receiveWaitMs = 0): Promise<Fixture> {
   await broker.createQueue(call, "q", { attributes: { receiveWaitMs }, extra: {}, tags: {} });
   const messages = ["a", "b"].map((text) => ({ body: encodeUtf8(text), attributes: [] }));
   await broker.send(call, "q", messages);
-  const spy = new HeardEngine(node.engine);
+  const spy = new EngineSpy(node.engine);
   const calls = new QueueCalls(node.engine);
   const monotonicMs = () => monotonic(cluster.time.nowMs);
   const receiver = new Receiver(calls, { crc32: nodeCrc32, monotonicMs });
@@ -78,7 +78,7 @@ test("a receive uses the queue's current wait time even if the local replica is 
 
 test("a rejected receive is not retried, even with wait time left", async () => {
   const { spy, receive } = await setUp();
-  spy.answer = () => ({
+  spy.stub = () => ({
     kind: "outcome",
     outcome: { kind: "refused", reason: "limit-reached" },
   });

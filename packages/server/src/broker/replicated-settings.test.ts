@@ -1,7 +1,7 @@
 /** Tests the replicated settings and their in-memory test double. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";
@@ -195,8 +195,8 @@ test("writes fail without a leader, and a delete with an invalid name is rejecte
   const settings = new ReplicatedSettings(engine);
   await expect(settings.delete("no name")).rejects.toThrow('"no name" is not a valid setting name');
   await settings.put("a", "1");
-  const spy = new HeardEngine(engine);
-  spy.answer = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
+  const spy = new EngineSpy(engine);
+  spy.stub = () => ({ kind: "failed", code: "UNAVAILABLE", message: "no leader" });
   for (const change of [
     () => settings.put("a", "2"),
     () => settings.put("a", "2", { from: undefined }),

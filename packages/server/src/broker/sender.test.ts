@@ -8,7 +8,7 @@ import {
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { HeardEngine } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -203,8 +203,8 @@ test("a send fails with UNAVAILABLE if the queue's attributes keep changing", as
   const { broker, calls, sender } = await setUp();
   const location = must(calls.directory.findLocal("q"), "a queue");
   const view = await calls.directory.viewAtLeader(location, undefined);
-  const spy = new HeardEngine(calls.engine);
-  spy.answer = () => ({ kind: "described", view });
+  const spy = new EngineSpy(calls.engine);
+  spy.stub = () => ({ kind: "described", view });
   const sent = sender.send(call, "q", [message("a")]);
   await expect(sent).rejects.toMatchObject({ code: "UNAVAILABLE" });
   expect(spy.take()).toHaveLength(100);
@@ -230,7 +230,7 @@ test("a FIFO batch with explicit deduplication ids is all or nothing", async () 
 
 test("a batch uses the grouped send command only if a message has a group id", async () => {
   const { calls, sender } = await setUp();
-  const spy = new HeardEngine(calls.engine);
+  const spy = new EngineSpy(calls.engine);
   await sender.send(call, "q", [message("a"), message("b")]);
   await sender.send(call, "q", [message("a"), message("b", { groupId: "g" })]);
   const kinds = spy

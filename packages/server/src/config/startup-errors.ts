@@ -1,11 +1,11 @@
 /** Describes why a node cannot open its storage directory, with the next step for the operator. */
 import { describeNewer } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { OpenRefusal } from "@kqueuey/storage";
+import type { OpenRejection } from "@kqueuey/storage";
 import type { ServerConfig } from "./spec.ts";
 
 /** Converts the engine's reason for not opening the directory to a CONFIG_INVALID error. */
-export function startupError(rejection: OpenRefusal, config: ServerConfig): KQueueyError {
+export function startupError(rejection: OpenRejection, config: ServerConfig): KQueueyError {
   const where = `storage directory ${config.storageDirectory}`;
   switch (rejection.kind) {
     case "other-cluster":

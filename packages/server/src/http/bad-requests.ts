@@ -4,7 +4,7 @@
  */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
-import { answerOn } from "./beginnings.ts";
+import { currentResponse } from "./beginnings.ts";
 import type { HttpLimits } from "./limits.ts";
 
 /** How long a rejected client may keep writing before it is disconnected. */
@@ -13,7 +13,7 @@ const LINGER_MS = 2_000;
 type ErrorResponse = readonly [status: string, words: string];
 
 /** Installs the "clientError" handler on `server`. */
-export function answerBadRequests(server: Server, limits: HttpLimits): void {
+export function handleParserErrors(server: Server, limits: HttpLimits): void {
   const rejected = new WeakSet<Socket>();
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Socket) => {
     // The client has disconnected, or has closed its side after being rejected.
@@ -34,7 +34,7 @@ export function answerBadRequests(server: Server, limits: HttpLimits): void {
  * of their responses would be misleading.
  */
 function rejectAfterPending(socket: Socket, [status, message]: ErrorResponse): void {
-  const pending = answerOn(socket);
+  const pending = currentResponse(socket);
   if (socket.writable && pending?.req.complete === true) {
     pending.once("close", () => rejectAfterPending(socket, [status, message]));
     return;

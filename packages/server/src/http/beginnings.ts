@@ -7,13 +7,13 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 
 /** The connections that have no request in progress yet. */
-export class Beginnings {
+export class PendingConnections {
   /** Keyed by the connection's addresses, which a raw socket shares with the TLS socket that wraps it. */
   readonly #handshakes = new Map<string, Socket>();
   readonly #http1 = new Set<Duplex>();
 
   /** Records that a TLS handshake has started on `socket`. */
-  shake(socket: Socket): void {
+  startHandshake(socket: Socket): void {
     const key = addressKey(socket);
     this.#handshakes.set(key, socket);
     socket.once("close", () => {
@@ -22,25 +22,25 @@ export class Beginnings {
   }
 
   /** Records that a handshake has completed. `socket` is the resulting TLS socket. */
-  endShake(socket: Socket): void {
+  finishHandshake(socket: Socket): void {
     this.#handshakes.delete(addressKey(socket));
   }
 
   /** Starts tracking an HTTP/1.1 connection. */
-  add(socket: Socket): void {
+  addHttp1(socket: Socket): void {
     this.#http1.add(socket);
     socket.once("close", () => this.#http1.delete(socket));
   }
 
   /** Stops tracking a connection that was upgraded to another protocol. */
-  leave(socket: Duplex): void {
+  removeUpgraded(socket: Duplex): void {
     this.#http1.delete(socket);
   }
 
   /** Destroys every tracked connection that has no response in progress. */
-  cut(): void {
+  destroyAll(): void {
     for (const socket of this.#handshakes.values()) socket.destroy();
-    for (const socket of this.#http1) if (answerOn(socket) === undefined) socket.destroy();
+    for (const socket of this.#http1) if (currentResponse(socket) === undefined) socket.destroy();
   }
 }
 
@@ -49,7 +49,7 @@ function addressKey({ remoteAddress, remotePort, localAddress }: Socket): string
 }
 
 /** The response in progress on `socket`. Node exposes it only through a private property. */
-export function answerOn(socket: Duplex): ServerResponse | undefined {
+export function currentResponse(socket: Duplex): ServerResponse | undefined {
   const response: unknown = Reflect.get(socket, "_httpMessage");
   return response instanceof ServerResponse ? response : undefined;
 }

@@ -1,7 +1,7 @@
 /** Tests the admission control for large request bodies. */
 import http from "node:http";
 import { afterEach, expect, test, vi } from "vitest";
-import { BodyTurns, type EndTurn } from "./body-turns.ts";
+import { BodySemaphore, type ReleasePermit } from "./body-turns.ts";
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
@@ -77,10 +77,10 @@ test("a large body that waits too long for a permit gets a 503", async () => {
 
 test("when a waiter times out, a smaller request behind it is admitted immediately", () => {
   vi.useFakeTimers();
-  const semaphore = new BodyTurns(10, 20);
+  const semaphore = new BodySemaphore(10, 20);
   const events: string[] = [];
   const acquire = (name: string, bytes: number): void =>
-    semaphore.ask(bytes, (release) =>
+    semaphore.acquire(bytes, (release) =>
       events.push(release === undefined ? `${name} timed out` : name),
     );
   acquire("first", 8);
@@ -93,14 +93,14 @@ test("when a waiter times out, a smaller request behind it is admitted immediate
 });
 
 test("thousands of disconnected waiters do not block the next request or overflow the stack", () => {
-  const semaphore = new BodyTurns(10, 60_000);
-  let releaseFirst: EndTurn | undefined;
-  semaphore.ask(10, (release) => {
+  const semaphore = new BodySemaphore(10, 60_000);
+  let releaseFirst: ReleasePermit | undefined;
+  semaphore.acquire(10, (release) => {
     releaseFirst = release;
   });
-  for (let i = 0; i < 10_000; i++) semaphore.ask(10, (release) => release?.());
+  for (let i = 0; i < 10_000; i++) semaphore.acquire(10, (release) => release?.());
   let isLastAdmitted = false;
-  semaphore.ask(10, () => {
+  semaphore.acquire(10, () => {
     isLastAdmitted = true;
   });
   releaseFirst?.();

@@ -6,16 +6,16 @@
  */
 
 /** Releases a permit. Further calls do nothing. */
-export type EndTurn = () => void;
+export type ReleasePermit = () => void;
 
 interface Waiter {
   readonly bytes: number;
-  readonly begin: (release: EndTurn | undefined) => void;
+  readonly begin: (release: ReleasePermit | undefined) => void;
   readonly timer: NodeJS.Timeout;
 }
 
 /** A first-in, first-out semaphore that counts bytes. */
-export class BodyTurns {
+export class BodySemaphore {
   readonly #bytesMax: number;
   readonly #waitMs: number;
   readonly #waiting = new Set<Waiter>();
@@ -32,7 +32,7 @@ export class BodyTurns {
    * Calls `onResult` exactly once, possibly synchronously: with the function that releases the permit, or with
    * undefined on timeout.
    */
-  ask(bytes: number, onResult: (release: EndTurn | undefined) => void): void {
+  acquire(bytes: number, onResult: (release: ReleasePermit | undefined) => void): void {
     if (this.#waiting.size === 0 && this.#fits(bytes)) {
       onResult(this.#grant(bytes));
       return;
@@ -51,7 +51,7 @@ export class BodyTurns {
     return this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax;
   }
 
-  #grant(bytes: number): EndTurn {
+  #grant(bytes: number): ReleasePermit {
     this.#bytes += bytes;
     let isReleased = false;
     return () => {

@@ -1,7 +1,7 @@
 /** Reads a request body into memory, within a per-request limit and a budget that all requests share. */
 
-import type { BodyTurns, EndTurn } from "./body-turns.ts";
-import type { Refusal } from "./exchange.ts";
+import type { BodySemaphore, ReleasePermit } from "./body-turns.ts";
+import type { BodyRejection } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { NodeRequest } from "./node-types.ts";
 
@@ -13,9 +13,9 @@ export type BodyResult =
   | {
       readonly kind: "read";
       readonly bytes: Uint8Array;
-      readonly releasePermit?: EndTurn | undefined;
+      readonly releasePermit?: ReleasePermit | undefined;
     }
-  | { readonly kind: "rejected"; readonly rejection: Refusal }
+  | { readonly kind: "rejected"; readonly rejection: BodyRejection }
   | { readonly kind: "gone" };
 
 /** Limits the total size of the request bodies in flight on all connections. */
@@ -34,15 +34,15 @@ export class BodyBudget {
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes;
   }
 }
 
 /** The limits that all request bodies share. */
-export interface BodyRoom {
+export interface SharedBodyLimits {
   readonly budget: BodyBudget;
-  readonly turns: BodyTurns;
+  readonly semaphore: BodySemaphore;
 }
 
 /** A larger body needs a permit from the semaphore. */
@@ -62,7 +62,7 @@ const STALLED_MS = 3_000;
 export function readBody(
   request: NodeRequest,
   limits: HttpLimits,
-  shared: BodyRoom,
+  shared: SharedBodyLimits,
 ): Promise<BodyResult> {
   const declared = request.headers["content-length"];
   if (declared === "0" || hasNoBody(request)) {
@@ -75,21 +75,21 @@ export function readBody(
 class BodyReader {
   readonly #request: NodeRequest;
   readonly #limits: HttpLimits;
-  readonly #shared: BodyRoom;
+  readonly #shared: SharedBodyLimits;
   readonly #resolve: (result: BodyResult) => void;
   readonly #chunks: Buffer[] = [];
   #bytesSeen = 0;
   #bytesReserved = 0;
-  #rejection: Refusal | undefined;
+  #rejection: BodyRejection | undefined;
   #isSettled = false;
   #hasRequestedPermit = false;
-  #releasePermit: EndTurn | undefined;
+  #releasePermit: ReleasePermit | undefined;
   #stallTimer: NodeJS.Timeout | undefined;
 
   constructor(
     request: NodeRequest,
     limits: HttpLimits,
-    rest: { readonly shared: BodyRoom; readonly resolve: (result: BodyResult) => void },
+    rest: { readonly shared: SharedBodyLimits; readonly resolve: (result: BodyResult) => void },
   ) {
     this.#request = request;
     this.#limits = limits;
@@ -109,7 +109,7 @@ class BodyReader {
     request.on("data", (chunk: Buffer) => this.#read(chunk));
   }
 
-  get #tooLarge(): Refusal {
+  get #tooLarge(): BodyRejection {
     return { reason: "too-large", bytesMax: this.#limits.bodyBytesMax };
   }
 
@@ -136,7 +136,7 @@ class BodyReader {
     const request = this.#request;
     this.#hasRequestedPermit = true;
     let isWaiting = true;
-    this.#shared.turns.ask(bytes, (release) => {
+    this.#shared.semaphore.acquire(bytes, (release) => {
       isWaiting = false;
       if (this.#isSettled) {
         release?.();
@@ -152,7 +152,7 @@ class BodyReader {
     if (isWaiting) request.pause();
   }
 
-  #reject(rejection: Refusal): void {
+  #reject(rejection: BodyRejection): void {
     this.#rejection = rejection;
     this.#chunks.length = 0;
   }
@@ -172,7 +172,7 @@ class BodyReader {
     this.#isSettled = true;
     clearTimeout(this.#stallTimer);
     if (result.kind !== "read") {
-      this.#shared.budget.give(this.#bytesReserved);
+      this.#shared.budget.release(this.#bytesReserved);
       this.#releasePermit?.();
     }
     this.#resolve(result);

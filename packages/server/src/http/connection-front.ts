@@ -9,7 +9,7 @@ import { isTlsStart } from "../host/tls-start.ts";
 const PREFACE = "PRI";
 
 /** The handler for each protocol, and how long a new connection may stay silent. */
-export interface ConnectionFront {
+export interface ProtocolHandlers {
   /** Set if the port accepts TLS. The decrypted connection is then routed again. */
   readonly tls?: ((socket: Socket) => void) | undefined;
   readonly http1: (socket: Socket) => void;
@@ -18,7 +18,7 @@ export interface ConnectionFront {
 }
 
 /** Waits for a connection's first bytes and passes it to the matching handler. */
-export function routeConnection(socket: Socket, handlers: ConnectionFront): void {
+export function routeConnection(socket: Socket, handlers: ProtocolHandlers): void {
   const close = (): void => {
     socket.destroy();
   };

@@ -48,11 +48,11 @@ export interface PlainResponse {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array;
   /** Set if the handler must learn whether the response was written. */
-  readonly handover?: Handover;
+  readonly deliveryHooks?: DeliveryHooks;
 }
 
 /** Tracks a response that carries leased messages. The listener calls exactly one of `written` and `undelivered`. */
-export interface Handover {
+export interface DeliveryHooks {
   /** Called right before writing. If it returns false, the listener writes `stale` instead. */
   stillFresh(): boolean;
   readonly stale: PlainResponse;
@@ -63,7 +63,7 @@ export interface Handover {
 }
 
 /** The reason why the listener rejected a request without calling its handler. */
-export type Refusal =
+export type BodyRejection =
   /** The body exceeds the size limit. */
   | { readonly reason: "too-large"; readonly bytesMax: number }
   /** Too many body bytes are in flight. The client should retry. */
@@ -73,5 +73,5 @@ export type Refusal =
 export interface PlainHandler {
   handle(request: PlainRequest): Promise<PlainResponse>;
   /** Formats a rejection by the listener in the handler's own protocol. Without it, the response is plain text. */
-  refuse?(head: RequestHead, rejection: Refusal): PlainResponse;
+  formatRejection?(head: RequestHead, rejection: BodyRejection): PlainResponse;
 }

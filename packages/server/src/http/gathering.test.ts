@@ -1,16 +1,16 @@
 /** Tests how the request coalescer batches requests across event-loop iterations. */
 import { describe, expect, it } from "vitest";
-import { Gathering } from "./gathering.ts";
+import { RequestCoalescer } from "./gathering.ts";
 
 /** An event loop that the test advances one iteration at a time. */
 class FakeEventLoop {
-  readonly coalescer: Gathering;
+  readonly coalescer: RequestCoalescer;
   readonly handled: number[] = [];
   #tasks: (() => void)[] = [];
   #requests = 0;
 
   constructor() {
-    this.coalescer = new Gathering((task) => this.#tasks.push(task));
+    this.coalescer = new RequestCoalescer((task) => this.#tasks.push(task));
   }
 
   get idle(): boolean {

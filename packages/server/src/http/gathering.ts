@@ -13,7 +13,7 @@ const ITERATIONS_MAX = 8;
 const BATCH_MAX = 64;
 
 /** Delays requests briefly and releases them in batches. */
-export class Gathering {
+export class RequestCoalescer {
   readonly #schedule: (task: () => void) => void;
   readonly #waiting: (() => void)[] = [];
   /** The length of `#waiting` at the end of the previous iteration. */

@@ -4,30 +4,30 @@ import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { Connection, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { NodeRequest } from "./node-types.ts";
 import type { Origins } from "./origin.ts";
-import { refuseUpgrade } from "./respond.ts";
+import { rejectUpgrade } from "./respond.ts";
 import type { PlainRoute, RawRoute, UpgradeRoute } from "./router.ts";
 
 /** The unverified credentials of a request, with the context needed for auditing and limits. */
-export interface Knock {
+export interface RequestCredentials {
   readonly authorization: string | undefined;
   readonly from: string | undefined;
   /** The request's method and path. */
-  readonly what: string;
+  readonly operation: string;
   readonly isEncrypted?: boolean;
   /** Omitted if the connection has already been counted against the key's limit. */
   readonly connection?: Connection | undefined;
 }
 
 /** Throws a `KQueueyError` if the caller may not proceed. */
-export type Guard = (credentials: Knock) => void;
+export type Guard = (credentials: RequestCredentials) => void;
 
 /** Extracts the credentials of a Node request. */
-export function knockOf(request: NodeRequest, origins: Origins): Knock {
+export function credentialsOf(request: NodeRequest, origins: Origins): RequestCredentials {
   const { headers, method, url } = request;
   return {
     authorization: headers.authorization,
     from: origins.callerOf(request),
-    what: `${method} ${url?.split("?", 1)[0]}`,
+    operation: `${method} ${url?.split("?", 1)[0]}`,
     isEncrypted: origins.isEncrypted(request),
     connection: connectionOf(request),
   };
@@ -39,9 +39,9 @@ export function connectionOf(request: NodeRequest): Connection {
 }
 
 /** Extracts the credentials of a plain request. The connection is omitted, because the route's guard counts it. */
-export function plainKnockOf(request: PlainRequest): Knock {
+export function plainCredentialsOf(request: PlainRequest): RequestCredentials {
   const { from, method, path } = request;
-  return { authorization: request.header("authorization"), from, what: `${method} ${path}` };
+  return { authorization: request.header("authorization"), from, operation: `${method} ${path}` };
 }
 
 /** The `WWW-Authenticate` challenge of a 401 response. */
@@ -63,7 +63,7 @@ export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
       ...handler,
       async handle(request) {
         try {
-          guard({ ...plainKnockOf(request), connection: request.connection });
+          guard({ ...plainCredentialsOf(request), connection: request.connection });
         } catch (error) {
           return errorResponse(error);
         }
@@ -114,7 +114,7 @@ export function guardUpgrade<Caller>(
         const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
         const first = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
         const last = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n`;
-        refuseUpgrade(socket, `${first}${lines.join("")}${last}${String(body)}`);
+        rejectUpgrade(socket, `${first}${lines.join("")}${last}${String(body)}`);
         return;
       }
       handle(caller, request, socket, head);

@@ -4,7 +4,7 @@ import http2 from "node:http2";
 import net from "node:net";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { afterEach, describe, expect, test } from "vitest";
-import type { Handover, PlainHandler, PlainRequest, PlainResponse } from "./exchange.ts";
+import type { DeliveryHooks, PlainHandler, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
 import { exactPath, pathPrefix, type Routes } from "./router.ts";
@@ -248,7 +248,7 @@ describe("listener limits", () => {
   test("a chunked body over the limit is rejected in the handler's own format", async () => {
     const handler: PlainHandler = {
       handle: async () => text("ok"),
-      refuse: (_head, rejection) => ({ status: 400, headers: {}, body: rejection.reason }),
+      formatRejection: (_head, rejection) => ({ status: 400, headers: {}, body: rejection.reason }),
     };
     const { port } = await start({ requests: [exactPath("/", handler)] }, { bodyBytesMax: 1000 });
     const head =
@@ -389,7 +389,7 @@ describe("delivery tracking on HTTP/1.1", () => {
   function handover(fresh: boolean): {
     outcomes: string[];
     settled: Promise<void>;
-    value: Handover;
+    value: DeliveryHooks;
   } {
     const outcomes: string[] = [];
     const done = deferred();
@@ -397,7 +397,7 @@ describe("delivery tracking on HTTP/1.1", () => {
       outcomes.push(what);
       done.resolve();
     };
-    const value: Handover = {
+    const value: DeliveryHooks = {
       stillFresh: () => fresh,
       stale: text("stale"),
       written: record("written"),
@@ -408,7 +408,7 @@ describe("delivery tracking on HTTP/1.1", () => {
 
   test("a response that was sent is reported as written", async () => {
     const { outcomes, settled, value } = handover(true);
-    const { base } = await start(plain(async () => ({ ...text("fresh"), handover: value })));
+    const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("fresh");
     await settled;
     expect(outcomes).toEqual(["written"]);
@@ -416,7 +416,7 @@ describe("delivery tracking on HTTP/1.1", () => {
 
   test("a stale response is replaced and reported as undelivered", async () => {
     const { outcomes, value } = handover(false);
-    const { base } = await start(plain(async () => ({ ...text("fresh"), handover: value })));
+    const { base } = await start(plain(async () => ({ ...text("fresh"), deliveryHooks: value })));
     expect(await (await fetch(base)).text()).toBe("stale");
     expect(outcomes).toEqual(["undelivered"]);
   });
@@ -430,7 +430,7 @@ describe("delivery tracking on HTTP/1.1", () => {
         await new Promise((resolve) =>
           request.signal.addEventListener("abort", () => resolve(undefined)),
         );
-        return { ...text("late"), handover: value };
+        return { ...text("late"), deliveryHooks: value };
       }),
     );
     const socket = net.connect(port, "127.0.0.1", () =>
@@ -448,7 +448,7 @@ describe("delivery tracking on HTTP/1.1", () => {
     const { port } = await start(
       plain(async () => {
         responded.resolve();
-        return { ...text("x".repeat(64 * 1_048_576)), handover: value };
+        return { ...text("x".repeat(64 * 1_048_576)), deliveryHooks: value };
       }),
     );
     const socket = net.connect(port, "127.0.0.1", () =>
@@ -464,7 +464,7 @@ describe("delivery tracking on HTTP/1.1", () => {
   test("a client that does not read its response is disconnected after the write timeout", async () => {
     const { outcomes, settled, value } = handover(true);
     const { port } = await start(
-      plain(async () => ({ ...text("x".repeat(64 * 1_048_576)), handover: value })),
+      plain(async () => ({ ...text("x".repeat(64 * 1_048_576)), deliveryHooks: value })),
       { writeTimeoutMs: 100 },
     );
     const socket = net.connect(port, "127.0.0.1", () =>
@@ -498,13 +498,13 @@ describe("delivery tracking on HTTP/2", () => {
             request.signal.addEventListener("abort", () => resolve(undefined)),
           );
         }
-        const handover: Handover = {
+        const deliveryHooks: DeliveryHooks = {
           stillFresh: () => true,
           stale: text("stale"),
           written: () => outcomes.resolve("written"),
           undelivered: () => outcomes.resolve("undelivered"),
         };
-        return { ...text("answer"), handover };
+        return { ...text("answer"), deliveryHooks };
       }),
     );
     const socket = net.connect(port, "127.0.0.1");

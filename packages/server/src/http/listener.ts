@@ -14,21 +14,21 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
-import { answerBadRequests } from "./bad-requests.ts";
-import { Beginnings } from "./beginnings.ts";
-import { BodyBudget, type BodyRoom, readBody } from "./body.ts";
-import { BodyTurns } from "./body-turns.ts";
-import { type ConnectionFront, routeConnection } from "./connection-front.ts";
-import type { PlainResponse, Refusal, RequestHead } from "./exchange.ts";
-import { Gathering } from "./gathering.ts";
+import { handleParserErrors } from "./bad-requests.ts";
+import { PendingConnections } from "./beginnings.ts";
+import { BodyBudget, readBody, type SharedBodyLimits } from "./body.ts";
+import { BodySemaphore } from "./body-turns.ts";
+import { type ProtocolHandlers, routeConnection } from "./connection-front.ts";
+import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
+import { RequestCoalescer } from "./gathering.ts";
 import { connectionOf } from "./guard.ts";
 import { readHead } from "./head.ts";
 import { Http1Request } from "./http1-request.ts";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import type { NodeRequest, NodeResponse } from "./node-types.ts";
 import { Origins } from "./origin.ts";
-import { QueuedAnswers } from "./queued-answers.ts";
-import { isGone, refuseUpgrade, respond } from "./respond.ts";
+import { PipelinedResponses } from "./queued-answers.ts";
+import { isGone, rejectUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
 
 /** Options for `createListener`. */
@@ -42,7 +42,7 @@ export interface ListenerOptions {
   /** If set, connections must use TLS with this certificate. */
   readonly certificate?: Certificate;
   /** Also accepts plaintext connections when a certificate is set. */
-  readonly takesClearText?: boolean;
+  readonly allowsPlaintext?: boolean;
   /** Called when a handler throws, which the client sees as a 500. The callback should log it. */
   readonly onFailure?: (error: unknown, head: RequestHead) => void;
   /** Called when a connection is dropped because of the connection limit. */
@@ -88,9 +88,9 @@ class HttpListener implements Listener {
   readonly #limits: HttpLimits;
   readonly #routes: Routes;
   readonly #origins: Origins;
-  readonly #bodyLimits: BodyRoom;
-  readonly #coalescer = new Gathering();
-  readonly #pipelined = new QueuedAnswers();
+  readonly #bodyLimits: SharedBodyLimits;
+  readonly #coalescer = new RequestCoalescer();
+  readonly #pipelined = new PipelinedResponses();
   /** The only server that listens on the port. */
   readonly #http1: Server;
   readonly #http2: Http2Server;
@@ -99,7 +99,7 @@ class HttpListener implements Listener {
   readonly #sockets = new Set<Socket>();
   /** Connections that have not sent a byte yet, and so belong to no server. */
   readonly #silent = new Set<Socket>();
-  readonly #pending = new Beginnings();
+  readonly #pending = new PendingConnections();
   readonly #sessions = new Set<Http2Session>();
   #draining = false;
   #drained: Promise<void> | undefined;
@@ -112,7 +112,7 @@ class HttpListener implements Listener {
     const { bodyBytesInFlightMax, largeBodyBytesMax, largeBodyWaitMs } = this.#limits;
     this.#bodyLimits = {
       budget: new BodyBudget(bodyBytesInFlightMax),
-      turns: new BodyTurns(largeBodyBytesMax, largeBodyWaitMs),
+      semaphore: new BodySemaphore(largeBodyBytesMax, largeBodyWaitMs),
     };
     this.#http2 = this.#makeHttp2();
     const { certificate } = options;
@@ -171,7 +171,7 @@ class HttpListener implements Listener {
       const sweep = setInterval(() => {
         this.#http1.closeIdleConnections();
         if (performance.now() - startMs < PENDING_GRACE_MS) return;
-        this.#pending.cut();
+        this.#pending.destroyAll();
         this.#destroySilent();
       }, IDLE_SWEEP_MS);
       this.#destroySilent();
@@ -193,10 +193,10 @@ class HttpListener implements Listener {
     // Node's own connection listener still serves HTTP/1.1, but only after the protocol has been detected.
     const [serveHttp1] = server.listeners("connection");
     server.removeAllListeners("connection");
-    const plaintext: ConnectionFront = {
+    const plaintext: ProtocolHandlers = {
       http1: (socket) => {
         this.#silent.delete(socket);
-        this.#pending.add(socket);
+        this.#pending.addHttp1(socket);
         serveHttp1?.call(server, socket);
       },
       http2: (socket) => {
@@ -209,24 +209,24 @@ class HttpListener implements Listener {
       },
       firstByteTimeoutMs: this.#limits.headersTimeoutMs,
     };
-    const route = (socket: Socket, handlers: ConnectionFront): void => {
+    const route = (socket: Socket, handlers: ProtocolHandlers): void => {
       this.#silent.add(socket);
       socket.once("close", () => this.#silent.delete(socket));
       routeConnection(socket, handlers);
     };
     const startTls = (socket: Socket): void => {
       this.#silent.delete(socket);
-      this.#pending.shake(socket);
+      this.#pending.startHandshake(socket);
       this.#tls?.emit("connection", socket);
     };
     // Node closes a connection whose handshake fails, so the error needs no handling.
     this.#tls
       ?.on("secureConnection", (socket) => {
-        this.#pending.endShake(socket);
+        this.#pending.finishHandshake(socket);
         route(socket, plaintext);
       })
       .on("tlsClientError", () => undefined);
-    const isStrict = this.#tls !== undefined && this.#options.takesClearText !== true;
+    const isStrict = this.#tls !== undefined && this.#options.allowsPlaintext !== true;
     const mixed = this.#tls === undefined ? plaintext : { ...plaintext, tls: startTls };
     // In TLS-only mode, any bytes go to the TLS server. A connection that sends nothing, such as a TCP health check,
     // stays with protocol detection.
@@ -252,7 +252,7 @@ class HttpListener implements Listener {
       },
       (request: IncomingMessage, response: ServerResponse) => this.#onRequest(request, response),
     );
-    answerBadRequests(server, limits);
+    handleParserErrors(server, limits);
     return server;
   }
 
@@ -311,21 +311,22 @@ class HttpListener implements Listener {
     const body = await readBody(request, this.#limits, this.#bodyLimits);
     if (body.kind === "gone") return;
     if (body.kind === "rejected") {
-      const rejection = handler.refuse?.(head, body.rejection) ?? plainRejection(body.rejection);
+      const rejection =
+        handler.formatRejection?.(head, body.rejection) ?? plainRejection(body.rejection);
       this.#respond(response, rejection);
       return;
     }
     await this.#coalescer.join();
     const { bytes, releasePermit } = body;
     if (isGone(response)) {
-      this.#bodyLimits.budget.give(bytes.length);
+      this.#bodyLimits.budget.release(bytes.length);
       releasePermit?.();
       return;
     }
     const signal = new CallAborter();
     let hasResponded = false;
     response.once("close", () => {
-      this.#bodyLimits.budget.give(bytes.length);
+      this.#bodyLimits.budget.release(bytes.length);
       releasePermit?.();
       if (!hasResponded) signal.abort();
     });
@@ -356,14 +357,14 @@ class HttpListener implements Listener {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    this.#pending.leave(socket);
+    this.#pending.removeUpgraded(socket);
     socket.on("error", () => socket.destroy());
     const { path } = readHead(request);
     const route = this.#routes.upgrades.find((candidate) => candidate.path === path);
     if (route === undefined || this.#draining) {
       const status = this.#draining ? "503 Service Unavailable" : "404 Not Found";
       const lines = `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`;
-      refuseUpgrade(socket, lines);
+      rejectUpgrade(socket, lines);
     } else {
       route.handle(request, socket, head);
     }
@@ -375,7 +376,7 @@ const NOT_FOUND: PlainResponse = { status: 404, headers: TEXT, body: "Not found.
 const FAILED: PlainResponse = { status: 500, headers: TEXT, body: "Internal server error.\n" };
 const CANCELLED: PlainResponse = { status: 499, headers: TEXT, body: "The call was cancelled.\n" };
 
-function plainRejection(rejection: Refusal): PlainResponse {
+function plainRejection(rejection: BodyRejection): PlainResponse {
   switch (rejection.reason) {
     case "too-large": {
       const body = `The body is larger than ${rejection.bytesMax} bytes.\n`;

@@ -9,7 +9,7 @@ import { BlockList, isIP, isIPv6, type Socket } from "node:net";
 import type { AddressRange } from "../config/parse.ts";
 
 /** The parts of an HTTP/1.1 or HTTP/2 request that this module reads. */
-export interface Addressed {
+export interface AddressedRequest {
   readonly headers: IncomingHttpHeaders;
   readonly socket: Pick<Socket, "remoteAddress" | "localAddress" | "localPort"> & {
     /** True on a TLS socket. */
@@ -43,14 +43,14 @@ export class Origins {
   /**
    * The request's origin, such as `https://queues.example.org`, followed by the proxy's path prefix if there is one.
    */
-  of(request: Addressed): string {
+  of(request: AddressedRequest): string {
     const { headers } = request;
     const reported = this.#forwarded(request);
     const host = usable(reported.host) ?? usable(headers.host ?? headers[":authority"]);
     return `${schemeOf(request, reported)}://${host ?? localAuthority(request)}${reported.prefix ?? ""}`;
   }
 
-  isEncrypted(request: Addressed): boolean {
+  isEncrypted(request: AddressedRequest): boolean {
     return schemeOf(request, this.#forwarded(request)) === "https";
   }
 
@@ -58,7 +58,7 @@ export class Origins {
    * The client's address. Behind trusted proxies, it is the last address in `X-Forwarded-For` that is not a trusted
    * proxy.
    */
-  callerOf(request: Addressed): string | undefined {
+  callerOf(request: AddressedRequest): string | undefined {
     const { remoteAddress } = request.socket;
     const reported = request.headers["x-forwarded-for"];
     if (remoteAddress === undefined || reported === undefined || !this.#trusts(remoteAddress)) {
@@ -76,7 +76,7 @@ export class Origins {
     return this.#proxies.check(address, familyOf(address));
   }
 
-  #forwarded(request: Addressed): Forwarded {
+  #forwarded(request: AddressedRequest): Forwarded {
     const { headers } = request;
     const standard = headers["forwarded"];
     const proto = headers["x-forwarded-proto"];
@@ -94,7 +94,7 @@ export class Origins {
   }
 }
 
-function schemeOf({ socket }: Addressed, reported: Forwarded): "http" | "https" {
+function schemeOf({ socket }: AddressedRequest, reported: Forwarded): "http" | "https" {
   const own = socket.encrypted === true ? "https" : "http";
   return (reported.proto ?? own).toLowerCase() === "https" ? "https" : "http";
 }
@@ -127,7 +127,7 @@ function familyOf(address: string): "ipv4" | "ipv6" {
 }
 
 /** The local address, for a client that sends no Host header, as HTTP/1.0 allows. */
-function localAuthority({ socket }: Addressed): string {
+function localAuthority({ socket }: AddressedRequest): string {
   const { localAddress = "localhost", localPort = 80 } = socket;
   const address = localAddress.replace(/^::ffff:(?=\d+\.)/, "");
   return `${isIPv6(address) ? `[${address}]` : address}:${localPort}`;

@@ -2,7 +2,7 @@
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
 import type { CallSignal } from "../broker/call-signal.ts";
-import type { Handover, PlainResponse } from "./exchange.ts";
+import type { DeliveryHooks, PlainResponse } from "./exchange.ts";
 import { createListener, type Listener } from "./listener.ts";
 
 const open: Listener[] = [];
@@ -31,13 +31,13 @@ async function start(): Promise<{ readonly port: number; readonly calls: Pending
 const REQUEST = `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\n${"x".repeat(10)}`;
 
 function responseOf(outcomes: string[], stillFresh = (): boolean => true): PlainResponse {
-  const handover: Handover = {
+  const deliveryHooks: DeliveryHooks = {
     stillFresh,
     stale: { status: 200, headers: {}, body: "nothing" },
     written: () => outcomes.push("written"),
     undelivered: () => outcomes.push("undelivered"),
   };
-  return { status: 200, headers: {}, body: "messages", handover };
+  return { status: 200, headers: {}, body: "messages", deliveryHooks };
 }
 
 async function until(condition: () => boolean): Promise<void> {

@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import type { NodeRequest, NodeResponse } from "./node-types.ts";
 
 /** Tracks the responses that are queued behind another on their connection. */
-export class QueuedAnswers {
+export class PipelinedResponses {
   readonly #bySocket = new WeakMap<Socket, Set<ServerResponse>>();
 
   /** Call this for every incoming request. */

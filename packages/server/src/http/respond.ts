@@ -18,22 +18,22 @@ export function respond(
   result: PlainResponse,
   options: RespondOptions,
 ): void {
-  const { handover } = result;
+  const { deliveryHooks } = result;
   if (isGone(response) || response.writableEnded) {
-    handover?.undelivered();
+    deliveryHooks?.undelivered();
     return;
   }
-  if (handover === undefined) {
+  if (deliveryHooks === undefined) {
     write(response, result, options);
   } else if (isQueued(response)) {
     // Responses to earlier pipelined requests go first, and this one may become stale in the meantime.
     whenSocketAssigned(response, () => respond(response, result, options));
-  } else if (handover.stillFresh()) {
-    trackDelivery(response, handover);
+  } else if (deliveryHooks.stillFresh()) {
+    trackDelivery(response, deliveryHooks);
     write(response, result, options);
   } else {
-    handover.undelivered();
-    write(response, handover.stale, options);
+    deliveryHooks.undelivered();
+    write(response, deliveryHooks.stale, options);
   }
 }
 
@@ -63,7 +63,7 @@ function whenSocketAssigned(response: NodeResponse, run: () => void): void {
  * Writes the response to a rejected upgrade and destroys the socket. No server manages such a socket, so it would
  * otherwise stay open as long as the client wishes.
  */
-export function refuseUpgrade(socket: Duplex, result: string): void {
+export function rejectUpgrade(socket: Duplex, result: string): void {
   socket.once("finish", () => socket.destroy());
   socket.end(result);
 }
@@ -79,11 +79,11 @@ function write(response: NodeResponse, result: PlainResponse, options: RespondOp
   if (length === 0) response.end();
   else response.end(body);
   // A response that the operating system accepted completely needs no write timeout.
-  if (bufferedBytes(response) > 0) limitWaiting(response, options.writeTimeoutMs);
+  if (bufferedBytes(response) > 0) setWriteTimeout(response, options.writeTimeoutMs);
 }
 
 /** Disconnects a client that leaves a pending response unread for `timeoutMs`. */
-export function limitWaiting(response: NodeResponse, timeoutMs: number): void {
+export function setWriteTimeout(response: NodeResponse, timeoutMs: number): void {
   response.setTimeout(timeoutMs, () => {
     if (bufferedBytes(response) > 0) response.destroy();
   });
@@ -100,7 +100,7 @@ function bufferedBytes(response: NodeResponse): number {
  */
 function trackDelivery(
   response: NodeResponse,
-  handover: NonNullable<PlainResponse["handover"]>,
+  handover: NonNullable<PlainResponse["deliveryHooks"]>,
 ): void {
   let settled = false;
   const settle = (written: boolean): void => {

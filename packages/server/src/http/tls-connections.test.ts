@@ -63,7 +63,7 @@ test.each([
 
 test("a client that stalls in the TLS handshake does not block shutdown", async () => {
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, certificate: makeCertificate(), takesClearText: true },
+    { host: "127.0.0.1", port: 0, certificate: makeCertificate(), allowsPlaintext: true },
     { requests: [], upgrades: [] },
   );
   const { port } = await listener.listen();

@@ -25,9 +25,9 @@ import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
 import { createSqsApi, isSqsRequest } from "../api/sqs/sqs-api.ts";
 import { AuditQueue } from "../auth/audit-queue.ts";
-import { auditPassing, auditPlain } from "../auth/audited.ts";
+import { auditAdmissions, auditMutations } from "../auth/audited.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
-import { type GuardedPath, PATH_NEEDS } from "../auth/needs.ts";
+import { type GuardedPath, PATH_PERMISSIONS } from "../auth/needs.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
@@ -40,7 +40,7 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { connectionsFor, descriptorsMax } from "../host/descriptors.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainHandler, RequestHead } from "../http/exchange.ts";
-import { guardPlain, guardRaw, guardUpgrade, knockOf } from "../http/guard.ts";
+import { credentialsOf, guardPlain, guardRaw, guardUpgrade } from "../http/guard.ts";
 import { type Certificate, createListener, type Listener } from "../http/listener.ts";
 import type { NodeHandler } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
@@ -106,7 +106,7 @@ export class ClientPort {
     this.#broker = this.#calls.measure(guardBroker(this.#internalBroker, access));
     const { auditQueue } = config;
     if (auditQueue !== undefined) {
-      access.audit.keep = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).keep;
+      access.audit.sink = new AuditQueue(auditQueue, this.#internalBroker, deps.logger).enqueue;
     }
     this.#origins = new Origins(config.trustedProxies);
     this.#stream = this.#makeStream();
@@ -188,7 +188,7 @@ export class ClientPort {
         ...clientListen,
         trustedProxies,
         ...(certificate === undefined ? {} : { certificate }),
-        takesClearText: this.#config.tlsOptional,
+        allowsPlaintext: this.#config.tlsOptional,
         limits: { connectionsMax, bodyBytesMax },
         onFailure: (error, head) => logger.error("http.fault", { path: head.path, error }),
         onConnectionRefused: () => conditions.meet("connections.refused", { connectionsMax }),
@@ -209,11 +209,11 @@ export class ClientPort {
       onFault: (error, method, requestId) =>
         logger.error("rpc.fault", { requestId, method, error }),
       // Streaming responses are long-lived, so the caller is authenticated again for each message.
-      identify: (request) => access.openerOf(knockOf(request, this.#origins)),
+      identify: (request) => access.connectionCallerOf(credentialsOf(request, this.#origins)),
     });
     const stream = guardUpgrade(
       STREAM_PATH,
-      (request) => access.openerOf(knockOf(request, this.#origins)),
+      (request) => access.connectionCallerOf(credentialsOf(request, this.#origins)),
       (caller, ...upgrade) => this.#stream.upgrade(...upgrade, caller),
     );
     const { engine, settings } = this.#deps;
@@ -258,16 +258,16 @@ export class ClientPort {
 
   #guarded(path: GuardedPath, handler: PlainHandler | NodeHandler): PlainRoute | RawRoute {
     const { access } = this.#deps.access;
-    const permission = PATH_NEEDS[path];
-    const guard = access.guardOf(permission);
+    const permission = PATH_PERMISSIONS[path];
+    const guard = access.guardFor(permission);
     const matches = (head: RequestHead): boolean => head.path.startsWith(path);
     if (typeof handler === "function") {
       const isExactPath = (head: RequestHead): boolean => head.path === path;
       const route: RawRoute = { kind: "raw", matches: isExactPath, handle: handler };
-      const audited = auditPassing(guard, access);
-      return guardRaw(route, (request) => audited(knockOf(request, this.#origins)));
+      const audited = auditAdmissions(guard, access);
+      return guardRaw(route, (request) => audited(credentialsOf(request, this.#origins)));
     }
-    const audited = permission === "admin" ? auditPlain(handler, access) : handler;
+    const audited = permission === "admin" ? auditMutations(handler, access) : handler;
     if (!path.endsWith("/")) return guardPlain(exactPath(path, audited), guard);
     return guardPlain({ kind: "plain", matches, handler: audited }, guard);
   }

@@ -20,26 +20,26 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import { WebSocket } from "ws";
-import { dateOf } from "../auth/signature.ts";
+import { formatAmzDate } from "../auth/signature.ts";
 import { signHeader } from "./request-signer.ts";
 
 /** How access control treated a call. `allowed` covers every other response, including unrelated errors. */
-export type Verdict = "unauthenticated" | "denied" | "throttled" | "allowed";
+export type AccessOutcome = "unauthenticated" | "denied" | "throttled" | "allowed";
 
-export interface Shown {
+export interface TestKey {
   readonly id: string;
   readonly secret: string;
 }
 
 /** Makes one specific call through one specific API. */
-export type Door = (url: string, key: Shown | undefined) => Promise<Verdict>;
+export type ApiCall = (url: string, key: TestKey | undefined) => Promise<AccessOutcome>;
 
 /** An SQS call over the JSON protocol, signed `agoMs` in the past. */
 export function sqsJson(
   action: string,
   input: JsonObject,
   { agoMs = 0 }: { readonly agoMs?: number } = {},
-): Door {
+): ApiCall {
   const type = "application/x-amz-json-1.0";
   return (url, key) =>
     callSqs(url, key, {
@@ -49,7 +49,7 @@ export function sqsJson(
     });
 }
 
-export function sqsQuery(action: string, input: JsonObject): Door {
+export function sqsQuery(action: string, input: JsonObject): ApiCall {
   const form = new URLSearchParams({ Action: action, Version: "2012-11-05" });
   for (const [name, value] of Object.entries(input)) addMembers(form, name, value);
   const type = "application/x-www-form-urlencoded";
@@ -90,14 +90,14 @@ const QUERY_NAMES: Readonly<Record<string, string>> = {
 
 async function callSqs(
   url: string,
-  key: Shown | undefined,
+  key: TestKey | undefined,
   request: {
     readonly headers: Readonly<Record<string, string>>;
     readonly body: string;
     readonly agoMs?: number;
   },
-): Promise<Verdict> {
-  const date = dateOf(Date.now() - (request.agoMs ?? 0));
+): Promise<AccessOutcome> {
+  const date = formatAmzDate(Date.now() - (request.agoMs ?? 0));
   const headers = { ...request.headers, host: new URL(url).host, "x-amz-date": date };
   const signed = { method: "POST", path: "/", query: [], headers, body: request.body };
   const authorization =
@@ -123,7 +123,7 @@ async function callSqs(
   return /The access key/.test(text) ? "denied" : "unauthenticated";
 }
 
-export function connect(name: MethodName, body: JsonObject): Door {
+export function connect(name: MethodName, body: JsonObject): ApiCall {
   const { parent, name: method } = methodOf(name);
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
@@ -138,11 +138,15 @@ function methodOf(name: MethodName): DescMethod {
   return method;
 }
 
-export function path(pathname: string): Door {
+export function path(pathname: string): ApiCall {
   return (url, key) => callHttp(url + pathname, key);
 }
 
-async function callHttp(url: string, key: Shown | undefined, body?: string): Promise<Verdict> {
+async function callHttp(
+  url: string,
+  key: TestKey | undefined,
+  body?: string,
+): Promise<AccessOutcome> {
   const response = await fetch(url, {
     method: body === undefined ? "GET" : "POST",
     headers: {
@@ -166,7 +170,7 @@ export const WATCHED: {
 } = { watchQueueFigures: "listQueueFigures", watchStatus: "clusterStatus" };
 
 /** The names of the server-streaming methods in the schema. */
-export function lastingCalls(): readonly string[] {
+export function streamingMethods(): readonly string[] {
   const all: readonly DescMethod[] = [QueueService, LookService, ClusterService].flatMap(
     (service): readonly DescMethod[] => service.methods,
   );
@@ -177,8 +181,8 @@ export function lastingCalls(): readonly string[] {
 export async function* watch(
   call: keyof typeof WATCHED,
   url: string,
-  key: Shown | undefined,
-): AsyncGenerator<Verdict> {
+  key: TestKey | undefined,
+): AsyncGenerator<AccessOutcome> {
   const service = call === "watchStatus" ? ClusterService : LookService;
   const method = `${call.slice(0, 1).toUpperCase()}${call.slice(1)}`;
   const response = await fetch(`${url}/${service.typeName}/${method}`, {
@@ -209,25 +213,25 @@ export async function* watch(
   }
 }
 
-export function firstOfWatch(call: keyof typeof WATCHED): Door {
+export function firstOfWatch(call: keyof typeof WATCHED): ApiCall {
   return async (url, key) => {
     for await (const outcome of watch(call, url, key)) return outcome;
     throw new Error("the watch stream ended without a message");
   };
 }
 
-export function stream(name: MethodName, body: JsonObject): Door {
+export function stream(name: MethodName, body: JsonObject): ApiCall {
   return async (url, key) => {
     const socket = await openStream(url, key);
     if (socket === undefined) return "unauthenticated";
-    const outcome = await askStream(socket, name, body);
+    const outcome = await callOnStream(socket, name, body);
     socket.terminate();
     return outcome;
   };
 }
 
 /** Opens a stream and completes its handshake. Returns undefined if authentication fails. */
-export function openStream(url: string, key: Shown | undefined): Promise<WebSocket | undefined> {
+export function openStream(url: string, key: TestKey | undefined): Promise<WebSocket | undefined> {
   const headers = key === undefined ? {} : { authorization: authorizationOf(key) };
   const socket = new WebSocket(url.replace("http", "ws") + STREAM_PATH, { headers });
   return new Promise((resolve, reject) => {
@@ -251,11 +255,11 @@ export function openStream(url: string, key: Shown | undefined): Promise<WebSock
   });
 }
 
-export async function askStream(
+export async function callOnStream(
   socket: WebSocket,
   name: MethodName,
   body: JsonObject,
-): Promise<Verdict> {
+): Promise<AccessOutcome> {
   const { input } = methodOf(name);
   const payload = toBinary(input, fromJson(input, body));
   const response = new Promise<Uint8Array>((resolve) => {

@@ -10,22 +10,22 @@ import type { KeyLimits } from "../auth/throttle.ts";
 import { Invitations } from "../members/invitations.ts";
 import { decodeToken, encodeToken } from "../members/token.ts";
 import {
-  askStream,
+  type AccessOutcome,
+  type ApiCall,
+  callOnStream,
   connect,
-  type Door,
   openStream,
   path,
-  type Shown,
   sqsJson,
   sqsQuery,
   stream,
-  type Verdict,
+  type TestKey,
 } from "./door-calls.ts";
-import { ACTIONS, NATIVE, type Needs, RIGHTS } from "./door-table.ts";
+import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./door-table.ts";
 import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
 
 /** A node with a key for every combination of rights, and the queues that the calls use. */
-export class Doors implements AsyncDisposable {
+export class AccessFixture implements AsyncDisposable {
   readonly node: GuardedNode;
   readonly #secrets = new Map<string, string>();
 
@@ -33,8 +33,8 @@ export class Doors implements AsyncDisposable {
     this.node = node;
   }
 
-  static async open(): Promise<Doors> {
-    const fixture = new Doors(await startGuardedNode());
+  static async open(): Promise<AccessFixture> {
+    const fixture = new AccessFixture(await startGuardedNode());
     for (const [id, allow] of Object.entries(RIGHTS)) await fixture.makeKey(id, allow);
     await fixture.makeKey("revoked", ["all"]);
     await fixture.node.keys.revoke("revoked");
@@ -43,7 +43,7 @@ export class Doors implements AsyncDisposable {
   }
 
   /** Creates a key, replacing any existing key with that id. */
-  async makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<Shown> {
+  async makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<TestKey> {
     const { keys } = this.node;
     if (this.#secrets.has(id)) await keys.revoke(id).catch(() => undefined);
     const { secret } = await keys.create(id, allow, "test", limits);
@@ -51,11 +51,11 @@ export class Doors implements AsyncDisposable {
     return { id, secret };
   }
 
-  key(id: string): Shown {
+  key(id: string): TestKey {
     return { id, secret: this.#secrets.get(id) ?? "unknown-secret" };
   }
 
-  ask(call: Door, id: string): Promise<Verdict> {
+  callAs(call: ApiCall, id: string): Promise<AccessOutcome> {
     return call(this.node.url, this.key(id));
   }
 
@@ -76,16 +76,16 @@ export class Doors implements AsyncDisposable {
   }
 
   /** Asserts that the call has the right outcome for each kind of credential. */
-  async check(call: Door, required: Needs): Promise<void> {
+  async check(call: ApiCall, required: ExpectedPermission): Promise<void> {
     const { url } = this.node;
     const action = ACTIONS.find((each) => each === required);
     const outcomes = {
       none: await call(url, undefined),
       wrong: await call(url, { id: "owner", secret: "guessed" }),
-      revoked: await this.ask(call, "revoked"),
-      another: await this.ask(call, "another"),
-      lacking: await this.ask(call, action === undefined ? "another" : `all_but_${action}`),
-      right: await this.ask(call, action === undefined ? "may_send" : `may_${action}`),
+      revoked: await this.callAs(call, "revoked"),
+      another: await this.callAs(call, "another"),
+      lacking: await this.callAs(call, action === undefined ? "another" : `all_but_${action}`),
+      right: await this.callAs(call, action === undefined ? "may_send" : `may_${action}`),
     };
     const withoutValidKey = required === "nothing" ? "allowed" : "unauthenticated";
     const other = required === "nothing" || required === "any key" ? "allowed" : "denied";
@@ -99,7 +99,7 @@ export class Doors implements AsyncDisposable {
   }
 
   /** Runs `use` on a stream that was opened with `key`. */
-  async onStream(key: Shown, use: (socket: WebSocket) => Promise<void>): Promise<void> {
+  async onStream(key: TestKey, use: (socket: WebSocket) => Promise<void>): Promise<void> {
     const socket = await openStream(this.node.url, key);
     assert.ok(socket, "the key could not open a stream");
     const closed = new Promise((resolve) => {
@@ -120,7 +120,7 @@ export class Doors implements AsyncDisposable {
 
 const SEND = NATIVE.send[1] ?? {};
 
-export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>> = {
+export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise<void>>> = {
   "every API accepts and rejects each kind of credential correctly": async (fixture) => {
     const message = { QueueUrl: "q", MessageBody: "x" };
     for (const open of [sqsJson, sqsQuery])
@@ -132,9 +132,9 @@ export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>>
   "a revoked key is rejected, even on a stream that it opened": async (fixture) => {
     const key = await fixture.makeKey("short", ["all"]);
     await fixture.onStream(key, async (socket) => {
-      assert.equal(await askStream(socket, "send", SEND), "allowed");
+      assert.equal(await callOnStream(socket, "send", SEND), "allowed");
       await fixture.node.keys.revoke(key.id);
-      assert.equal(await askStream(socket, "send", SEND), "unauthenticated");
+      assert.equal(await callOnStream(socket, "send", SEND), "unauthenticated");
     });
     const all = [sqsJson("ListQueues", {}), sqsQuery("ListQueues", {}), connect("send", SEND)];
     for (const call of [...all, stream("send", SEND), path("/clusterz")]) {
@@ -146,10 +146,10 @@ export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>>
     const key = await fixture.makeKey("rotated", ["all"]);
     await fixture.onStream(key, async (socket) => {
       await fixture.node.keys.rotate(key.id, 60_000);
-      assert.equal(await askStream(socket, "listQueues", {}), "allowed");
+      assert.equal(await callOnStream(socket, "listQueues", {}), "allowed");
       await fixture.node.keys.rotate(key.id, 0);
-      assert.equal(await askStream(socket, "listQueues", {}), "unauthenticated");
-      assert.equal(await askStream(socket, "send", SEND), "unauthenticated");
+      assert.equal(await callOnStream(socket, "listQueues", {}), "unauthenticated");
+      assert.equal(await callOnStream(socket, "send", SEND), "unauthenticated");
     });
     const rejection = {
       who: "rotated (old secret)",
@@ -178,7 +178,7 @@ export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>>
       [-16, "unauthenticated"],
     ] as const) {
       const list = sqsJson("ListQueues", {}, { agoMs: minutes * 60_000 });
-      assert.equal(await fixture.ask(list, "owner"), expected, `${minutes} minutes ago`);
+      assert.equal(await fixture.callAs(list, "owner"), expected, `${minutes} minutes ago`);
     }
   },
 
@@ -209,28 +209,28 @@ export const CHECKS: Readonly<Record<string, (fixture: Doors) => Promise<void>>>
     const Policy = JSON.stringify({
       Statement: [{ Effect: "Deny", Principal: "*", Action: "sqs:SendMessage" }],
     });
-    const set = (policy: string): Door =>
+    const set = (policy: string): ApiCall =>
       sqsJson("SetQueueAttributes", { QueueUrl: "q", Attributes: { Policy: policy } });
-    assert.equal(await fixture.ask(set(Policy), "owner"), "allowed");
-    const denied = await fixture.ask(connect("send", SEND), "may_send");
-    assert.equal(await fixture.ask(set(""), "owner"), "allowed");
+    assert.equal(await fixture.callAs(set(Policy), "owner"), "allowed");
+    const denied = await fixture.callAs(connect("send", SEND), "may_send");
+    assert.equal(await fixture.callAs(set(""), "owner"), "allowed");
     assert.equal(denied, "denied");
-    assert.equal(await fixture.ask(connect("send", SEND), "may_send"), "allowed");
+    assert.equal(await fixture.callAs(connect("send", SEND), "may_send"), "allowed");
   },
 
   "a key's call rate is limited, except for read-only calls": async (fixture) => {
     await fixture.makeKey("slow", ["all"], { callsPerSecond: 1 });
     const purge = sqsJson("PurgeQueue", { QueueUrl: "q" });
-    const all = Array.from({ length: 5 }, () => fixture.ask(purge, "slow"));
+    const all = Array.from({ length: 5 }, () => fixture.callAs(purge, "slow"));
     assert.ok((await Promise.all(all)).includes("throttled"), "nothing was throttled");
     const getAttributes = sqsJson("GetQueueAttributes", { QueueUrl: "q" });
-    assert.equal(await fixture.ask(getAttributes, "slow"), "allowed");
+    assert.equal(await fixture.callAs(getAttributes, "slow"), "allowed");
   },
 
   "a key's connections are limited": async (fixture) => {
     const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
     await fixture.onStream(key, async () => {
-      assert.equal(await fixture.ask(sqsJson("ListQueues", {}), "lonely"), "throttled");
+      assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
     });
   },
 

@@ -7,7 +7,7 @@ import type { GuardedPath } from "../auth/needs.ts";
  * The permission that a call requires according to the documentation. It is deliberately not derived from the code
  * under test.
  */
-export type Needs =
+export type ExpectedPermission =
   | "send"
   | "receive"
   | "manage"
@@ -16,7 +16,7 @@ export type Needs =
   | "any right"
   | "any key"
   | "nothing";
-export type Row = readonly [needs: Needs, input?: JsonObject];
+export type Row = readonly [needs: ExpectedPermission, input?: JsonObject];
 
 const QUEUE = { QueueUrl: "q" };
 const ARN = "arn:aws:sqs:us-east-1:000000000000:q";

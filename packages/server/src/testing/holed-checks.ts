@@ -9,19 +9,19 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
 
 /** A guard expression in the server's source, and the expression that replaces it. */
-export interface Hole {
+export interface Mutant {
   /** Relative to `packages/server/src/`. */
   readonly file: string;
   /** An expression that occurs exactly once in the file. */
   readonly guard: string;
-  readonly without: string;
+  readonly replacement: string;
 }
 
 type Checks = typeof import("./door-checks.ts");
 
-export interface HoledChecks extends Pick<Checks, "CHECKS" | "Doors">, AsyncDisposable {
+export interface MutatedChecks extends Pick<Checks, "CHECKS" | "Doors">, AsyncDisposable {
   /** Activates `mutant` and deactivates the previous one. */
-  open(mutant: Hole | undefined): void;
+  activate(mutant: Mutant | undefined): void;
 }
 
 const SOURCE = fileURLToPath(new URL("../../src", import.meta.url));
@@ -30,7 +30,7 @@ const REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
 /** Builds one bundle for all mutants. Each guard checks at run time whether its mutant is active. */
-export async function bundleHoles(mutants: readonly Hole[]): Promise<HoledChecks> {
+export async function bundleMutants(mutants: readonly Mutant[]): Promise<MutatedChecks> {
   const folder = await mkdtemp(join(tmpdir(), "kqueuey-mutants-"));
   const outfile = join(folder, "checks.mjs");
   await build({
@@ -50,7 +50,7 @@ export async function bundleHoles(mutants: readonly Hole[]): Promise<HoledChecks
   return {
     CHECKS,
     Doors,
-    open: (mutant) =>
+    activate: (mutant) =>
       Reflect.set(globalThis, ACTIVE_MUTANT, mutant === undefined ? -1 : mutants.indexOf(mutant)),
     [Symbol.asyncDispose]: () => rm(folder, { recursive: true }),
   };
@@ -58,7 +58,7 @@ export async function bundleHoles(mutants: readonly Hole[]): Promise<HoledChecks
 
 const ACTIVE_MUTANT = "kqueueyActiveMutant";
 
-function mutationPlugin(mutants: readonly Hole[]): Plugin {
+function mutationPlugin(mutants: readonly Mutant[]): Plugin {
   return {
     name: "mutants",
     setup: ({ onLoad }) => {
@@ -76,12 +76,12 @@ function mutationPlugin(mutants: readonly Hole[]): Plugin {
 }
 
 /** Makes the guard switchable. Throws unless it occurs exactly once. */
-function withMutant(source: string, { file, guard, without }: Hole, at: number): string {
+function withMutant(source: string, { file, guard, replacement }: Mutant, at: number): string {
   const parts = source.split(guard);
   if (parts.length !== 2) {
     throw new Error(
       `${file} contains the guard "${guard}" ${parts.length - 1} times instead of once`,
     );
   }
-  return parts.join(`(globalThis.${ACTIVE_MUTANT} === ${at} ? (${without}) : (${guard}))`);
+  return parts.join(`(globalThis.${ACTIVE_MUTANT} === ${at} ? (${replacement}) : (${guard}))`);
 }

@@ -13,7 +13,7 @@ import { MemoryStreams, type StreamEnd, type StreamEvents } from "./memory-strea
 import { MemoryWire } from "./memory-wire.ts";
 
 /** Options for `MemoryEndpoints`. */
-export interface MemoryDoorsOptions {
+export interface MemoryEndpointsOptions {
   readonly faults: FaultRates;
   readonly seed: number;
   /** The client URL of the node with this number. */
@@ -39,9 +39,9 @@ interface CallCounter {
 }
 
 /** Connects in-memory clients to the nodes of a `MemoryCluster`. */
-export class MemoryDoors {
+export class MemoryEndpoints {
   readonly #cluster: MemoryCluster;
-  readonly #options: MemoryDoorsOptions;
+  readonly #options: MemoryEndpointsOptions;
   readonly #faults: MemoryFaults;
   readonly #wire: MemoryWire;
   /** The endpoints of the running nodes, by node number. */
@@ -49,7 +49,7 @@ export class MemoryDoors {
   #requests = 0;
   #isStopped = false;
 
-  constructor(cluster: MemoryCluster, options: MemoryDoorsOptions) {
+  constructor(cluster: MemoryCluster, options: MemoryEndpointsOptions) {
     this.#cluster = cluster;
     this.#options = options;
     this.#faults = new MemoryFaults(options.faults, options.seed);
@@ -62,7 +62,7 @@ export class MemoryDoors {
    * poll that waits for a message does not count.
    */
   get needsTime(): boolean {
-    if (this.#wire.late > 0 || !this.#areAllNodesUp) return true;
+    if (this.#wire.delayedFrames > 0 || !this.#areAllNodesUp) return true;
     let inFlight = 0;
     for (const { calls } of this.#endpoints.values()) inFlight += calls.count;
     for (const { waiting } of this.#cluster.nodes) inFlight -= waiting;

@@ -34,12 +34,12 @@ export class MemoryFaults {
     this.#leaders = random.fork();
   }
 
-  losesAnswer(): boolean {
+  losesResponse(): boolean {
     return oneIn(this.#rates.lostAnswers, this.#responses);
   }
 
   /** The delay of the next frame, which is usually 0. */
-  latenessMs(): number {
+  delayMs(): number {
     return oneIn(this.#rates.lateFrames, this.#frames) ? between(this.#frames, 1, LATE_MS_MAX) : 0;
   }
 

@@ -49,7 +49,7 @@ export function sha256(bytes: Uint8Array): Uint8Array {
 }
 
 /** What the cluster provides to a node. */
-export interface MemoryHost {
+export interface MemoryNodeDeps {
   readonly config: NodeConfig;
   readonly random: Prng;
   readonly events: NodeEvents;
@@ -68,11 +68,11 @@ interface NodeProcess {
 /** A node that can crash and restart, and whose broker calls a test can replace or make fail. */
 export class MemoryNode {
   readonly disk: MemoryDisk = new MemoryDisk();
-  readonly #deps: MemoryHost;
+  readonly #deps: MemoryNodeDeps;
   #process: NodeProcess | undefined;
   #failure: KQueueyError | undefined;
 
-  constructor(deps: MemoryHost) {
+  constructor(deps: MemoryNodeDeps) {
     this.#deps = deps;
     this.start();
   }

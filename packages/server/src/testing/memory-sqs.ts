@@ -31,9 +31,9 @@ export class MemorySqs {
       };
       const deliver = (response: PlainResponse): void => {
         if (!this.#pending.has(abort)) {
-          response.handover?.undelivered();
-        } else if (this.#wire.losesAnswer()) {
-          response.handover?.written();
+          response.deliveryHooks?.undelivered();
+        } else if (this.#wire.losesResponse()) {
+          response.deliveryHooks?.written();
           abort("ECONNRESET");
         } else {
           settle();
@@ -58,14 +58,14 @@ export class MemorySqs {
 
 /** Runs a response's delivery hooks as the listener does before writing. */
 function runDeliveryHooks(response: PlainResponse): PlainResponse {
-  const { handover } = response;
-  if (handover === undefined) return response;
-  if (handover.stillFresh()) {
-    handover.written();
+  const { deliveryHooks } = response;
+  if (deliveryHooks === undefined) return response;
+  if (deliveryHooks.stillFresh()) {
+    deliveryHooks.written();
     return response;
   }
-  handover.undelivered();
-  return handover.stale;
+  deliveryHooks.undelivered();
+  return deliveryHooks.stale;
 }
 
 /** Creates an error with a socket error code such as ECONNRESET. */

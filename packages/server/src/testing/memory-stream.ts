@@ -31,7 +31,7 @@ export interface StreamEnd {
 }
 
 /** The dependencies of `MemoryStreams`. */
-export interface StreamServer {
+export interface MemoryStreamsDeps {
   readonly wire: MemoryWire;
   readonly broker: Broker;
   readonly node: StreamNode;
@@ -45,7 +45,7 @@ export class MemoryStreams {
   readonly #context: StreamContext;
   readonly #links = new Set<Link>();
 
-  constructor({ wire, broker, ...rest }: StreamServer) {
+  constructor({ wire, broker, ...rest }: MemoryStreamsDeps) {
     this.#wire = wire;
     this.#context = {
       ...rest,
@@ -143,7 +143,7 @@ class Link implements StreamEnd {
   }
 
   #sendToClient(frame: Uint8Array, done: ((error?: Error) => void) | undefined): void {
-    const isLost = this.#wire.losesAnswer();
+    const isLost = this.#wire.losesResponse();
     queueMicrotask(() => done?.(this.#isOpen ? undefined : new Error("the connection is closed")));
     this.#toClient(() =>
       this.#whileOpen(() => {

@@ -20,14 +20,14 @@ export class MemoryWire {
   }
 
   /** Decides whether the connection is reset before the client receives this response. */
-  losesAnswer(): boolean {
-    const isLost = this.#faults.losesAnswer();
+  losesResponse(): boolean {
+    const isLost = this.#faults.losesResponse();
     if (isLost) this.#report("a response is lost because its connection is reset");
     return isLost;
   }
 
   /** The number of delayed frames that have not arrived yet. */
-  get late(): number {
+  get delayedFrames(): number {
     return this.#delayedFrames;
   }
 
@@ -36,7 +36,7 @@ export class MemoryWire {
     let busyUntilMs = 0;
     return (arrive) => {
       const { nowMs } = this.#time;
-      const delayMs = this.#faults.latenessMs();
+      const delayMs = this.#faults.delayMs();
       if (delayMs > 0) this.#report(`a frame is delayed by ${delayMs} ms`);
       const atMs = Math.max(busyUntilMs, nowMs + delayMs);
       if (atMs <= nowMs) {

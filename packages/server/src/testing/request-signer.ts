@@ -4,7 +4,7 @@
  */
 import { createHash, createHmac } from "node:crypto";
 
-export interface ToSign {
+export interface UnsignedRequest {
   readonly method: string;
   /** As sent. */
   readonly path: string;
@@ -27,7 +27,7 @@ export interface SigningOptions {
 }
 
 /** Computes the Authorization header for `request`. */
-export function signHeader(request: ToSign, options: SigningOptions): string {
+export function signHeader(request: UnsignedRequest, options: SigningOptions): string {
   const { accessKeyId } = options;
   const signature = signatureOf(request, options);
   const names = namesOf(options).join(";");
@@ -35,7 +35,11 @@ export function signHeader(request: ToSign, options: SigningOptions): string {
 }
 
 /** Computes the query string of a presigned URL for `request` that is valid for `expires` seconds. */
-export function presign(request: ToSign, options: SigningOptions, expires: string): string {
+export function presign(
+  request: UnsignedRequest,
+  options: SigningOptions,
+  expires: string,
+): string {
   const query: [string, string][] = [
     ...request.query.map(([name, value]): [string, string] => [name, value]),
     ["X-Amz-Algorithm", "AWS4-HMAC-SHA256"],
@@ -61,7 +65,7 @@ function scopeOf(options: SigningOptions): string {
   );
 }
 
-function signatureOf(request: ToSign, options: SigningOptions): string {
+function signatureOf(request: UnsignedRequest, options: SigningOptions): string {
   const names = namesOf(options);
   const query = request.query
     .map(([name, value]) => [encode(name), encode(value)] as const)

@@ -2,7 +2,7 @@
 import { encodeUtf8, must } from "@kqueuey/base";
 import type { KQueueyError } from "@kqueuey/contract";
 import type { SqsSettings } from "../api/sqs/call.ts";
-import { createSqsApi, type SqsPorts } from "../api/sqs/sqs-api.ts";
+import { createSqsApi, type SqsDeps } from "../api/sqs/sqs-api.ts";
 import { nodeDigests } from "../host/digests.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../http/exchange.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
@@ -20,7 +20,7 @@ export interface SqsReply {
 
 export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 
-interface CallerOptions extends Pick<SqsPorts, "authenticate"> {
+interface CallerOptions extends Pick<SqsDeps, "authenticate"> {
   /** The number of nodes. Calls go to them in round-robin order. */
   readonly nodes?: number;
 }

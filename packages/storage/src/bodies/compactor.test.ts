@@ -45,7 +45,7 @@ class Scene {
         },
       },
       reserve: {
-        giveUp: (done) => {
+        release: (done) => {
           const freed = this.reserveBytes;
           disk.spaceBytes += freed;
           this.reserveBytes = 0;

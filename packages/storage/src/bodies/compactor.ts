@@ -11,7 +11,7 @@
  */
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
 import { encodeFileHeader } from "../file-header.ts";
-import { FileAppender, failureOf, type Outcome, runSteps, type SpaceReserve } from "../files.ts";
+import { FileAppender, failureOf, runSteps, type SpaceReserve, type StepDone } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
 import type { BodyMender } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
@@ -378,7 +378,7 @@ export class Compactor {
     );
   }
 
-  #ensureFreeSpace(task: Task, chunks: readonly Uint8Array[], done: Outcome): void {
+  #ensureFreeSpace(task: Task, chunks: readonly Uint8Array[], done: StepDone): void {
     const { disk, reserve, leftBytes, folder } = this.#ports;
     if (leftBytes === 0) {
       done(undefined);
@@ -389,7 +389,7 @@ export class Compactor {
       if (this.#task !== task) return;
       if (!free.ok || free.value >= needed) done(undefined);
       else {
-        reserve.giveUp((freed) => {
+        reserve.release((freed) => {
           if (freed) this.#ensureFreeSpace(task, chunks, done);
           else
             done({

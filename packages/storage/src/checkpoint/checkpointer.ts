@@ -18,10 +18,10 @@ import { FILE_HEADER_BYTES } from "../file-header.ts";
 import {
   FileAppender,
   failureOf,
-  type Outcome,
   renameDurably,
   runSteps,
   type SpaceReserve,
+  type StepDone,
 } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
 import type { CheckpointMeta, CheckpointSource, StoreDone, StoreFailure } from "../store-types.ts";
@@ -208,7 +208,7 @@ export class Checkpointer {
   }
 
   /** Runs one disk step and goes to `phase` when it succeeded. */
-  #step(run: Run, step: (next: Outcome) => void, phase: Phase): void {
+  #step(run: Run, step: (next: StepDone) => void, phase: Phase): void {
     this.#busy = true;
     step((failure) => {
       this.#busy = false;

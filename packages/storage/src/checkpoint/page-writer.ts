@@ -4,7 +4,7 @@
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { encodeFileHeader, numberedName } from "../file-header.ts";
-import { FileAppender, failureOf, type Outcome, runSteps, type SpaceReserve } from "../files.ts";
+import { FileAppender, failureOf, runSteps, type SpaceReserve, type StepDone } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { ManifestFile } from "./manifest.ts";
@@ -59,7 +59,7 @@ export class PageWriter {
   }
 
   /** Writes the queued records, and fsyncs if enough unsynced data has accumulated. */
-  flush(done: Outcome): void {
+  flush(done: StepDone): void {
     const chunks = this.#chunks;
     const file = this.#file;
     if (file === undefined || chunks.length === 0) {
@@ -85,7 +85,7 @@ export class PageWriter {
   }
 
   /** Makes all queued records and the file names durable. `files` is complete afterwards. */
-  finish(done: Outcome): void {
+  finish(done: StepDone): void {
     const folder = this.#ports.folder;
     runSteps(
       [
@@ -143,14 +143,14 @@ export class PageWriter {
     return number;
   }
 
-  #sync(appender: FileAppender, done: Outcome): void {
+  #sync(appender: FileAppender, done: StepDone): void {
     appender.sync((failure) => {
       this.#unsynced = 0;
       done(failure);
     });
   }
 
-  #finishFile(done: Outcome): void {
+  #finishFile(done: StepDone): void {
     const file = this.#file;
     if (file === undefined) {
       done(undefined);

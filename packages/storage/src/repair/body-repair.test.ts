@@ -59,7 +59,7 @@ class Scene {
       },
       failed: () => undefined,
       reserve: {
-        giveUp: (done: (freed: boolean) => void) => {
+        release: (done: (freed: boolean) => void) => {
           this.reserveReleases += 1;
           done(false);
         },

@@ -68,7 +68,7 @@ class Scene {
       ...{ disk, crc32, group, framing: TOY_FRAMING, limits: DEFAULT_LIMITS },
       digest: (bytes) => bytes,
       wal: { ...UNUSED, ...log },
-      reserve: { giveUp: (done) => done(false) },
+      reserve: { release: (done) => done(false) },
       pacer: new Pacer(1),
       copies: this.hasOthers ? copies : undefined,
       failed: () => undefined,

@@ -5,7 +5,7 @@
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import { failureOf, type Outcome, readFileRange, runSteps, writeWholeFile } from "../files.ts";
+import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../files.ts";
 import type { GroupPorts } from "../group/group-deps.ts";
 import type { DiskDone, FileHandle } from "../io/disk.ts";
 import { diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
@@ -85,11 +85,11 @@ export class IncomingSnapshot {
   }
 
   /** Makes the folder and its files. */
-  create(done: Outcome): void {
+  create(done: StepDone): void {
     this.#isCounted = true;
     const { disk, group } = this.#ports;
     const folder = this.folder;
-    const make = (file: SnapshotFile) => (next: Outcome) => {
+    const make = (file: SnapshotFile) => (next: StepDone) => {
       const path = this.#path(file);
       disk.open(path, { mode: "create" }, (opened) => {
         if (!opened.ok) next(diskFailure(opened.error, path));
@@ -172,10 +172,10 @@ export class IncomingSnapshot {
   }
 
   /** With every piece here: makes all of it durable. Without room for that, pieces may be missing again. */
-  finish(done: Outcome): void {
+  finish(done: StepDone): void {
     assert(this.#missing === 0, "every piece is here");
     const { disk } = this.#ports;
-    const sync = (file: SnapshotFile) => (next: Outcome) => {
+    const sync = (file: SnapshotFile) => (next: StepDone) => {
       this.#open(file, (opened) => {
         if (!opened.ok) next(opened.failure);
         else this.#sync({ file, handle: opened.value }, next);
@@ -294,11 +294,11 @@ export class IncomingSnapshot {
    * A host that finds no room only now has dropped bytes that it said were written, and a second sync would succeed
    * without them. So the file begins anew, also for a process that comes after this one.
    */
-  #sync({ file, handle }: OpenFile, done: Outcome): void {
+  #sync({ file, handle }: OpenFile, done: StepDone): void {
     const { disk } = this.#ports;
     const path = this.#path(file);
     this.#syncing = true;
-    const end: Outcome = (failure) => {
+    const end: StepDone = (failure) => {
       this.#syncing = false;
       if (this.#stopped) this.#close(() => undefined);
       else done(failure);

@@ -10,7 +10,7 @@ import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
 import { type LoadedGeneration, loadGeneration } from "../checkpoint/load.ts";
 import { numberInName } from "../file-header.ts";
-import { type Outcome, readWholeFile } from "../files.ts";
+import { readWholeFile, type StepDone } from "../files.ts";
 import type { GroupPorts } from "../group/group-deps.ts";
 import { writeCurrent } from "../group-open.ts";
 import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
@@ -226,7 +226,7 @@ export class Installations {
         incoming.abort();
         // The older one may have taken the last room, and is offered no more.
         if (failure.code === "no-space" && !this.#stopped) {
-          if (older === undefined) this.#ports.reserve.giveUp(() => undefined);
+          if (older === undefined) this.#ports.reserve.release(() => undefined);
           else older.abort();
         }
         done({ ok: false, failure });
@@ -254,7 +254,7 @@ export class Installations {
         incoming.accept(number, bytes, (result) => {
           // For the next try: a node that is behind on a full disk gets room by nothing but a snapshot.
           const isFull = !result.ok && result.failure.code === "no-space";
-          if (isFull && !this.#stopped) this.#ports.reserve.giveUp(() => undefined);
+          if (isFull && !this.#stopped) this.#ports.reserve.release(() => undefined);
           done(result);
         }),
       install: (done) => this.#install(incoming, done),
@@ -327,7 +327,7 @@ export class Installations {
       if (failure?.code !== "no-space") this.#named(marking, failure);
       else {
         // The snapshot took the last room, and the state that it replaces has it back once this is written.
-        this.#ports.reserve.giveUp((freed) => {
+        this.#ports.reserve.release((freed) => {
           if (freed) this.#name(marking, (again) => this.#named(marking, again));
           else this.#named(marking, failure);
         });
@@ -335,7 +335,7 @@ export class Installations {
     });
   }
 
-  #name(marking: Marking, done: Outcome): void {
+  #name(marking: Marking, done: StepDone): void {
     if (!this.#stopped) writeCurrent(this.#ports, marking.incoming.generation, done);
   }
 

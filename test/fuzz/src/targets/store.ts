@@ -91,7 +91,7 @@ function runDamaged(story: Story, decisions: Decisions): void {
   }
   const opened = harness.open();
   if (!opened.ok) {
-    promise(count > 0, `an unhurt store is refused: ${JSON.stringify(opened.refusal)}`);
+    promise(count > 0, `an unhurt store is refused: ${JSON.stringify(opened.rejection)}`);
     return;
   }
   if (harness.store.recovered.corruption !== undefined) {

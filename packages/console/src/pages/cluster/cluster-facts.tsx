@@ -1,14 +1,14 @@
 /** The summary panel of the cluster page. */
 import type { Backup, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import type { MembersAnswer, NextLevel } from "../../api/members.ts";
-import { count, duration, moment } from "../../figures/words.ts";
+import type { MembersResponse, NextLevel } from "../../api/members.ts";
+import { count, duration, timestamp } from "../../figures/words.ts";
 import { Fact } from "../../parts/fact.tsx";
 
 interface ClusterFactsProps {
   readonly status: StatusResponse;
   /** Only the leader provides the member list. */
-  readonly members: MembersAnswer | undefined;
+  readonly members: MembersResponse | undefined;
 }
 
 /** Shows the cluster's id, leader, feature level and last backup. */
@@ -63,7 +63,7 @@ function LastBackup({ backup }: { readonly backup: Backup | undefined }): ReactN
   }
   const madeAtMs = Number(backup.madeAtMs);
   return (
-    <span title={moment(madeAtMs)}>
+    <span title={timestamp(madeAtMs)}>
       {duration(Date.now() - madeAtMs)} ago, in <code>{backup.place}</code>
     </span>
   );

@@ -2,14 +2,14 @@
 import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
-import { useLive } from "../../api/live.ts";
-import { listMembers, type MembersAnswer, type Member as MemberView } from "../../api/members.ts";
-import { Awaited, Notices } from "../../parts/notice.tsx";
+import { usePolling } from "../../api/live.ts";
+import { listMembers, type MembersResponse, type Member as MemberView } from "../../api/members.ts";
+import { Loading, Notices } from "../../parts/notice.tsx";
 import { clusterFindings } from "../../words/findings.ts";
-import { leadingIn, markOf } from "../overview/cluster-picture.tsx";
+import { leaderOf, statusColourOf } from "../overview/cluster-picture.tsx";
 import { Page } from "../page.tsx";
 import { ClusterFacts } from "./cluster-facts.tsx";
-import { mayStop } from "./may-stop.ts";
+import { checkStopSafety } from "./may-stop.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { NodeFacts } from "./node-facts.tsx";
 
@@ -19,11 +19,11 @@ const MEMBERS_MS = 4_000;
 /** The cluster page. */
 export function Cluster(): ReactNode {
   const { value: status, problem, refresh } = useCluster();
-  const members = useLive(listMembers, MEMBERS_MS);
+  const members = usePolling(listMembers, MEMBERS_MS);
   if (status === undefined) {
     return (
       <Page title="Cluster">
-        <Awaited asking="Loading cluster status …" problem={problem} />
+        <Loading asking="Loading cluster status …" problem={problem} />
       </Page>
     );
   }
@@ -61,7 +61,11 @@ function Actions({ id, members, onChange }: ActionsProps): ReactNode {
 }
 
 /** Explains where members are managed. Only the leader's console can change them. */
-function ManagementHint({ response }: { readonly response: MembersAnswer | undefined }): ReactNode {
+function ManagementHint({
+  response,
+}: {
+  readonly response: MembersResponse | undefined;
+}): ReactNode {
   if (response === undefined) return null;
   switch (response.kind) {
     case "members":
@@ -91,12 +95,12 @@ interface MemberProps {
 }
 
 function Member({ node, status, children }: MemberProps): ReactNode {
-  const safety = node.healthy ? mayStop(node, status) : undefined;
-  const leader = leadingIn(status);
+  const safety = node.healthy ? checkStopSafety(node, status) : undefined;
+  const leader = leaderOf(status);
   return (
     <article className="panel member" aria-labelledby={`node-${node.id}`}>
       <h2 id={`node-${node.id}`}>
-        <span className={`dot dot--${markOf(node)}`} aria-hidden="true" />
+        <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
         Node {node.id}
         {node === leader && <span className="tag tag--strong">leader</span>}
       </h2>

@@ -2,12 +2,12 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type NodeStatusSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { mayStop } from "./may-stop.ts";
+import { checkStopSafety } from "./may-stop.ts";
 
 function safeToStop(...nodes: MessageInitShape<typeof NodeStatusSchema>[]): readonly boolean[] {
   const all = nodes.map((node, index) => ({ id: index + 1, healthy: true, ...node }));
   const status = create(StatusResponseSchema, { leader: 1, nodes: all });
-  return status.nodes.map((node) => mayStop(node, status).isSafe);
+  return status.nodes.map((node) => checkStopSafety(node, status).isSafe);
 }
 
 test("a node is safe to stop only if the other ready voters form a quorum", () => {

@@ -1,10 +1,10 @@
 /** Determines whether a node can be stopped without the cluster losing its quorum. */
 import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
 import { plural } from "../../figures/words.ts";
-import { majorityOf, votersAmong } from "../../words/findings.ts";
+import { quorumOf, votersAmong } from "../../words/findings.ts";
 
 /** The verdict, with an explanation for the user. */
-export interface Judgement {
+export interface StopSafety {
   readonly isSafe: boolean;
   readonly reason: string;
 }
@@ -17,9 +17,9 @@ function countsTowardQuorum({ healthy, role, conditions }: NodeStatus): boolean 
 }
 
 /** Checks whether the other ready voters form a quorum without `node`. */
-export function mayStop(node: NodeStatus, { nodes, leader }: StatusResponse): Judgement {
+export function checkStopSafety(node: NodeStatus, { nodes, leader }: StatusResponse): StopSafety {
   const voters = votersAmong(nodes);
-  const majority = majorityOf(voters.length);
+  const majority = quorumOf(voters.length);
   const left = voters.filter((other) => other !== node && countsTowardQuorum(other)).length;
   if (voters.length === 1 && voters.includes(node)) {
     const only = nodes.length === 1 ? "It is the only node" : "It is the only voter";

@@ -2,16 +2,16 @@
 import { Toast } from "@base-ui/react/toast";
 import { type ReactNode, useState } from "react";
 import {
+  changeMember,
   type Member,
-  OrderError,
-  orderMembers,
-  type Plan,
+  MemberRequestError,
   planRemoval,
+  type RemovalPlan,
 } from "../../api/members.ts";
-import { type Failure, failure } from "../../api/problem.ts";
+import { type ErrorToast, errorToast } from "../../api/problem.ts";
 import { count, plural, sentence } from "../../figures/words.ts";
 import { ConfirmByName } from "../../parts/confirm-by-name.tsx";
-import { type Offer, offersFor } from "./member-orders.ts";
+import { actionsFor, type MemberAction } from "./member-orders.ts";
 
 interface MemberActionsProps {
   readonly member: Member;
@@ -24,9 +24,9 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
   const toasts = Toast.useToastManager();
   const [isRemoving, setRemoving] = useState(false);
   /** The result of the dry run. It is kept while the confirmation dialog closes. */
-  const [plan, setPlan] = useState<Plan>();
+  const [plan, setPlan] = useState<RemovalPlan>();
   const [isBusy, setBusy] = useState(false);
-  const actions = offersFor(member, members);
+  const actions = actionsFor(member, members);
   const name = `node ${member.id}`;
 
   const run = async (work: () => Promise<void>): Promise<void> => {
@@ -38,17 +38,17 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
     }
     setBusy(false);
   };
-  const perform = ({ order, done }: Offer): Promise<void> =>
+  const perform = ({ request, successText }: MemberAction): Promise<void> =>
     run(async () => {
-      await orderMembers(order).finally(onChange);
-      toasts.add({ title: done });
+      await changeMember(request).finally(onChange);
+      toasts.add({ title: successText });
     });
   const confirmRemoval = (): Promise<void> =>
     run(async () => {
       setPlan(await planRemoval(member.id));
       setRemoving(true);
     });
-  const remove = actions.find(({ order }) => order.action === "remove");
+  const remove = actions.find(({ request }) => request.action === "remove");
 
   return (
     <div className="member__actions">
@@ -58,14 +58,17 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
             key={action.label}
             type="button"
             className="button button--small"
-            disabled={isBusy || action.unsafe !== undefined}
+            disabled={isBusy || action.disabledReason !== undefined}
             onClick={() => void (action === remove ? confirmRemoval() : perform(action))}
           >
             {action.label}
           </button>
         ))}
       </div>
-      {actions.map(({ label, unsafe }) => unsafe !== undefined && <p key={label}>{unsafe}</p>)}
+      {actions.map(
+        ({ label, disabledReason }) =>
+          disabledReason !== undefined && <p key={label}>{disabledReason}</p>,
+      )}
       {remove !== undefined && (
         <ConfirmByName
           isOpen={isRemoving}
@@ -81,14 +84,14 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
   );
 }
 
-function describe({ does, votersAfter, mayFailAfter }: Plan): string {
+function describe({ does, votersAfter, mayFailAfter }: RemovalPlan): string {
   const left = `${plural(votersAfter, "voter")} will remain`;
   const spare = mayFailAfter === 0 ? "none" : count(mayFailAfter);
   return `${sentence(does)} ${left}, and ${spare} may fail without an interruption.`;
 }
 
-function toastOf(error: unknown): Failure {
-  const isOutcomeUnknown = error instanceof OrderError && error.isUndecided;
+function toastOf(error: unknown): ErrorToast {
+  const isOutcomeUnknown = error instanceof MemberRequestError && error.isOutcomeUnknown;
   const why = error instanceof Error ? error.message : String(error);
-  return failure(isOutcomeUnknown, "The action failed", why);
+  return errorToast(isOutcomeUnknown, "The action failed", why);
 }

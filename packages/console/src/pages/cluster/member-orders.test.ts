@@ -1,7 +1,7 @@
 /** Tests which member actions the console enables. */
 import { expect, test } from "vitest";
 import type { Member } from "../../api/members.ts";
-import { offersFor } from "./member-orders.ts";
+import { actionsFor } from "./member-orders.ts";
 
 const voter: Member = { id: 2, role: "voter", healthy: true, drained: false, behind: 0 };
 const leader: Member = { ...voter, id: 1, role: "leader" };
@@ -9,8 +9,10 @@ const third: Member = { ...voter, id: 3 };
 
 /** Returns the labels of the actions, with disabled ones in parentheses. */
 function offered(member: Member, ...others: readonly Member[]): readonly string[] {
-  const actions = offersFor(member, [member, ...others]);
-  return actions.map(({ label, unsafe }) => (unsafe === undefined ? label : `(${label})`));
+  const actions = actionsFor(member, [member, ...others]);
+  return actions.map(({ label, disabledReason }) =>
+    disabledReason === undefined ? label : `(${label})`,
+  );
 }
 
 test("all actions are enabled while all nodes are healthy", () => {

@@ -1,45 +1,45 @@
 /** Lists the actions for a member and explains those that are unsafe now. The leader makes the final check. */
-import type { Member, MemberOrder } from "../../api/members.ts";
-import { majorityOf } from "../../words/findings.ts";
+import type { Member, MemberRequest } from "../../api/members.ts";
+import { quorumOf } from "../../words/findings.ts";
 
 /** An action that the console offers for a member. */
-export interface Offer {
+export interface MemberAction {
   readonly label: string;
-  readonly order: MemberOrder;
+  readonly request: MemberRequest;
   /** The confirmation to show after success. */
-  readonly done: string;
+  readonly successText: string;
   /** Why the action is disabled, if it is. */
-  readonly unsafe: string | undefined;
+  readonly disabledReason: string | undefined;
 }
 
 /** Returns the actions for `member`. */
-export function offersFor(member: Member, members: readonly Member[]): readonly Offer[] {
+export function actionsFor(member: Member, members: readonly Member[]): readonly MemberAction[] {
   const { id: node, role, drained } = member;
   const name = `Node ${node}`;
-  const lead: Offer = {
+  const lead: MemberAction = {
     label: "Make leader",
-    order: { action: "transfer", node },
-    done: `${name} is now the leader`,
-    unsafe: whyNotLead(member),
+    request: { action: "transfer", node },
+    successText: `${name} is now the leader`,
+    disabledReason: whyNotLead(member),
   };
-  const drain: Offer = drained
+  const drain: MemberAction = drained
     ? {
         label: "Undo drain",
-        order: { action: "drain", node, undo: true },
-        done: `${name} is back in service`,
-        unsafe: undefined,
+        request: { action: "drain", node, undo: true },
+        successText: `${name} is back in service`,
+        disabledReason: undefined,
       }
     : {
         label: "Drain",
-        order: { action: "drain", node, undo: false },
-        done: `${name} is drained: clients are routed to other nodes`,
-        unsafe: whyNotDrain(member, members),
+        request: { action: "drain", node, undo: false },
+        successText: `${name} is drained: clients are routed to other nodes`,
+        disabledReason: whyNotDrain(member, members),
       };
-  const remove: Offer = {
+  const remove: MemberAction = {
     label: "Remove …",
-    order: { action: "remove", node },
-    done: `${name} was removed`,
-    unsafe: whyNotRemove(member, members),
+    request: { action: "remove", node },
+    successText: `${name} was removed`,
+    disabledReason: whyNotRemove(member, members),
   };
   return role === "leader" ? [drain, remove] : [lead, drain, remove];
 }
@@ -60,7 +60,7 @@ function whyNotRemove(member: Member, members: readonly Member[]): string | unde
   const left = voters.filter((voter) => voter !== member);
   if (left.length === 0) return "It cannot be removed: it is the last voter.";
   const reachable = left.filter(({ healthy }) => healthy).length;
-  if (reachable < majorityOf(left.length)) {
+  if (reachable < quorumOf(left.length)) {
     return "It cannot be removed: the remaining reachable nodes would not form a quorum.";
   }
   const isLast = member.healthy && !member.drained && whyNotDrain(member, members) !== undefined;

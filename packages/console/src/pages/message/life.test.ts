@@ -2,13 +2,17 @@
 import { create } from "@bufbuild/protobuf";
 import { ExplainMessageResponseSchema, PeekedMessageSchema } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { lifeOf } from "./life.ts";
+import { timelineOf } from "./life.ts";
 
 /** Returns the text of the current step for a ready message with this explanation. */
 function currentTextFor(reason: string, remainingMs?: bigint): string | undefined {
   const message = create(PeekedMessageSchema, { state: "ready" });
   const explanation = { reason, ...(remainingMs !== undefined && { remainingMs }) };
-  const timeline = lifeOf(message, create(ExplainMessageResponseSchema, explanation), undefined);
+  const timeline = timelineOf(
+    message,
+    create(ExplainMessageResponseSchema, explanation),
+    undefined,
+  );
   return timeline.find(({ when }) => when === "now")?.text;
 }
 

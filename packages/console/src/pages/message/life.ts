@@ -1,6 +1,6 @@
 /** Builds a message's timeline: past events, its current state, and what happens next. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { duration, moment, plural } from "../../figures/words.ts";
+import { duration, plural, timestamp } from "../../figures/words.ts";
 
 /** One entry of the timeline. */
 export interface Step {
@@ -10,7 +10,7 @@ export interface Step {
 }
 
 /** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
-export function lifeOf(
+export function timelineOf(
   message: PeekedMessage,
   explained: ExplainMessageResponse,
   receivesMax: number | undefined,
@@ -18,10 +18,10 @@ export function lifeOf(
   const { sender, receiveCount, firstReceivedAtMs } = message;
   const sentAtMs = Number(message.sentAtMs);
   const by = sender === "" || sender === "anonymous" ? "" : ` by ${sender}`;
-  const steps: Step[] = [{ title: "Sent", text: `${moment(sentAtMs)}${by}`, when: "past" }];
+  const steps: Step[] = [{ title: "Sent", text: `${timestamp(sentAtMs)}${by}`, when: "past" }];
   if (firstReceivedAtMs !== undefined) {
     const waited = duration(Number(firstReceivedAtMs) - sentAtMs);
-    const text = `${moment(Number(firstReceivedAtMs))}, after ${waited}`;
+    const text = `${timestamp(Number(firstReceivedAtMs))}, after ${waited}`;
     steps.push({ title: "First received", text, when: "past" });
   }
   if (receiveCount > 1) {

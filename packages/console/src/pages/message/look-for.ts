@@ -1,6 +1,6 @@
 /** Finds one message by its id, in its queue or in the dead-letter queue. */
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { lookApi, queueApi } from "../../api/node.ts";
+import { inspectApi, queueApi } from "../../api/node.ts";
 import { problemOf } from "../../api/problem.ts";
 
 interface Found {
@@ -15,12 +15,12 @@ interface Lookup extends Found {
 const NOT_FOUND: Found = { message: undefined, receivesMax: undefined };
 
 /** Returns the explanation of a message's state and, if it still exists and may be read, the message. */
-export async function lookFor(
+export async function findMessage(
   queue: string,
   messageId: string,
   signal: AbortSignal,
 ): Promise<Lookup> {
-  const explained = await lookApi.explainMessage({ queue, messageId }, { signal });
+  const explained = await inspectApi.explainMessage({ queue, messageId }, { signal });
   const found = await read(queue, messageId, { explained, signal }).catch((error: unknown) => {
     // A user who may not read the dead-letter queue still gets the explanation.
     if (problemOf(error).kind === "denied") return NOT_FOUND;
@@ -40,7 +40,7 @@ async function read(
   const after = sequence - 1n;
   const request = { queue: where, state: "all", after, limit: 1, bodyBytes: 262_144 };
   const [{ messages }, { attributes }] = await Promise.all([
-    lookApi.peekMessages(request, { signal }),
+    inspectApi.peekMessages(request, { signal }),
     queueApi.describeQueue({ queue: where }, { signal }),
   ]);
   const message = messages.find((found) => found.messageId === messageId);

@@ -1,14 +1,14 @@
 /** The page of one message. */
 import { type ReactNode, useCallback } from "react";
-import { useLive } from "../../api/live.ts";
+import { usePolling } from "../../api/live.ts";
 import { sentence } from "../../figures/words.ts";
 import { MessageBody } from "../../parts/body.tsx";
 import { Link } from "../../parts/link.tsx";
 import { MessageFacts } from "../../parts/message-list.tsx";
-import { Awaited } from "../../parts/notice.tsx";
+import { Loading } from "../../parts/notice.tsx";
 import { Page } from "../page.tsx";
-import { lifeOf } from "./life.ts";
-import { lookFor } from "./look-for.ts";
+import { timelineOf } from "./life.ts";
+import { findMessage } from "./look-for.ts";
 
 interface MessageProps {
   readonly queue: string;
@@ -17,8 +17,8 @@ interface MessageProps {
 
 /** Shows why the message is not being delivered, its timeline and its content. */
 export function Message({ queue, id }: MessageProps): ReactNode {
-  const load = useCallback((signal: AbortSignal) => lookFor(queue, id, signal), [queue, id]);
-  const { value, problem } = useLive(load);
+  const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
+  const { value, problem } = usePolling(load);
   const above = (
     <>
       <Link to={{ page: "queues" }}>Queues</Link>
@@ -28,15 +28,15 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   );
   if (value === undefined) {
     return (
-      <Page title="Message" above={above}>
-        <Awaited asking="Loading message …" problem={problem} />
+      <Page title="Message" breadcrumbs={above}>
+        <Loading asking="Loading message …" problem={problem} />
       </Page>
     );
   }
   const { explained, message, receivesMax } = value;
   const { blockedBy } = explained;
   return (
-    <Page title="Message" above={above}>
+    <Page title="Message" breadcrumbs={above}>
       <section className="panel" aria-label="Status">
         <p className="sentence" role="status">
           {sentence(explained.text)}
@@ -48,7 +48,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         )}
         {message !== undefined && (
           <ol className="life">
-            {lifeOf(message, explained, receivesMax).map(({ title, text, when }) => (
+            {timelineOf(message, explained, receivesMax).map(({ title, text, when }) => (
               <li key={title} className={`life__step life__step--${when}`}>
                 <p className="life__title">{title}</p>
                 <p className="quiet">{text}</p>

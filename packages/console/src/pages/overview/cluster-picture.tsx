@@ -5,8 +5,8 @@ import { bytes, count } from "../../figures/words.ts";
 import { wordsFor } from "../../words/conditions.ts";
 
 /** Draws the leader with a line to each follower. */
-export function ClusterPicture({ status }: { readonly status: StatusResponse }): ReactNode {
-  const leading = leadingIn(status);
+export function ClusterDiagram({ status }: { readonly status: StatusResponse }): ReactNode {
+  const leading = leaderOf(status);
   const others = status.nodes.filter((node) => node !== leading);
   return (
     <div className={`picture ${leading === undefined ? "picture--leaderless" : ""}`}>
@@ -59,7 +59,7 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
       className={`node ${node === leading ? "node--leader" : ""} ${healthy ? "" : "node--silent"}`}
     >
       <p className="node__name">
-        <span className={`dot dot--${markOf(node)}`} aria-hidden="true" />
+        <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
         Node {id}
         {node === leading && <span className="tag tag--strong">leader</span>}
         {isHere && <span className="tag">this node</span>}
@@ -79,7 +79,7 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
 }
 
 /** Returns the leader, or undefined if there is no healthy one. */
-export function leadingIn({ leader, nodes }: StatusResponse): NodeStatus | undefined {
+export function leaderOf({ leader, nodes }: StatusResponse): NodeStatus | undefined {
   return nodes.find(({ id, healthy }) => id === leader && healthy);
 }
 
@@ -89,7 +89,7 @@ export function hostOf(url: string): string {
 }
 
 /** Returns the colour of a node's status dot. */
-export function markOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "bad" {
+export function statusColourOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "bad" {
   if (!healthy) return "bad";
   return conditions.length === 0 ? "good" : "warn";
 }

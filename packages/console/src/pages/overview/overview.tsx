@@ -3,33 +3,33 @@ import type { ListQueueFiguresResponse, QueueFigures, StatusResponse } from "@kq
 import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
-import { useWatched } from "../../api/live.ts";
-import { LASTING, lookApi } from "../../api/node.ts";
-import { ALL_QUEUES, historyOf, remember } from "../../figures/history.ts";
+import { useStream } from "../../api/live.ts";
+import { inspectApi, NO_TIMEOUT } from "../../api/node.ts";
+import { ALL_QUEUES, historyOf, recordSample } from "../../figures/history.ts";
 import { count, duration } from "../../figures/words.ts";
-import { Figures } from "../../parts/figures.tsx";
+import { StatsPanel } from "../../parts/figures.tsx";
 import { Link } from "../../parts/link.tsx";
-import { Awaited, Notices } from "../../parts/notice.tsx";
+import { Loading, Notices } from "../../parts/notice.tsx";
 import {
   clusterFindings,
   type Finding,
-  majorityOf,
   queueFindings,
+  quorumOf,
   votersAmong,
 } from "../../words/findings.ts";
 import { Page } from "../page.tsx";
-import { ClusterPicture } from "./cluster-picture.tsx";
+import { ClusterDiagram } from "./cluster-picture.tsx";
 
 const OLDEST_SHOWN = 6;
 
 /** Shows the cluster's health, a diagram of its nodes, the total statistics and the queues with the oldest messages. */
 export function Overview(): ReactNode {
   const { value: status, problem } = useCluster();
-  const { value: stats } = useWatched(watch, read);
+  const { value: stats } = useStream(watch, read);
   if (status === undefined) {
     return (
       <Page title="Overview">
-        <Awaited asking="Loading cluster status …" problem={problem} />
+        <Loading asking="Loading cluster status …" problem={problem} />
       </Page>
     );
   }
@@ -40,9 +40,9 @@ export function Overview(): ReactNode {
         notes={queueFindings(stats?.queues ?? [], stats?.deadLetterQueues)}
       />
       <section className="panel" aria-label="Cluster">
-        <ClusterPicture status={status} />
+        <ClusterDiagram status={status} />
       </section>
-      <Figures
+      <StatsPanel
         label="Totals of all queues"
         figures={stats?.total}
         points={historyOf(ALL_QUEUES)}
@@ -55,11 +55,11 @@ export function Overview(): ReactNode {
 
 function watch(signal: AbortSignal): AsyncIterable<ListQueueFiguresResponse> {
   const request = { sort: "oldest", descending: true, limit: OLDEST_SHOWN };
-  return lookApi.watchQueueFigures(request, { signal, ...LASTING });
+  return inspectApi.watchQueueFigures(request, { signal, ...NO_TIMEOUT });
 }
 
 async function read({ queues, queueCount, total }: ListQueueFiguresResponse, signal: AbortSignal) {
-  if (total !== undefined) remember({ ...total, queue: ALL_QUEUES }, Date.now());
+  if (total !== undefined) recordSample({ ...total, queue: ALL_QUEUES }, Date.now());
   return { queues, queueCount, total, deadLetterQueues: await deadLetterQueuesOf(queues, signal) };
 }
 
@@ -84,7 +84,7 @@ function Healthy({ nodes }: Pick<StatusResponse, "nodes">): ReactNode {
   const all =
     nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
   const voters = votersAmong(nodes).length;
-  const spare = voters - majorityOf(voters);
+  const spare = voters - quorumOf(voters);
   const any = spare === 1 ? "any one" : `any ${spare}`;
   return (
     <p className="verdict">

@@ -4,7 +4,7 @@ import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/node.ts";
-import { failureOf } from "../../api/problem.ts";
+import { errorToastOf } from "../../api/problem.ts";
 import { ConfirmByName } from "../../parts/confirm-by-name.tsx";
 import { Icon, type IconName } from "../../parts/icon.tsx";
 import { goTo } from "../../place.ts";
@@ -33,7 +33,7 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         : "It accepts messages but delivers none.";
       toasts.add({ title: `${queue} ${isPaused ? "resumed" : "paused"}`, description });
     } catch (error) {
-      toasts.add(failureOf(error, "The action failed"));
+      toasts.add(errorToastOf(error, "The action failed"));
     }
     onChange();
   };

@@ -2,17 +2,17 @@
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse, MoveTask } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useRef } from "react";
-import { type Live, useLive } from "../../api/live.ts";
+import { type Live, usePolling } from "../../api/live.ts";
 import { queueApi } from "../../api/node.ts";
-import { failureOf } from "../../api/problem.ts";
-import { count, moment } from "../../figures/words.ts";
-import { sourceOf, wayBackOf } from "../../parts/dead-letter.ts";
+import { errorToastOf } from "../../api/problem.ts";
+import { count, timestamp } from "../../figures/words.ts";
+import { redriveDestinationOf, sourceOf } from "../../parts/dead-letter.ts";
 import { Link } from "../../parts/link.tsx";
-import { Awaited, Empty, Trouble } from "../../parts/notice.tsx";
+import { Empty, LoadError, Loading } from "../../parts/notice.tsx";
 import { goTo } from "../../place.ts";
-import { Peeked } from "./messages.tsx";
+import { PeekedMessages } from "./messages.tsx";
 import { type Peek, type Peeking, usePeek } from "./peek.ts";
-import { areAllFor } from "./way-back.ts";
+import { allComeFrom } from "./way-back.ts";
 
 /** Lists a queue's dead letters and offers to redrive them. */
 export function DeadLetters({
@@ -26,7 +26,7 @@ export function DeadLetters({
   const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters");
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
-  if (peek === undefined) return <Awaited asking="Loading messages …" problem={problem} />;
+  if (peek === undefined) return <Loading asking="Loading messages …" problem={problem} />;
   const letters =
     target === undefined
       ? peek.messages.filter((one) => sourceOf(one) !== undefined)
@@ -72,10 +72,10 @@ function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListP
   const toasts = Toast.useToastManager();
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
-  const destination = wayBackOf(peek.messages);
+  const destination = redriveDestinationOf(peek.messages);
   const redrive = async (): Promise<void> => {
     try {
-      if (destination !== undefined && !(await areAllFor(destination, where))) {
+      if (destination !== undefined && !(await allComeFrom(destination, where))) {
         const description = `Not all of them came from ${destination}. To move them anyway, run kqueuey queue redrive ${where} --to ${destination}.`;
         toasts.add({ title: "Redrive not started", description, type: "refused" });
         return;
@@ -86,7 +86,7 @@ function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListP
       });
       toasts.add({ title: "Redrive started" });
     } catch (error) {
-      toasts.add(failureOf(error, "Redrive not started"));
+      toasts.add(errorToastOf(error, "Redrive not started"));
     }
     tasks.refresh();
   };
@@ -112,11 +112,11 @@ function DeadLetterList({ peeking, peek, tasks, where, isHere }: DeadLetterListP
         </button>
       </div>
       <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />
-      {problem !== undefined && <Trouble problem={problem} />}
+      {problem !== undefined && <LoadError problem={problem} />}
       {peek.messages.length === 0 ? (
         <Empty title="No dead letters" />
       ) : (
-        <Peeked {...peeking} peek={peek} />
+        <PeekedMessages {...peeking} peek={peek} />
       )}
     </section>
   );
@@ -135,7 +135,7 @@ function useMoveTasks(queue: string, onMoved: () => void): Live<readonly MoveTas
     },
     [queue, onMoved],
   );
-  return useLive(load);
+  return usePolling(load);
 }
 
 const FAILURES: Readonly<Record<string, string>> = {
@@ -162,7 +162,7 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
     try {
       await queueApi.cancelMoveTask({ queue: where, taskId });
     } catch (error) {
-      toasts.add(failureOf(error, "Redrive not cancelled"));
+      toasts.add(errorToastOf(error, "Redrive not cancelled"));
     }
     onChange();
   };
@@ -176,7 +176,7 @@ function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
     <div className="task">
       <p>
         {statusTexts[status] ?? status}{" "}
-        <span className="quiet">started {moment(Number(startedAtMs))}</span>
+        <span className="quiet">started {timestamp(Number(startedAtMs))}</span>
       </p>
       {status === "running" && (
         <>

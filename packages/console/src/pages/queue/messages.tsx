@@ -4,7 +4,7 @@ import { ToggleGroup } from "@base-ui/react/toggle-group";
 import { type ReactNode, useState } from "react";
 import { Icon } from "../../parts/icon.tsx";
 import { MessageList } from "../../parts/message-list.tsx";
-import { Empty, Trouble } from "../../parts/notice.tsx";
+import { Empty, LoadError } from "../../parts/notice.tsx";
 import { type Peeking, type PeekState, usePeek } from "./peek.ts";
 
 const STATES: readonly (readonly [PeekState, string, string])[] = [
@@ -40,11 +40,11 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
           Refresh
         </button>
       </div>
-      {problem !== undefined && <Trouble problem={problem} />}
+      {problem !== undefined && <LoadError problem={problem} />}
       {peek !== undefined && peek.messages.length === 0 && peek.nextAfter === undefined && (
         <Empty title={emptyText} />
       )}
-      <Peeked {...peeking} />
+      <PeekedMessages {...peeking} />
       <p className="quiet panel__foot">
         Viewing messages does not consume them or change their receive count.
       </p>
@@ -53,7 +53,7 @@ export function Messages({ queue }: { readonly queue: string }): ReactNode {
 }
 
 /** Shows the messages loaded so far, and a button to load more. */
-export function Peeked({ peek, isBusy, more }: Peeking): ReactNode {
+export function PeekedMessages({ peek, isBusy, more }: Peeking): ReactNode {
   if (peek === undefined) return null;
   return (
     <>

@@ -1,6 +1,6 @@
 /** Tests the validation and deduplication of the send form. */
 import { afterEach, expect, test, vi } from "vitest";
-import { beginSending, type SendForm } from "./new-message.ts";
+import { createSender, type SendForm } from "./new-message.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -24,12 +24,12 @@ function submit(send: SendForm, typed: Readonly<Record<string, string>>): Return
 
 test("a retry after a lost response reuses the request id, and a new message gets a new one", async () => {
   const typed = { body: "one", delay: "0", "delay-unit": "s" };
-  const send = beginSending("orders");
+  const send = createSender("orders");
   respondWith({}, 502);
   await expect(submit(send, typed)).rejects.toThrow();
   respondWith({ results: [{ messageId: "an-id" }] });
   expect(await submit(send, typed)).toEqual({ messageId: "an-id" });
-  await submit(beginSending("orders"), typed);
+  await submit(createSender("orders"), typed);
   const [first, second, third] = sent.map(({ requestId }) => requestId);
   expect(first).toMatch(/^.{1,64}$/);
   expect(second).toBe(first);
@@ -40,16 +40,16 @@ test("a retry after a lost response reuses the request id, and a new message get
 });
 
 test("an invalid or rejected message returns the reason", async () => {
-  expect(await submit(beginSending("orders"), { body: "" })).toEqual({
+  expect(await submit(createSender("orders"), { body: "" })).toEqual({
     error: "The body must not be empty.",
   });
-  expect(await submit(beginSending("orders"), { body: "one", delay: "soon" })).toEqual({
+  expect(await submit(createSender("orders"), { body: "one", delay: "soon" })).toEqual({
     error: "Delay must be a number, such as 0.",
   });
   respondWith({
     results: [{ error: { code: "INVALID_MESSAGE", message: "the group is missing" } }],
   });
-  expect(await submit(beginSending("orders.fifo"), { body: "one" })).toEqual({
+  expect(await submit(createSender("orders.fifo"), { body: "one" })).toEqual({
     error: "The group is missing.",
   });
 });

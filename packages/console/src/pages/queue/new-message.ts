@@ -21,7 +21,7 @@ export type SendForm = (
  * Returns the submit function for one message. All attempts share a request id, so a retry after a lost response is not
  * stored twice.
  */
-export function beginSending(queue: string): SendForm {
+export function createSender(queue: string): SendForm {
   const random = crypto.getRandomValues(new Uint32Array(4));
   const requestId = `console-${random.join("-")}`;
   return async (form) => {

@@ -3,7 +3,7 @@ import type { DescribeQueueResponse, QueueFigures } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { historyOf } from "../../figures/history.ts";
 import { plural } from "../../figures/words.ts";
-import { Figures } from "../../parts/figures.tsx";
+import { StatsPanel } from "../../parts/figures.tsx";
 import { Notices } from "../../parts/notice.tsx";
 import { queueFindings } from "../../words/findings.ts";
 
@@ -15,12 +15,12 @@ interface StatsTabProps {
 }
 
 /** Shows a queue's findings, statistics and noisy groups. */
-export function Now({ description, figures, deadLetterQueues }: StatsTabProps): ReactNode {
+export function StatsTab({ description, figures, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
   return (
     <>
       <Notices findings={queueFindings(figures, deadLetterQueues)} />
-      <Figures label="Statistics" figures={figures[0]} points={historyOf(queue)} />
+      <StatsPanel label="Statistics" figures={figures[0]} points={historyOf(queue)} />
       {noisyGroups > 0 && (
         <p className="quiet">
           {plural(noisyGroups, "message group")} {noisyGroups === 1 ? "holds" : "hold"} more than a

@@ -1,9 +1,9 @@
 /** Tests loading, retrying and paging the message list. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { beginLooking, type Looking, type Seen } from "./peek.ts";
+import { type PeekLoader, type PeekResult, startPeekLoader } from "./peek.ts";
 
-let loader: Looking | undefined;
-let result: Seen | undefined;
+let loader: PeekLoader | undefined;
+let result: PeekResult | undefined;
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -32,7 +32,7 @@ async function shownAfter(ms: number): Promise<readonly unknown[]> {
 
 test("loading is retried until the cluster responds, and loaded messages are kept", async () => {
   noLeader();
-  loader = beginLooking({ queue: "orders", state: "dead_letters" }, (now) => {
+  loader = startPeekLoader({ queue: "orders", state: "dead_letters" }, (now) => {
     result = now;
   });
   expect(await shownAfter(0)).toEqual([undefined, "unreachable"]);

@@ -4,10 +4,10 @@
  */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
-import { keptAfter, REFRESH_MS } from "../../api/live.ts";
-import { lookApi } from "../../api/node.ts";
+import { REFRESH_MS, valueAfterError } from "../../api/live.ts";
+import { inspectApi } from "../../api/node.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
-import { type Repetition, repeat } from "../../api/repeat.ts";
+import { type RepeatHandle, repeat } from "../../api/repeat.ts";
 
 /** The message states that can be listed. */
 export type PeekState = "next" | "in_flight" | "delayed" | "all" | "dead_letters";
@@ -23,7 +23,7 @@ export interface Peek {
 }
 
 /** The state of the message list. */
-export interface Seen {
+export interface PeekResult {
   readonly peek: Peek | undefined;
   /** The error of the last attempt. Loading is retried until it succeeds. */
   readonly problem: Problem | undefined;
@@ -31,7 +31,7 @@ export interface Seen {
 }
 
 /** The state of the message list, with functions to reload it and to load the next page. */
-export interface Peeking extends Seen {
+export interface Peeking extends PeekResult {
   readonly again: () => void;
   readonly more: () => void;
 }
@@ -40,14 +40,14 @@ const PAGE_SIZE = 20;
 /** A page may be empty although more messages follow. After this many empty pages the user must ask for more. */
 const EMPTY_PAGES_MAX = 20;
 
-const LOADING: Seen = { peek: undefined, problem: undefined, isBusy: true };
+const LOADING: PeekResult = { peek: undefined, problem: undefined, isBusy: true };
 
 /** Loads the messages of `queue` that are in `state`. */
 export function usePeek(queue: string, state: PeekState): Peeking {
   const [result, setResult] = useState(LOADING);
-  const loader = useRef<Looking>(undefined);
+  const loader = useRef<PeekLoader>(undefined);
   useEffect(() => {
-    const started = beginLooking({ queue, state }, setResult);
+    const started = startPeekLoader({ queue, state }, setResult);
     loader.current = started;
     return () => started.stop();
   }, [queue, state]);
@@ -57,20 +57,20 @@ export function usePeek(queue: string, state: PeekState): Peeking {
 }
 
 /** Controls the loading of one message list. */
-export interface Looking {
+export interface PeekLoader {
   again(): void;
   more(): void;
   stop(): void;
 }
 
 /** Loads the first page, and further pages on request. `onChange` receives every new state of this list. */
-export function beginLooking(
+export function startPeekLoader(
   query: Pick<PeekQuery, "queue" | "state">,
-  onChange: (result: Seen) => void,
-): Looking {
+  onChange: (result: PeekResult) => void,
+): PeekLoader {
   let result = LOADING;
-  let running: Repetition | undefined;
-  const change = (next: Partial<Seen>): void => {
+  let running: RepeatHandle | undefined;
+  const change = (next: Partial<PeekResult>): void => {
     result = { ...result, ...next };
     onChange(result);
   };
@@ -87,7 +87,7 @@ export function beginLooking(
       } catch (error) {
         if (signal.aborted) return;
         const problem = problemOf(error);
-        change({ peek: keptAfter(problem, result.peek), problem, isBusy: false });
+        change({ peek: valueAfterError(problem, result.peek), problem, isBusy: false });
       }
     };
     running = repeat(once, { everyMs: REFRESH_MS });
@@ -106,7 +106,7 @@ async function fetchPage(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
   let { after } = query;
   for (let attempt = 1; ; attempt++) {
     const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: 65_536 };
-    const { messages, nextAfter, queue } = await lookApi.peekMessages(request, { signal });
+    const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
     if (messages.length > 0 || nextAfter === undefined || attempt === EMPTY_PAGES_MAX) {
       return { messages, nextAfter, queue, atMs: Date.now() };
     }

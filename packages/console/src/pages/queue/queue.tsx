@@ -7,17 +7,17 @@ import {
 } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
-import { useWatched } from "../../api/live.ts";
-import { LASTING, lookApi, queueApi } from "../../api/node.ts";
-import { remember } from "../../figures/history.ts";
+import { useStream } from "../../api/live.ts";
+import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/node.ts";
+import { recordSample } from "../../figures/history.ts";
 import { Link } from "../../parts/link.tsx";
-import { Awaited } from "../../parts/notice.tsx";
+import { Loading } from "../../parts/notice.tsx";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../place.ts";
 import { Page } from "../page.tsx";
 import { Actions } from "./actions.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { Messages } from "./messages.tsx";
-import { Now } from "./now.tsx";
+import { StatsTab } from "./now.tsx";
 import { Settings } from "./settings.tsx";
 
 const TAB_NAMES: Readonly<Record<QueueTab, string>> = {
@@ -35,19 +35,20 @@ interface QueueProps {
 /** Shows a queue's actions and its tabs: statistics, messages, dead letters and settings. */
 export function Queue({ queue, tab }: QueueProps): ReactNode {
   const watch = useCallback(
-    (signal: AbortSignal) => lookApi.watchQueueFigures({ queues: [queue] }, { signal, ...LASTING }),
+    (signal: AbortSignal) =>
+      inspectApi.watchQueueFigures({ queues: [queue] }, { signal, ...NO_TIMEOUT }),
     [queue],
   );
   const read = useCallback(
     ({ queues }: ListQueueFiguresResponse, signal: AbortSignal) => loadQueue(queue, queues, signal),
     [queue],
   );
-  const { value, problem, refresh } = useWatched(watch, read);
+  const { value, problem, refresh } = useStream(watch, read);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (
-      <Page title={queue} above={above}>
-        <Awaited asking="Loading queue …" problem={problem} />
+      <Page title={queue} breadcrumbs={above}>
+        <Loading asking="Loading queue …" problem={problem} />
       </Page>
     );
   }
@@ -61,7 +62,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   );
   const actions = <Actions description={description} onChange={refresh} />;
   return (
-    <Page title={queue} above={above} marks={marks} actions={actions}>
+    <Page title={queue} breadcrumbs={above} badges={marks} actions={actions}>
       <Tabs.Root
         value={tab}
         onValueChange={(next: QueueTab) => goTo({ page: "queue", queue, tab: next })}
@@ -74,7 +75,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
           ))}
         </Tabs.List>
         <Tabs.Panel value="now">
-          <Now {...value} />
+          <StatsTab {...value} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Messages queue={queue} />
@@ -92,6 +93,6 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
 
 async function loadQueue(queue: string, figures: readonly QueueFigures[], signal: AbortSignal) {
   const description = await queueApi.describeQueue({ queue }, { signal });
-  for (const found of figures) remember(found, Date.now());
+  for (const found of figures) recordSample(found, Date.now());
   return { description, figures, deadLetterQueues: await deadLetterQueuesOf(figures, signal) };
 }

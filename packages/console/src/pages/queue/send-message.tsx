@@ -5,7 +5,7 @@ import { type ReactNode, useState } from "react";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Duration, Field, Form } from "../../parts/form.tsx";
 import { goTo } from "../../place.ts";
-import { beginSending } from "./new-message.ts";
+import { createSender } from "./new-message.ts";
 
 interface SendMessageProps {
   readonly description: DescribeQueueResponse;
@@ -35,7 +35,7 @@ function MessageForm({
   onSent,
 }: Omit<SendMessageProps, "isOpen">): ReactNode {
   const toasts = Toast.useToastManager();
-  const [sendForm] = useState(() => beginSending(queue));
+  const [sendForm] = useState(() => createSender(queue));
   const send = async (form: FormData): Promise<string | undefined> => {
     const result = await sendForm(form);
     if ("error" in result) return result.error;

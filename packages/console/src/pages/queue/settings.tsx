@@ -3,7 +3,7 @@ import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/node.ts";
-import { bytes, exactDuration, moment } from "../../figures/words.ts";
+import { bytes, exactDuration, timestamp } from "../../figures/words.ts";
 import { Dialog } from "../../parts/dialog.tsx";
 import { Form } from "../../parts/form.tsx";
 import { Icon } from "../../parts/icon.tsx";
@@ -73,7 +73,10 @@ function factsOf({
     facts.push(["Deduplicate by", by]);
   }
   for (const [name, value] of Object.entries(tags)) facts.push([`Tag ${name}`, value]);
-  facts.push(["Created", moment(Number(createdAtMs))], ["Changed", moment(Number(modifiedAtMs))]);
+  facts.push(
+    ["Created", timestamp(Number(createdAtMs))],
+    ["Changed", timestamp(Number(modifiedAtMs))],
+  );
   return facts;
 }
 

@@ -1,6 +1,6 @@
 /** Tests the check of dead letters' source queues before a redrive. */
 import { afterEach, expect, test, vi } from "vitest";
-import { areAllFor } from "./way-back.ts";
+import { allComeFrom } from "./way-back.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();
@@ -18,7 +18,7 @@ function letters(...pages: readonly (readonly string[])[]): void {
 
 test("a dead letter from another queue is detected even on a later page", async () => {
   letters(["orders"], [], ["orders"]);
-  expect(await areAllFor("orders", "dead")).toBe(true);
+  expect(await allComeFrom("orders", "dead")).toBe(true);
   letters(["orders"], [], ["orders", "bills"]);
-  expect(await areAllFor("orders", "dead")).toBe(false);
+  expect(await allComeFrom("orders", "dead")).toBe(false);
 });

@@ -2,7 +2,7 @@
  * Checks that all dead letters have the same source before a redrive: the page shows only the first ones, but the
  * redrive moves all.
  */
-import { lookApi } from "../../api/node.ts";
+import { inspectApi } from "../../api/node.ts";
 import { sourceOf } from "../../parts/dead-letter.ts";
 
 const PAGE_SIZE = 100;
@@ -12,11 +12,11 @@ const PAGES_MAX = 100;
 /**
  * Whether no dead letter in `queue` came from a queue other than `destination`. False if there are too many to check.
  */
-export async function areAllFor(destination: string, queue: string): Promise<boolean> {
+export async function allComeFrom(destination: string, queue: string): Promise<boolean> {
   let after = 0n;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
     const request = { queue, state: "all", after, limit: PAGE_SIZE, bodyBytes: 0 };
-    const { messages, nextAfter } = await lookApi.peekMessages(request);
+    const { messages, nextAfter } = await inspectApi.peekMessages(request);
     if (messages.some((letter) => (sourceOf(letter) ?? destination) !== destination)) return false;
     if (nextAfter === undefined) return true;
     after = nextAfter;

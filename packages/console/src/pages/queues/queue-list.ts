@@ -1,9 +1,9 @@
 /** Streams the visible window of the queue list. The node does the searching and sorting. */
 import type { ListQueueFiguresResponse, QueueFigures } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
-import { type Live, useWatched } from "../../api/live.ts";
-import { LASTING, lookApi } from "../../api/node.ts";
-import { remember } from "../../figures/history.ts";
+import { type Live, useStream } from "../../api/live.ts";
+import { inspectApi, NO_TIMEOUT } from "../../api/node.ts";
+import { recordSample } from "../../figures/history.ts";
 import { createStore } from "../../store.ts";
 import type { RowWindow } from "./window.ts";
 
@@ -35,7 +35,7 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   const watch = useCallback(
     (signal: AbortSignal): AsyncIterable<ListQueueFiguresResponse> => {
       const request = { ...order, offset: first, limit: count };
-      return lookApi.watchQueueFigures(request, { signal, ...LASTING });
+      return inspectApi.watchQueueFigures(request, { signal, ...NO_TIMEOUT });
     },
     [order, first, count],
   );
@@ -47,11 +47,11 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
       const atMs = Date.now();
       for (const [index, queue] of queues.entries()) {
         rows.set(first + index, queue);
-        remember(queue, atMs);
+        recordSample(queue, atMs);
       }
       return { found, queueCount, rows };
     },
     [order, first],
   );
-  return useWatched(watch, read);
+  return useStream(watch, read);
 }

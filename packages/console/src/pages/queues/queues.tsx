@@ -2,7 +2,7 @@
 import { type ReactNode, useDeferredValue, useEffect, useRef, useState } from "react";
 import { count, plural } from "../../figures/words.ts";
 import { Icon } from "../../parts/icon.tsx";
-import { Awaited, Empty } from "../../parts/notice.tsx";
+import { Empty, Loading } from "../../parts/notice.tsx";
 import { useStore } from "../../store.ts";
 import { Page } from "../page.tsx";
 import { CreateQueue } from "./create-queue.tsx";
@@ -35,7 +35,7 @@ export function Queues(): ReactNode {
       </div>
       <div ref={body}>
         {list === undefined ? (
-          <Awaited asking="Loading queues …" problem={problem} />
+          <Loading asking="Loading queues …" problem={problem} />
         ) : list.found === 0 ? (
           <NoQueues isSearch={shown.search !== ""} create={create} />
         ) : (

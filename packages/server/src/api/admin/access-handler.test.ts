@@ -8,7 +8,7 @@ import { createAccessHandler } from "./access-handler.ts";
 
 function setUp() {
   const settings = memorySettings();
-  const keys = new ClusterKeys({ settings, sealingKeys: [], onSealed: () => undefined });
+  const keys = new ClusterKeys({ settings, sealingKeys: [], onUndecryptable: () => undefined });
   const admin = new KeyAdmin({ settings, keys, fileKeys: new Map(), wallMs: () => 1_000 });
   const handler = createAccessHandler(admin, { auth: "all", identify: () => "ops" });
   const call = (method: string, path: string, body: object = {}) =>

@@ -8,7 +8,7 @@ import type { KeyAdmin } from "../../auth/key-admin.ts";
 import { type KeyLimits, LIMIT_NAMES } from "../../auth/throttle.ts";
 import type { AuthMode } from "../../config/spec.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
-import { type Knock, plainKnockOf } from "../../http/guard.ts";
+import { plainCredentialsOf, type RequestCredentials } from "../../http/guard.ts";
 import { isJson, json, parseJson } from "../../http/json.ts";
 
 /** The handler serves every path with this prefix. */
@@ -22,7 +22,7 @@ export interface AccessHandlerAuth {
   /** The authentication mode, which determines which callers must present an access key. */
   readonly auth: AuthMode;
   /** Returns the principal that the credentials belong to, or "anonymous". */
-  identify(credentials: Knock): string;
+  identify(credentials: RequestCredentials): string;
 }
 
 /** Creates the handler for all paths under `ACCESS_PATH_PREFIX`. */
@@ -33,7 +33,7 @@ export function createAccessHandler(
   return {
     async handle(request) {
       try {
-        const principal = authentication.identify(plainKnockOf(request));
+        const principal = authentication.identify(plainCredentialsOf(request));
         const result = await dispatch(admin, request, principal);
         // Include the authentication mode, so that the operator can see whether keys are enforced at all.
         return json("secret" in result ? 201 : 200, { ...result, auth: authentication.auth });

@@ -22,7 +22,7 @@ import { BodyBudget } from "../../http/body.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
-import { limitWaiting } from "../../http/respond.ts";
+import { setWriteTimeout } from "../../http/respond.ts";
 import type { Caller } from "./calls.ts";
 import { addErrorDetail, connectErrorJson, toConnectError } from "./connect-errors.ts";
 import {
@@ -123,7 +123,7 @@ async function serve(exchange: Exchange): Promise<void> {
       : errorResponse(400, malformedHead(error));
   }
   await drainBody(request, limits.bodyBytesMax);
-  limitWaiting(response, limits.writeTimeoutMs);
+  setWriteTimeout(response, limits.writeTimeoutMs);
   await universalResponseToNodeResponse(reply, response);
 }
 
@@ -145,7 +145,7 @@ async function* countedBody(
   let isClosed = false;
   response.once("close", () => {
     isClosed = true;
-    budget.give(taken);
+    budget.release(taken);
   });
   // Iterating over the request directly would destroy it and its socket if the loop exits early.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {

@@ -10,10 +10,10 @@ import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";
 import type { Digests } from "../../host/digest-port.ts";
 import type {
+  BodyRejection,
   PlainHandler,
   PlainRequest,
   PlainResponse,
-  Refusal,
   RequestHead,
 } from "../../http/exchange.ts";
 import { createQueue } from "./actions/create-queue.ts";
@@ -31,7 +31,7 @@ import { usableTraceHeader } from "./validation/outgoing-message.ts";
 import { findQueue } from "./validation/queue-attributes.ts";
 
 /** The dependencies of the SQS API. */
-export interface SqsPorts {
+export interface SqsDeps {
   readonly broker: Broker;
   readonly digests: Digests;
   /** Generates a UUID. */
@@ -60,7 +60,7 @@ export function isSqsRequest(head: RequestHead): boolean {
 }
 
 /** Creates the handler for SQS requests. */
-export function createSqsApi(deps: SqsPorts, overrides: Partial<SqsSettings> = {}): PlainHandler {
+export function createSqsApi(deps: SqsDeps, overrides: Partial<SqsSettings> = {}): PlainHandler {
   const settings = { ...SQS_SETTINGS, ...overrides };
   return {
     async handle(request) {
@@ -89,7 +89,7 @@ export function createSqsApi(deps: SqsPorts, overrides: Partial<SqsSettings> = {
         return protocol.writeError(sqsError, requestId, request);
       }
     },
-    refuse(head, rejection) {
+    formatRejection(head, rejection) {
       return protocolOf(head).writeError(rejectionError(rejection), deps.newRequestId(), head);
     },
   };
@@ -136,7 +136,7 @@ function toResponse(protocol: Protocol, target: ResponseTarget, result: SqsResul
       : serializedJsonResponse(target, json);
   if (delivery === undefined) return response;
   return {
-    handover: {
+    deliveryHooks: {
       stillFresh: () => delivery.stillFresh(),
       stale: protocol.writeResponse(target, {}),
       written: () => delivery.written(),
@@ -203,7 +203,7 @@ function senderOf(request: PlainRequest): string {
   return credential?.[1] ?? "anonymous";
 }
 
-function rejectionError(rejection: Refusal): SqsError {
+function rejectionError(rejection: BodyRejection): SqsError {
   switch (rejection.reason) {
     case "too-large":
       return new SqsError(

@@ -46,11 +46,11 @@ export function bytesOfTags(entries: readonly (readonly [string, string])[]): nu
 export function checkTagKey(key: string): void {
   const { keyCharacters } = TAG_LIMITS;
   if (key.length >= 1 && key.length <= keyCharacters && hasAllowedCharacters(key)) return;
-  throw invalid(NO_TAG_KEY);
+  throw invalid(INVALID_TAG_KEY_MESSAGE);
 }
 
 /** The error message for an invalid tag key. */
-export const NO_TAG_KEY: string = `Tag keys must be between 1 and ${TAG_LIMITS.keyCharacters} characters in length.`;
+export const INVALID_TAG_KEY_MESSAGE: string = `Tag keys must be between 1 and ${TAG_LIMITS.keyCharacters} characters in length.`;
 
 function invalid(text: string): SqsError {
   return new SqsError("InvalidParameterValue", text);

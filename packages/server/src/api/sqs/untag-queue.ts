@@ -2,7 +2,7 @@
 import { NO_OUTPUT, type SqsAction } from "./call.ts";
 import { missingParameter, SqsError } from "./errors.ts";
 import { queueNameOf } from "./queue-url.ts";
-import { checkTagKey, NO_TAG_KEY } from "./tags.ts";
+import { checkTagKey, INVALID_TAG_KEY_MESSAGE } from "./tags.ts";
 import { hasMember, stringList } from "./validation/input.ts";
 
 /** Removes tags from a queue. Unknown keys are ignored. */
@@ -12,7 +12,7 @@ export const untagQueue: SqsAction = async (call, input) => {
   if (keys.length === 0) {
     // An empty list counts as an invalid key, because a form encodes it as a single empty key.
     throw hasMember(input, "TagKeys")
-      ? new SqsError("InvalidParameterValue", NO_TAG_KEY)
+      ? new SqsError("InvalidParameterValue", INVALID_TAG_KEY_MESSAGE)
       : missingParameter("TagKeys");
   }
   for (const key of keys) checkTagKey(key);

@@ -49,7 +49,7 @@ export function readVisibilityChange(limits: SqsLimits, input: Members): Visibil
 }
 
 /** The SQS error for a failed visibility change, or undefined if the change took effect. */
-export function visibilityRefusal(
+export function visibilityChangeError(
   limits: SqsLimits,
   change: VisibilityChange,
   result: ReceiptResult,

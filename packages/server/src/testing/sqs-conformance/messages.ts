@@ -251,7 +251,7 @@ const RECEIVING: readonly Behaviour[] = [
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
       const { response } = await sqs.call("ReceiveMessage", { QueueUrl: "q" });
-      response.handover?.undelivered();
+      response.deliveryHooks?.undelivered();
       // The undo goes through the Raft log, so a long poll is needed to wait for it.
       const input = { AttributeNames: ["ApproximateReceiveCount"], WaitTimeSeconds: 20 };
       const [message] = await receive(sqs, "q", input);

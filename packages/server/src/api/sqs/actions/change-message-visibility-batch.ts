@@ -2,7 +2,7 @@
 
 import type { SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { REVIVES, readVisibilityChange, visibilityRefusal } from "../visibility-timeout.ts";
+import { REVIVES, readVisibilityChange, visibilityChangeError } from "../visibility-timeout.ts";
 import { batchResult, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 
 /** Changes the visibility timeouts of several messages, with one result per entry. */
@@ -13,7 +13,7 @@ export const changeMessageVisibilityBatch: SqsAction = async (call, input) => {
   const outcomes = await performEach({ call, queue }, items, async (changes) => {
     const results = await call.broker.extend(call.context, queue, changes, REVIVES);
     return receiptOutcomes(changes, results, (change, result) =>
-      visibilityRefusal(call.limits, change, result),
+      visibilityChangeError(call.limits, change, result),
     );
   });
   return batchResult(entries, outcomes);

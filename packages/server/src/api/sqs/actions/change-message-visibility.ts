@@ -2,7 +2,7 @@
 import { must } from "@kqueuey/base";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { REVIVES, readVisibilityChange, visibilityRefusal } from "../visibility-timeout.ts";
+import { REVIVES, readVisibilityChange, visibilityChangeError } from "../visibility-timeout.ts";
 
 /** Sets a message's visibility timeout, counted from now. A timeout of 0 makes the message available immediately. */
 export const changeMessageVisibility: SqsAction = async (call, input) => {
@@ -10,7 +10,7 @@ export const changeMessageVisibility: SqsAction = async (call, input) => {
   const change = readVisibilityChange(call.limits, input);
   const results = await call.broker.extend(call.context, queue, [change], REVIVES);
   const result = must(results[0], "a receipt has a result");
-  const error = visibilityRefusal(call.limits, change, result);
+  const error = visibilityChangeError(call.limits, change, result);
   if (error !== undefined) throw error;
   return NO_OUTPUT;
 };

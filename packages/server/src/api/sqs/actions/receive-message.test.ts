@@ -269,7 +269,7 @@ describe("delivery tracking", () => {
   test("an undelivered response is undone, and the receive count is restored", async () => {
     await sqs.sendMessage(url, "a");
     const reply = await sqs.call("ReceiveMessage", { QueueUrl: url });
-    reply.response.handover?.undelivered();
+    reply.response.deliveryHooks?.undelivered();
     // The undo goes through the Raft log, so a long poll is needed to wait for it.
     expect(await receive({ WaitTimeSeconds: 1, ...counted })).toMatchObject([
       { Body: "a", Attributes: { ApproximateReceiveCount: "1" } },
@@ -279,14 +279,14 @@ describe("delivery tracking", () => {
   test("a response with less than half of its lease left is replaced by an empty one", async () => {
     await sqs.sendMessage(url, "a");
     const { response } = await sqs.call("ReceiveMessage", { QueueUrl: url });
-    expect(response.handover?.stillFresh()).toBe(true);
+    expect(response.deliveryHooks?.stillFresh()).toBe(true);
     sqs.clock.advance(15_001);
-    expect(response.handover?.stillFresh()).toBe(false);
-    expect(response.handover?.stale).toMatchObject({ status: 200, body: "{}" });
+    expect(response.deliveryHooks?.stillFresh()).toBe(false);
+    expect(response.deliveryHooks?.stale).toMatchObject({ status: 200, body: "{}" });
   });
 
   test("an empty response needs no delivery tracking", async () => {
     const { response } = await sqs.call("ReceiveMessage", { QueueUrl: url });
-    expect(response.handover).toBeUndefined();
+    expect(response.deliveryHooks).toBeUndefined();
   });
 });

@@ -162,11 +162,11 @@ describe("JSON protocol errors", () => {
 
   test("a rejection by the listener is formatted as an SQS error", () => {
     const json = head("", { "content-type": "application/x-amz-json-1.0" });
-    const tooLarge = sqs.api.refuse?.(json, { reason: "too-large", bytesMax: 10 });
+    const tooLarge = sqs.api.formatRejection?.(json, { reason: "too-large", bytesMax: 10 });
     expect(tooLarge?.body).toBe(
       '{"__type":"com.amazon.coral.service#RequestEntityTooLargeException","message":"The request body must not be longer than 10 bytes."}',
     );
-    expect(sqs.api.refuse?.(json, { reason: "busy" })?.status).toBe(503);
+    expect(sqs.api.formatRejection?.(json, { reason: "busy" })?.status).toBe(503);
   });
 });
 

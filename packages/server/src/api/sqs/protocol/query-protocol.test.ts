@@ -392,8 +392,8 @@ describe("Query protocol responses", () => {
   test("the replacement for a receive response whose lease is nearly expired is an empty result", async () => {
     await sqs.sendMessage(url, "a");
     const { response } = await call("ReceiveMessage", { QueueUrl: "q" });
-    expect(resultOf("ReceiveMessage", String(response.handover?.stale.body))).toBe("");
-    response.handover?.undelivered();
+    expect(resultOf("ReceiveMessage", String(response.deliveryHooks?.stale.body))).toBe("");
+    response.deliveryHooks?.undelivered();
     const again = await result("ReceiveMessage", { QueueUrl: "q", WaitTimeSeconds: "1" });
     expect(again).toContain("<Body>a</Body>");
   });
@@ -430,7 +430,7 @@ describe("Query protocol errors", () => {
       header: (name: string) =>
         name === "content-type" ? "application/x-www-form-urlencoded" : undefined,
     };
-    const busy = sqs.api.refuse?.(head, { reason: "busy" });
+    const busy = sqs.api.formatRejection?.(head, { reason: "busy" });
     expect([busy?.status, busy?.body]).toEqual([
       503,
       errorXml(

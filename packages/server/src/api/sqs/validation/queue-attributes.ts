@@ -1,7 +1,7 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import { KQueueyError } from "@kqueuey/contract";
 import { checkPolicyCounts, parsePolicy } from "../../../auth/policy.ts";
-import { isAccessPolicy, policyMeaning } from "../../../auth/policy-statements.ts";
+import { isAccessPolicy, normalizePolicy } from "../../../auth/policy-statements.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
@@ -300,7 +300,7 @@ export function differingAttribute(
       : requested;
   const meaning = (description: QueueDescription, name: string): string => {
     const text = attributeText(description, name, identity);
-    return name === "Policy" || name === "RedriveAllowPolicy" ? policyMeaning(text) : text;
+    return name === "Policy" || name === "RedriveAllowPolicy" ? normalizePolicy(text) : text;
   };
   return names.find((name) => meaning(queue, name) !== meaning(withoutDeadLetter, name));
 }
