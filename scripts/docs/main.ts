@@ -8,7 +8,7 @@ import { regenerateManual } from "../../packages/cli/src/manual.ts";
 import { ERRORS } from "../../packages/contract/src/errors.ts";
 import { describeConfig } from "../../packages/server/src/config/print.ts";
 import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
-import { BEHAVIOURS } from "../../packages/server/src/testing/sqs-conformance/index.ts";
+import { BEHAVIOURS } from "../../packages/server/test/sqs/conformance/index.ts";
 import { ROOT } from "../bootstrap.mjs";
 
 const errors = table(

@@ -4,14 +4,6 @@
  * package uses no promises.
  */
 
-export {
-  FileAppender,
-  readWholeFile,
-  renameDurably,
-  runSteps,
-  type StepDone,
-  writeWholeFile,
-} from "./files.ts";
 export type { GroupStoreLimits } from "./group/group-deps.ts";
 export type { GroupStore, GroupStoreStats } from "./group/group-store.ts";
 export type {
@@ -25,10 +17,18 @@ export type {
   OpenOptions,
 } from "./io/disk.ts";
 export { assertDiskPath } from "./io/disk.ts";
-export type { KnownMembers, MemberAddress } from "./node-members.ts";
-export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node-meta.ts";
-export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node-storage.ts";
-export { openNodeStorage } from "./node-storage.ts";
+export {
+  FileAppender,
+  readWholeFile,
+  renameDurably,
+  runSteps,
+  type StepDone,
+  writeWholeFile,
+} from "./io/files.ts";
+export type { KnownMembers, MemberAddress } from "./node/members-file.ts";
+export { decodeNodeMeta, type NodeMeta, type OpenRejection } from "./node/node-meta.ts";
+export type { NodeStorage, NodeStorageConfig, OpenNodeResult } from "./node/node-storage.ts";
+export { openNodeStorage } from "./node/node-storage.ts";
 export type {
   BodyRepairTarget,
   EntryRepairTarget,

@@ -7,8 +7,12 @@ import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
 import { SegmentSource } from "../src/bodies/segment-source.ts";
 import { Checkpointer } from "../src/checkpoint/checkpointer.ts";
 import { Generation } from "../src/checkpoint/generation.ts";
-import { type LoadedGeneration, loadGeneration, loadUnits } from "../src/checkpoint/load.ts";
-import { encodeFileHeader } from "../src/file-header.ts";
+import {
+  type LoadedGeneration,
+  loadGeneration,
+  loadUnits,
+} from "../src/checkpoint/load-generation.ts";
+import { encodeFileHeader } from "../src/io/file-header.ts";
 import type {
   CheckpointMeta,
   CheckpointSource,

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { assert, must, Prng } from "@kqueuey/base";
 import { decodeBlockTable } from "../src/bodies/body-block.ts";
-import type { LoadedGeneration } from "../src/checkpoint/load.ts";
+import type { LoadedGeneration } from "../src/checkpoint/load-generation.ts";
 import { DEFAULT_LIMITS, type GroupPorts, Pacer } from "../src/group/group-deps.ts";
 import { Installations } from "../src/snapshot/installations.ts";
 import { SnapshotSenders } from "../src/snapshot/senders.ts";

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { encodeBlockTable } from "../src/bodies/body-block.ts";
 import { EntryMap } from "../src/bodies/entry-map.ts";
 import { bodySegmentRef } from "../src/bodies/segment-ledger.ts";
-import { checkUnitRecord } from "../src/checkpoint/pages.ts";
+import { checkUnitRecord } from "../src/checkpoint/page-format.ts";
 import { BodyPlan, type DamagedEntries } from "../src/snapshot/body-plan.ts";
 import { MapPlan } from "../src/snapshot/map-plan.ts";
 import { PassingUnits } from "../src/snapshot/passing-units.ts";

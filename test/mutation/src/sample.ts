@@ -30,7 +30,7 @@ export const KNOWN: readonly Named[] = [
     replacement: "===",
   },
   {
-    file: "packages/storage/src/node-meta.ts",
+    file: "packages/storage/src/node/node-meta.ts",
     text: "return boot + between(random, 1, Math.min(Math.max(step, 1), 0xffff_ffff));",
     found: "+",
     replacement: "-",

@@ -1,8 +1,8 @@
 /** The cluster status, which every page needs. It is streamed once and shared through a React context. */
 import type { StatusResponse } from "@kqueuey/contract";
 import { createContext, useContext } from "react";
+import { clusterApi, NO_TIMEOUT } from "./clients.ts";
 import { type Live, useStream } from "./live.ts";
-import { clusterApi, NO_TIMEOUT } from "./node.ts";
 
 const NOT_LOADED: Live<StatusResponse> = {
   value: undefined,

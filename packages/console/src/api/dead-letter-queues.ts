@@ -1,8 +1,8 @@
 /** Detects dead-letter queues by peeking at a queue's first message, and caches the result for a minute. */
 import type { QueueFigures } from "@kqueuey/contract";
-import { sourceOf } from "../parts/dead-letter.ts";
-import { isUnconsumed } from "../words/findings.ts";
-import { inspectApi } from "./node.ts";
+import { sourceOf } from "../components/dead-letter.ts";
+import { isUnconsumed } from "../health/findings.ts";
+import { inspectApi } from "./clients.ts";
 import { problemOf } from "./problem.ts";
 
 interface CacheEntry {

@@ -1,7 +1,7 @@
 /** Tests how the console consumes server streams and detects an unreachable node. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { clusterApi, connectionState, NO_TIMEOUT } from "./clients.ts";
 import { consumeStream, valueAfterError } from "./live.ts";
-import { clusterApi, connectionState, NO_TIMEOUT } from "./node.ts";
 
 /** The abort signals of all requests. Each request gets one empty status and then stays open. */
 const requests: AbortSignal[] = [];

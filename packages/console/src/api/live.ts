@@ -1,6 +1,6 @@
 /** React hooks that keep cluster data up to date, by polling or streaming, while the page is visible. */
 import { useCallback, useEffect, useRef, useState } from "react";
-import { connectionState } from "./node.ts";
+import { connectionState } from "./clients.ts";
 import { type Problem, problemOf } from "./problem.ts";
 import { type RepeatHandle, repeat } from "./repeat.ts";
 

@@ -1,7 +1,7 @@
 /** Client for the membership API: plain JSON at `/members`, which only the leader serves. */
 import { authorizationOf } from "@kqueuey/contract";
-import { sentence } from "../figures/words.ts";
-import { accessKey } from "./node.ts";
+import { sentence } from "../text/format.ts";
+import { accessKey } from "./clients.ts";
 
 /** A cluster member as the leader sees it. */
 export interface Member {

@@ -1,7 +1,7 @@
 /** Classifies failed API calls by how the page should react, and gives each a message for the user. */
 import { Code, ConnectError } from "@connectrpc/connect";
 import { ErrorDetailSchema } from "@kqueuey/contract";
-import { sentence } from "../figures/words.ts";
+import { sentence } from "../text/format.ts";
 
 /** The category of a failed call. */
 export type ProblemKind =

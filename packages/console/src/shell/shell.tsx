@@ -2,15 +2,15 @@
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { ReactNode } from "react";
+import { accessKey } from "../api/clients.ts";
 import { useCluster } from "../api/cluster.ts";
-import { accessKey } from "../api/node.ts";
-import { Icon, type IconName } from "../parts/icon.tsx";
-import { Link } from "../parts/link.tsx";
-import type { Route } from "../place.ts";
+import { Icon, type IconName } from "../components/icon.tsx";
+import { Link } from "../components/link.tsx";
+import type { Route } from "../routes.ts";
 import { useStore } from "../store.ts";
 import { THEMES, type Theme, theme } from "../theme.ts";
-import { ConnectionBanner } from "./connection-note.tsx";
-import { Logo } from "./mark.tsx";
+import { ConnectionBanner } from "./connection-banner.tsx";
+import { Logo } from "./logo.tsx";
 
 interface Section {
   readonly route: Route;

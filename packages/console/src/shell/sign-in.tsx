@@ -1,10 +1,10 @@
 /** The sign-in page of a cluster that requires authentication. */
 import { ACCESS_KEY_RULE, isAccessKeyId, isAccessKeySecret } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { accessKey, clusterApi } from "../api/node.ts";
+import { accessKey, clusterApi } from "../api/clients.ts";
 import { problemOf } from "../api/problem.ts";
-import { Field, Form, textIn } from "../parts/form.tsx";
-import { Logo } from "./mark.tsx";
+import { Field, Form, textIn } from "../components/form.tsx";
+import { Logo } from "./logo.tsx";
 
 /** Asks for the access key that all later calls use. */
 export function SignIn(): ReactNode {

@@ -4,9 +4,9 @@
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../broker/broker.ts";
-import { CALL_PERMISSIONS } from "./needs.ts";
-import { CreateQueueSerializer, checkQueueQuota, type QueueQuota } from "./queue-room.ts";
-import { listVisibleQueueStats } from "./seen-figures.ts";
+import { CreateQueueSerializer, checkQueueQuota, type QueueQuota } from "./limits/queue-quota.ts";
+import { CALL_PERMISSIONS } from "./required-permissions.ts";
+import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
 /** The access control decisions that the wrapper needs. */
 export interface Authorizer {

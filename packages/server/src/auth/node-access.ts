@@ -7,15 +7,15 @@ import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { Conditions } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
-import { AccessControl } from "./access.ts";
-import { AuditLog } from "./audit.ts";
-import { ClusterKeys } from "./cluster-keys.ts";
+import { AccessControl } from "./access-control.ts";
+import { AuditLog } from "./audit/audit-log.ts";
+import { CatchUpGate } from "./catch-up-gate.ts";
 import { exposureWarning } from "./exposure-warning.ts";
 import { createCatchUpCheck } from "./heard-all.ts";
-import { CatchUpGate } from "./hearing.ts";
-import { KeyAdmin, SECURED_SETTING } from "./key-admin.ts";
-import { KeyFile } from "./key-file.ts";
-import { QueuePolicies } from "./queue-policies.ts";
+import { ClusterKeys } from "./keys/cluster-keys.ts";
+import { KeyAdmin, SECURED_SETTING } from "./keys/key-admin.ts";
+import { KeyFile } from "./keys/key-file.ts";
+import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
 /** The dependencies of `NodeAccess`. */

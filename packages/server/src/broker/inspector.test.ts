@@ -5,7 +5,7 @@ import { clusterTime, encodeUtf8, monotonic, must, wallTime } from "@kqueuey/bas
 import { queueId, sequence } from "@kqueuey/queue";
 import type { LookAnswer } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
-import { EngineSpy } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Delivery, NewMessage } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";

@@ -2,7 +2,7 @@
 import { encodeUtf8, groupId } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { EngineSpy } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { MoveTasks } from "./move-tasks.ts";

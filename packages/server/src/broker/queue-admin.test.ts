@@ -1,7 +1,7 @@
 /** Tests creating, updating, purging and deleting queues, including races, retries and interrupted operations. */
 import { validateCommand } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { EngineSpy } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { QueueAttributeChanges } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";

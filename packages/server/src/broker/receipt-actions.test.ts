@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
 import { requestIdBytes } from "@kqueuey/queue";
 import { expect, test } from "vitest";
-import { EngineSpy } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, ReceiptResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";

@@ -2,8 +2,8 @@
 import { ByteWriter, encodeUtf8, monotonic } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { ReceiveOptions } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";

@@ -1,7 +1,7 @@
 /** Tests the replicated settings and their in-memory test double. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { EngineSpy } from "../testing/heard-engine.ts";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { CallAborter } from "./call-signal.ts";
 import { memorySettings } from "./cluster-settings.ts";

@@ -7,8 +7,8 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { EngineSpy } from "../../test/engine-spy.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { EngineSpy } from "../testing/heard-engine.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker, NewMessage, PackedBodies, SendResult } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";

@@ -1,6 +1,6 @@
 /** Reads a request body into memory, within a per-request limit and a budget that all requests share. */
 
-import type { BodySemaphore, ReleasePermit } from "./body-turns.ts";
+import type { BodySemaphore, ReleasePermit } from "./body-semaphore.ts";
 import type { BodyRejection } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { NodeRequest } from "./node-types.ts";

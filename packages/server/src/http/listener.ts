@@ -14,20 +14,20 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
-import { handleParserErrors } from "./bad-requests.ts";
-import { PendingConnections } from "./beginnings.ts";
 import { BodyBudget, readBody, type SharedBodyLimits } from "./body.ts";
-import { BodySemaphore } from "./body-turns.ts";
-import { type ProtocolHandlers, routeConnection } from "./connection-front.ts";
+import { BodySemaphore } from "./body-semaphore.ts";
 import type { BodyRejection, PlainResponse, RequestHead } from "./exchange.ts";
-import { RequestCoalescer } from "./gathering.ts";
 import { connectionOf } from "./guard.ts";
 import { readHead } from "./head.ts";
 import { Http1Request } from "./http1-request.ts";
 import { HTTP_LIMITS, type HttpLimits } from "./limits.ts";
 import type { NodeRequest, NodeResponse } from "./node-types.ts";
 import { Origins } from "./origin.ts";
-import { PipelinedResponses } from "./queued-answers.ts";
+import { handleParserErrors } from "./parser-errors.ts";
+import { PendingConnections } from "./pending-connections.ts";
+import { PipelinedResponses } from "./pipelined-responses.ts";
+import { type ProtocolHandlers, routeConnection } from "./protocol-detection.ts";
+import { RequestCoalescer } from "./request-coalescer.ts";
 import { isGone, rejectUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
 

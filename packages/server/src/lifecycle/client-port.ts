@@ -24,11 +24,11 @@ import { createConnectHandler, RPC_PATH_PREFIX } from "../api/rpc/connect-handle
 import { StreamEndpoint } from "../api/rpc/stream-endpoint.ts";
 import { SQS_LIMITS } from "../api/sqs/limits.ts";
 import { createSqsApi, isSqsRequest } from "../api/sqs/sqs-api.ts";
-import { AuditQueue } from "../auth/audit-queue.ts";
-import { auditAdmissions, auditMutations } from "../auth/audited.ts";
+import { AuditQueue } from "../auth/audit/audit-queue.ts";
+import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
-import { type GuardedPath, PATH_PERMISSIONS } from "../auth/needs.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
+import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
 import type { Broker } from "../broker/broker.ts";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { EngineBroker } from "../broker/engine-broker.ts";

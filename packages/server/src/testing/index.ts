@@ -4,5 +4,5 @@
 export type { PlainRequest, PlainResponse } from "../http/exchange.ts";
 export type { MemoryClusterOptions } from "./memory-cluster.ts";
 export { MemoryCluster } from "./memory-cluster.ts";
-export type { MemoryEndpointsOptions } from "./memory-doors.ts";
-export { MemoryEndpoints } from "./memory-doors.ts";
+export type { MemoryEndpointsOptions } from "./memory-endpoints.ts";
+export { MemoryEndpoints } from "./memory-endpoints.ts";

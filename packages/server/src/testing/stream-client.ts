@@ -17,7 +17,7 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import { WebSocket } from "ws";
-import type { RpcServer } from "./rpc-server.ts";
+import type { RpcServer } from "../../test/rpc/rpc-server.ts";
 
 const writer = new WireWriter();
 

@@ -98,7 +98,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     promise: "there is one cluster",
     patches: [
       {
-        file: "storage/src/node-meta.ts",
+        file: "storage/src/node/node-meta.ts",
         find: "if (known !== undefined && isFounding && meta.used && !sameIds(known.members, wanted)) {",
         replace:
           "if (known !== undefined && isFounding && meta.used && !sameIds(wanted, wanted)) {",

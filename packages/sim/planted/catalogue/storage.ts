@@ -46,7 +46,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "files that nobody wants any more are closed",
     patches: [
       {
-        file: "storage/src/files.ts",
+        file: "storage/src/io/files.ts",
         find: "else this.#disk.close(handle, () => done(undefined));",
         replace: "else done(undefined);",
       },
@@ -92,7 +92,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "a node that forgot is not believed",
     patches: [
       {
-        file: "storage/src/group-open.ts",
+        file: "storage/src/group/group-open.ts",
         find: "const append = { hardState, resetTo: LOG_START,",
         replace: "const append = { resetTo: LOG_START,",
       },
@@ -107,7 +107,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is kept",
     patches: [
       {
-        file: "storage/src/reclaimer.ts",
+        file: "storage/src/node/reclaimer.ts",
         find: "if (bodyEntries === 0) this.#giveBack(segment.id);",
         replace: "if (bodyEntries < 8) this.#giveBack(segment.id);",
       },
@@ -125,7 +125,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is kept",
     patches: [
       {
-        file: "storage/src/group-engine.ts",
+        file: "storage/src/group/group-engine.ts",
         find: "const covered = index <= (this.#parts.generation.meta?.index ?? 0);",
         replace: "const covered = true;",
       },
@@ -147,7 +147,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     promise: "nothing is delivered that nobody sent",
     patches: [
       {
-        file: "storage/src/reclaimer.ts",
+        file: "storage/src/node/reclaimer.ts",
         find: "if (bodyEntries === 0) this.#giveBack(segment.id);",
         replace: "if (bodyEntries < 8) this.#giveBack(segment.id);",
       },

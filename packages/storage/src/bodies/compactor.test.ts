@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { type LogIndex, logIndex, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { FILE_HEADER_BYTES } from "../file-header.ts";
+import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { BodyRef, StoreFailure } from "../store-types.ts";
 import { body, Shelf } from "../testing/shelf.ts";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";

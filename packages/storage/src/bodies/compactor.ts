@@ -10,9 +10,15 @@
  * The store performs the last two steps. It is notified of every move and keeps the source until the next manifest.
  */
 import { assert, type Crc32, type GroupId, type LogIndex, logIndex, must } from "@kqueuey/base";
-import { encodeFileHeader } from "../file-header.ts";
-import { FileAppender, failureOf, runSteps, type SpaceReserve, type StepDone } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
+import { encodeFileHeader } from "../io/file-header.ts";
+import {
+  FileAppender,
+  failureOf,
+  runSteps,
+  type SpaceReserve,
+  type StepDone,
+} from "../io/files.ts";
 import type { BodyMender } from "../repair/body-repair.ts";
 import type { BodyFraming, LiveBodies, StoreFailure } from "../store-types.ts";
 import { blockTableBytes, type DataRange, encodeBlockTable } from "./body-block.ts";

@@ -2,8 +2,8 @@
 import { crc32 } from "node:zlib";
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
-import { writeWholeFile } from "../files.ts";
+import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
+import { writeWholeFile } from "../io/files.ts";
 import type { StoreResult } from "../store-types.ts";
 import { openFilesOf } from "../testing/open-files.ts";
 import { body, Shelf } from "../testing/shelf.ts";

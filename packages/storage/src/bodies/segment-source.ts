@@ -3,9 +3,9 @@
  * pinned while it is being read or a snapshot needs it.
  */
 import { assert, type Crc32, type GroupId, must } from "@kqueuey/base";
-import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../file-header.ts";
-import { GIVEN_UP, readExactly } from "../files.ts";
 import type { Disk, FileHandle } from "../io/disk.ts";
+import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
+import { GIVEN_UP, readExactly } from "../io/files.ts";
 import {
   damage,
   diskFailure,

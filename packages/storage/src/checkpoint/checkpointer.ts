@@ -14,7 +14,8 @@
  */
 import { assert, type Crc32, type LogIndex, must } from "@kqueuey/base";
 import type { EntryMap } from "../bodies/entry-map.ts";
-import { FILE_HEADER_BYTES } from "../file-header.ts";
+import type { Disk } from "../io/disk.ts";
+import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import {
   FileAppender,
   failureOf,
@@ -22,8 +23,7 @@ import {
   runSteps,
   type SpaceReserve,
   type StepDone,
-} from "../files.ts";
-import type { Disk } from "../io/disk.ts";
+} from "../io/files.ts";
 import type { CheckpointMeta, CheckpointSource, StoreDone, StoreFailure } from "../store-types.ts";
 import type { Generation } from "./generation.ts";
 import { encodeManifest, type ManifestFile } from "./manifest.ts";

@@ -4,9 +4,9 @@ import { groupId, incarnation, logIndex, nodeId, Prng, term } from "@kqueuey/bas
 import { describe, expect, test } from "vitest";
 import type { SegmentId, SegmentInfo } from "../wal/types.ts";
 import { decodeManifest, encodeManifest, type ManifestHead } from "./manifest.ts";
-import { checkUnitRecord, encodeUnitRecord } from "./pages.ts";
+import { checkUnitRecord, encodeUnitRecord } from "./page-format.ts";
+import { UnusedLog } from "./sparse-log-detector.ts";
 import { UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
-import { UnusedLog } from "./unused-log.ts";
 
 const GROUP = groupId(3);
 const HEAD: ManifestHead = {

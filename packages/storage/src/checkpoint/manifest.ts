@@ -16,7 +16,7 @@ import {
   term,
 } from "@kqueuey/base";
 import type { HardState } from "@kqueuey/raft";
-import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
+import { checkFileHeader, encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
 import { type UnitDelta, type UnitPlace, type UnitRows, UnitTable } from "./unit-table.ts";
 

@@ -3,12 +3,18 @@
  * so that no single fsync takes long.
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import { encodeFileHeader, numberedName } from "../file-header.ts";
-import { FileAppender, failureOf, runSteps, type SpaceReserve, type StepDone } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
+import { encodeFileHeader, numberedName } from "../io/file-header.ts";
+import {
+  FileAppender,
+  failureOf,
+  runSteps,
+  type SpaceReserve,
+  type StepDone,
+} from "../io/files.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { ManifestFile } from "./manifest.ts";
-import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./pages.ts";
+import { encodeUnitRecord, PAGE_FILE_BYTES_MAX, type UnitKind } from "./page-format.ts";
 import type { StreamedUnit } from "./unit-stream.ts";
 import type { UnitPlace } from "./unit-table.ts";
 

@@ -1,10 +1,10 @@
 /** Streams units from page files. Each file is read sequentially in bounded batches, and every unit is verified. */
 import { type Crc32, type GroupId, must } from "@kqueuey/base";
-import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../file-header.ts";
-import { GIVEN_UP, readExactly } from "../files.ts";
 import type { Disk, FileHandle } from "../io/disk.ts";
+import { checkFileHeader, FILE_HEADER_BYTES, numberedName } from "../io/file-header.ts";
+import { GIVEN_UP, readExactly } from "../io/files.ts";
 import { damage, diskFailure, type StoreDone, type StoreResult } from "../store-types.ts";
-import { checkUnitRecord, type UnitKind } from "./pages.ts";
+import { checkUnitRecord, type UnitKind } from "./page-format.ts";
 import type { UnitPlace, UnitRows } from "./unit-table.ts";
 
 /** A verified unit that was read from a page file. */

@@ -1,7 +1,7 @@
 /** The dependencies and limits that a group's store is constructed with. */
 import type { Crc32, GroupId } from "@kqueuey/base";
-import type { SpaceReserve } from "../files.ts";
 import type { Disk } from "../io/disk.ts";
+import type { SpaceReserve } from "../io/files.ts";
 import type { RepairPeers } from "../repair/repair-peers.ts";
 import type { BodyFraming, Digest, StoreFailure } from "../store-types.ts";
 import type { Wal } from "../wal/types.ts";

@@ -4,10 +4,10 @@ import { type DataRange, encodeBlockTable } from "../bodies/body-block.ts";
 import type { EntryPlace } from "../bodies/entry-map.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import { encodeFileHeader, FILE_HEADER_BYTES } from "../file-header.ts";
-import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../files.ts";
 import type { GroupStoreLimits } from "../group/group-deps.ts";
 import type { Disk } from "../io/disk.ts";
+import { encodeFileHeader, FILE_HEADER_BYTES } from "../io/file-header.ts";
+import { FileAppender, failureOf, runSteps, type SpaceReserve } from "../io/files.ts";
 import type { StoreDone } from "../store-types.ts";
 
 /** Dependencies of `RepairedBodyWriter`. */

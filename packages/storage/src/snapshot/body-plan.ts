@@ -8,7 +8,7 @@ import { blockTableBytes, encodeBlockTable } from "../bodies/body-block.ts";
 import type { EntryPlace } from "../bodies/entry-map.ts";
 import { isBodySegment, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
-import { FILE_HEADER_BYTES } from "../file-header.ts";
+import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { StoreDone, StoreFailure } from "../store-types.ts";
 
 /** A new body segment begins when this many bytes are in one. */

@@ -5,9 +5,9 @@
  */
 import { assert, equalBytes } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../files.ts";
 import type { GroupPorts } from "../group/group-deps.ts";
 import type { DiskDone, FileHandle } from "../io/disk.ts";
+import { failureOf, readFileRange, runSteps, type StepDone, writeWholeFile } from "../io/files.ts";
 import { diskFailure, type StoreDone, type StoreFailure } from "../store-types.ts";
 import {
   DIGEST_BYTES,

@@ -8,11 +8,11 @@
  */
 import { assert, equalBytes, type LogIndex, type Term } from "@kqueuey/base";
 import { generationFolder, groupFolder } from "../checkpoint/generation.ts";
-import { type LoadedGeneration, loadGeneration } from "../checkpoint/load.ts";
-import { numberInName } from "../file-header.ts";
-import { readWholeFile, type StepDone } from "../files.ts";
+import { type LoadedGeneration, loadGeneration } from "../checkpoint/load-generation.ts";
 import type { GroupPorts } from "../group/group-deps.ts";
-import { writeCurrent } from "../group-open.ts";
+import { writeCurrent } from "../group/group-open.ts";
+import { numberInName } from "../io/file-header.ts";
+import { readWholeFile, type StepDone } from "../io/files.ts";
 import { type CheckpointMeta, damage, type StoreDone, type StoreFailure } from "../store-types.ts";
 import { IncomingSnapshot, snapshotId } from "./incoming.ts";
 import { decodeRoot, type SnapshotRoot } from "./root.ts";

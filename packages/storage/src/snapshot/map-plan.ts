@@ -4,9 +4,9 @@
  */
 import { type Crc32, must } from "@kqueuey/base";
 import { CHUNK_ENTRIES, MapChunk } from "../bodies/map-chunk.ts";
-import { encodeUnitRecord, type UnitRecord } from "../checkpoint/pages.ts";
+import { encodeUnitRecord, type UnitRecord } from "../checkpoint/page-format.ts";
 import { UnitTable } from "../checkpoint/unit-table.ts";
-import { FILE_HEADER_BYTES } from "../file-header.ts";
+import { FILE_HEADER_BYTES } from "../io/file-header.ts";
 import type { BodyPlan } from "./body-plan.ts";
 
 interface PlannedChunk {

@@ -1,7 +1,7 @@
 /** Picks some units of the state machine out of a snapshot whose pieces go by in their order. */
 import { type Crc32, groupId } from "@kqueuey/base";
 import { decodeManifest } from "../checkpoint/manifest.ts";
-import { checkUnitRecord } from "../checkpoint/pages.ts";
+import { checkUnitRecord } from "../checkpoint/page-format.ts";
 import type { UnitPlace } from "../checkpoint/unit-table.ts";
 import type { CheckpointUnit } from "../store-types.ts";
 import type { PiecePlace } from "./root.ts";

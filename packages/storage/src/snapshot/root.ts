@@ -10,7 +10,7 @@ import {
   encodeFileHeader,
   FILE_HEADER_BYTES,
   numberedName,
-} from "../file-header.ts";
+} from "../io/file-header.ts";
 import type { CheckpointMeta, DecodeProblem } from "../store-types.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./types.ts";
 

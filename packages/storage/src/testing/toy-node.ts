@@ -22,7 +22,7 @@ import {
   type NodeStorageConfig,
   type OpenNodeResult,
   openNodeStorage,
-} from "../node-storage.ts";
+} from "../node/node-storage.ts";
 import type { BodyRef, CheckpointMeta, StoreFailure, StoreResult } from "../store-types.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { encodeToyEntry, TOY_FRAMING, ToyMachine } from "./toy-machine.ts";

@@ -2,8 +2,8 @@
 import type { Backup, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { MembersResponse, NextLevel } from "../../api/members.ts";
-import { count, duration, timestamp } from "../../figures/words.ts";
-import { Fact } from "../../parts/fact.tsx";
+import { Fact } from "../../components/fact.tsx";
+import { count, duration, timestamp } from "../../text/format.ts";
 
 interface ClusterFactsProps {
   readonly status: StatusResponse;

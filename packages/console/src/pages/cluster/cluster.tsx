@@ -4,14 +4,14 @@ import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
 import { usePolling } from "../../api/live.ts";
 import { listMembers, type MembersResponse, type Member as MemberView } from "../../api/members.ts";
-import { Loading, Notices } from "../../parts/notice.tsx";
-import { clusterFindings } from "../../words/findings.ts";
-import { leaderOf, statusColourOf } from "../overview/cluster-picture.tsx";
+import { Loading, Notices } from "../../components/notice.tsx";
+import { clusterFindings } from "../../health/findings.ts";
+import { leaderOf, statusColourOf } from "../overview/cluster-diagram.tsx";
 import { Page } from "../page.tsx";
 import { ClusterFacts } from "./cluster-facts.tsx";
-import { checkStopSafety } from "./may-stop.ts";
 import { MemberActions } from "./member-actions.tsx";
 import { NodeFacts } from "./node-facts.tsx";
+import { checkStopSafety } from "./stop-safety.ts";
 
 /** The polling interval of the member list, which rarely changes. */
 const MEMBERS_MS = 4_000;

@@ -9,9 +9,9 @@ import {
   type RemovalPlan,
 } from "../../api/members.ts";
 import { type ErrorToast, errorToast } from "../../api/problem.ts";
-import { count, plural, sentence } from "../../figures/words.ts";
-import { ConfirmByName } from "../../parts/confirm-by-name.tsx";
-import { actionsFor, type MemberAction } from "./member-orders.ts";
+import { ConfirmByName } from "../../components/confirm-by-name.tsx";
+import { count, plural, sentence } from "../../text/format.ts";
+import { actionsFor, type MemberAction } from "./available-actions.ts";
 
 interface MemberActionsProps {
   readonly member: Member;

@@ -1,10 +1,10 @@
 /** The details on a member's card. */
 import type { NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { bytes, duration } from "../../figures/words.ts";
-import { Fact } from "../../parts/fact.tsx";
+import { Fact } from "../../components/fact.tsx";
+import { bytes, duration } from "../../text/format.ts";
 import { wordsFor } from "../../words/conditions.ts";
-import { hostOf, stateOf } from "../overview/cluster-picture.tsx";
+import { hostOf, stateOf } from "../overview/cluster-diagram.tsx";
 
 interface NodeFactsProps {
   readonly node: NodeStatus;

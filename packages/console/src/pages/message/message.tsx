@@ -1,14 +1,14 @@
 /** The page of one message. */
 import { type ReactNode, useCallback } from "react";
 import { usePolling } from "../../api/live.ts";
-import { sentence } from "../../figures/words.ts";
-import { MessageBody } from "../../parts/body.tsx";
-import { Link } from "../../parts/link.tsx";
-import { MessageFacts } from "../../parts/message-list.tsx";
-import { Loading } from "../../parts/notice.tsx";
+import { Link } from "../../components/link.tsx";
+import { MessageBody } from "../../components/message-body.tsx";
+import { MessageFacts } from "../../components/message-list.tsx";
+import { Loading } from "../../components/notice.tsx";
+import { sentence } from "../../text/format.ts";
 import { Page } from "../page.tsx";
-import { timelineOf } from "./life.ts";
-import { findMessage } from "./look-for.ts";
+import { findMessage } from "./find-message.ts";
+import { timelineOf } from "./timeline.ts";
 
 interface MessageProps {
   readonly queue: string;

@@ -1,24 +1,24 @@
 /** The overview page. */
 import type { ListQueueFiguresResponse, QueueFigures, StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
 import { useStream } from "../../api/live.ts";
-import { inspectApi, NO_TIMEOUT } from "../../api/node.ts";
-import { ALL_QUEUES, historyOf, recordSample } from "../../figures/history.ts";
-import { count, duration } from "../../figures/words.ts";
-import { StatsPanel } from "../../parts/figures.tsx";
-import { Link } from "../../parts/link.tsx";
-import { Loading, Notices } from "../../parts/notice.tsx";
+import { Link } from "../../components/link.tsx";
+import { Loading, Notices } from "../../components/notice.tsx";
+import { StatsPanel } from "../../components/stats-panel.tsx";
 import {
   clusterFindings,
   type Finding,
   queueFindings,
   quorumOf,
   votersAmong,
-} from "../../words/findings.ts";
+} from "../../health/findings.ts";
+import { ALL_QUEUES, historyOf, recordSample } from "../../stats/history.ts";
+import { count, duration } from "../../text/format.ts";
 import { Page } from "../page.tsx";
-import { ClusterDiagram } from "./cluster-picture.tsx";
+import { ClusterDiagram } from "./cluster-diagram.tsx";
 
 const OLDEST_SHOWN = 6;
 

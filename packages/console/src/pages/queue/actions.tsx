@@ -3,11 +3,11 @@ import { Menu } from "@base-ui/react/menu";
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { queueApi } from "../../api/node.ts";
+import { queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
-import { ConfirmByName } from "../../parts/confirm-by-name.tsx";
-import { Icon, type IconName } from "../../parts/icon.tsx";
-import { goTo } from "../../place.ts";
+import { ConfirmByName } from "../../components/confirm-by-name.tsx";
+import { Icon, type IconName } from "../../components/icon.tsx";
+import { goTo } from "../../routes.ts";
 import { SendMessage } from "./send-message.tsx";
 
 interface ActionsProps {

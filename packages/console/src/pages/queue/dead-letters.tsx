@@ -2,17 +2,17 @@
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse, MoveTask } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useRef } from "react";
+import { queueApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
-import { queueApi } from "../../api/node.ts";
 import { errorToastOf } from "../../api/problem.ts";
-import { count, timestamp } from "../../figures/words.ts";
-import { redriveDestinationOf, sourceOf } from "../../parts/dead-letter.ts";
-import { Link } from "../../parts/link.tsx";
-import { Empty, LoadError, Loading } from "../../parts/notice.tsx";
-import { goTo } from "../../place.ts";
+import { redriveDestinationOf, sourceOf } from "../../components/dead-letter.ts";
+import { Link } from "../../components/link.tsx";
+import { Empty, LoadError, Loading } from "../../components/notice.tsx";
+import { goTo } from "../../routes.ts";
+import { count, timestamp } from "../../text/format.ts";
 import { PeekedMessages } from "./messages.tsx";
 import { type Peek, type Peeking, usePeek } from "./peek.ts";
-import { allComeFrom } from "./way-back.ts";
+import { allComeFrom } from "./redrive-check.ts";
 
 /** Lists a queue's dead letters and offers to redrive them. */
 export function DeadLetters({

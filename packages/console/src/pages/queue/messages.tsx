@@ -2,9 +2,9 @@
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import { type ReactNode, useState } from "react";
-import { Icon } from "../../parts/icon.tsx";
-import { MessageList } from "../../parts/message-list.tsx";
-import { Empty, LoadError } from "../../parts/notice.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { MessageList } from "../../components/message-list.tsx";
+import { Empty, LoadError } from "../../components/notice.tsx";
 import { type Peeking, type PeekState, usePeek } from "./peek.ts";
 
 const STATES: readonly (readonly [PeekState, string, string])[] = [

@@ -1,8 +1,8 @@
 /** Sends the message of the send form, and deduplicates repeated submissions. */
 import { isFifoQueueName } from "@kqueuey/contract";
-import { queueApi } from "../../api/node.ts";
-import { sentence } from "../../figures/words.ts";
-import { durationIn, textIn } from "../../parts/form.tsx";
+import { queueApi } from "../../api/clients.ts";
+import { durationIn, textIn } from "../../components/form.tsx";
+import { sentence } from "../../text/format.ts";
 import { attributesOf, type TextAttribute } from "./message-attributes.ts";
 
 interface NewMessage {

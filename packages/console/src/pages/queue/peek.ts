@@ -4,8 +4,8 @@
  */
 import type { PeekedMessage } from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
+import { inspectApi } from "../../api/clients.ts";
 import { REFRESH_MS, valueAfterError } from "../../api/live.ts";
-import { inspectApi } from "../../api/node.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { type RepeatHandle, repeat } from "../../api/repeat.ts";
 

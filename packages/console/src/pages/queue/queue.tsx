@@ -6,19 +6,19 @@ import {
   type QueueFigures,
 } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
+import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
 import { useStream } from "../../api/live.ts";
-import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/node.ts";
-import { recordSample } from "../../figures/history.ts";
-import { Link } from "../../parts/link.tsx";
-import { Loading } from "../../parts/notice.tsx";
-import { goTo, QUEUE_TABS, type QueueTab } from "../../place.ts";
+import { Link } from "../../components/link.tsx";
+import { Loading } from "../../components/notice.tsx";
+import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
+import { recordSample } from "../../stats/history.ts";
 import { Page } from "../page.tsx";
 import { Actions } from "./actions.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { Messages } from "./messages.tsx";
-import { StatsTab } from "./now.tsx";
 import { Settings } from "./settings.tsx";
+import { StatsTab } from "./stats-tab.tsx";
 
 const TAB_NAMES: Readonly<Record<QueueTab, string>> = {
   now: "Statistics",

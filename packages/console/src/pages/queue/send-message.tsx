@@ -2,9 +2,9 @@
 import { Toast } from "@base-ui/react/toast";
 import { type DescribeQueueResponse, isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Duration, Field, Form } from "../../parts/form.tsx";
-import { goTo } from "../../place.ts";
+import { Dialog } from "../../components/dialog.tsx";
+import { Duration, Field, Form } from "../../components/form.tsx";
+import { goTo } from "../../routes.ts";
 import { createSender } from "./new-message.ts";
 
 interface SendMessageProps {

@@ -2,12 +2,12 @@
 import { Toast } from "@base-ui/react/toast";
 import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { queueApi } from "../../api/node.ts";
-import { bytes, exactDuration, timestamp } from "../../figures/words.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Form } from "../../parts/form.tsx";
-import { Icon } from "../../parts/icon.tsx";
-import { Link } from "../../parts/link.tsx";
+import { queueApi } from "../../api/clients.ts";
+import { Dialog } from "../../components/dialog.tsx";
+import { Form } from "../../components/form.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { Link } from "../../components/link.tsx";
+import { bytes, exactDuration, timestamp } from "../../text/format.ts";
 import { AttributeFields, attributesIn, deadLetterQueueIn } from "../queues/attributes.tsx";
 
 interface SettingsProps {

@@ -1,8 +1,8 @@
 /** The form fields for queue attributes, shared by the create and edit dialogs. */
 import { QUEUE_ATTRIBUTE_DEFAULTS, type QueueAttributes, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { duration, exactDuration } from "../../figures/words.ts";
-import { Duration, durationIn, Field, numberIn, textIn } from "../../parts/form.tsx";
+import { Duration, durationIn, Field, numberIn, textIn } from "../../components/form.tsx";
+import { duration, exactDuration } from "../../text/format.ts";
 
 type Time = "visibilityTimeoutMs" | "delayMs" | "retentionMs" | "receiveWaitMs";
 

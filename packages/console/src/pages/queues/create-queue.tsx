@@ -2,10 +2,10 @@
 import { Toast } from "@base-ui/react/toast";
 import { isFifoQueueName } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { queueApi } from "../../api/node.ts";
-import { Dialog } from "../../parts/dialog.tsx";
-import { Field, Form, textIn } from "../../parts/form.tsx";
-import { goTo } from "../../place.ts";
+import { queueApi } from "../../api/clients.ts";
+import { Dialog } from "../../components/dialog.tsx";
+import { Field, Form, textIn } from "../../components/form.tsx";
+import { goTo } from "../../routes.ts";
 import { AttributeFields, attributesIn } from "./attributes.tsx";
 
 interface CreateQueueProps {

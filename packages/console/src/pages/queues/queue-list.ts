@@ -1,11 +1,11 @@
 /** Streams the visible window of the queue list. The node does the searching and sorting. */
 import type { ListQueueFiguresResponse, QueueFigures } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
+import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { type Live, useStream } from "../../api/live.ts";
-import { inspectApi, NO_TIMEOUT } from "../../api/node.ts";
-import { recordSample } from "../../figures/history.ts";
+import { recordSample } from "../../stats/history.ts";
 import { createStore } from "../../store.ts";
-import type { RowWindow } from "./window.ts";
+import type { RowWindow } from "./row-window.ts";
 
 /** The columns that the list can be sorted by. */
 export type Sort = "name" | "available" | "in_flight" | "delayed" | "oldest" | "sent" | "received";

@@ -1,14 +1,14 @@
 /** The virtualised table of queues. */
 import type { QueueFigures } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { historyOf } from "../../figures/history.ts";
-import { age, count, rate } from "../../figures/words.ts";
-import { Icon } from "../../parts/icon.tsx";
-import { Link } from "../../parts/link.tsx";
-import { Sparkline } from "../../parts/sparkline.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { Link } from "../../components/link.tsx";
+import { Sparkline } from "../../components/sparkline.tsx";
+import { historyOf } from "../../stats/history.ts";
 import { useStore } from "../../store.ts";
+import { age, count, rate } from "../../text/format.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
-import type { RowWindow } from "./window.ts";
+import type { RowWindow } from "./row-window.ts";
 
 /** The row height in pixels. It must match the style sheet. */
 export const ROW_HEIGHT = 41;

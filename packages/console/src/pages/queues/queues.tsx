@@ -1,14 +1,14 @@
 /** The page that lists all queues. */
 import { type ReactNode, useDeferredValue, useEffect, useRef, useState } from "react";
-import { count, plural } from "../../figures/words.ts";
-import { Icon } from "../../parts/icon.tsx";
-import { Empty, Loading } from "../../parts/notice.tsx";
+import { Icon } from "../../components/icon.tsx";
+import { Empty, Loading } from "../../components/notice.tsx";
 import { useStore } from "../../store.ts";
+import { count, plural } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { CreateQueue } from "./create-queue.tsx";
 import { useQueueList, type View, view } from "./queue-list.ts";
 import { QueueTable, ROW_HEIGHT } from "./queue-table.tsx";
-import { useRowWindow } from "./window.ts";
+import { useRowWindow } from "./row-window.ts";
 
 /** Lists any number of queues: the node searches and sorts, and the page renders only the visible rows. */
 export function Queues(): ReactNode {

@@ -1,7 +1,7 @@
 /** Tests the HTTP endpoints that create, rotate and revoke access keys. */
 import { expect, test } from "vitest";
-import { ClusterKeys } from "../../auth/cluster-keys.ts";
-import { KeyAdmin } from "../../auth/key-admin.ts";
+import { ClusterKeys } from "../../auth/keys/cluster-keys.ts";
+import { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { memorySettings } from "../../broker/cluster-settings.ts";
 import { createAccessHandler } from "./access-handler.ts";

@@ -4,8 +4,8 @@
  * without a preflight request; this prevents cross-site request forgery.
  */
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
-import type { KeyAdmin } from "../../auth/key-admin.ts";
-import { type KeyLimits, LIMIT_NAMES } from "../../auth/throttle.ts";
+import type { KeyAdmin } from "../../auth/keys/key-admin.ts";
+import { type KeyLimits, LIMIT_NAMES } from "../../auth/limits/rate-limiter.ts";
 import type { AuthMode } from "../../config/spec.ts";
 import type { PlainHandler, PlainRequest } from "../../http/exchange.ts";
 import { plainCredentialsOf, type RequestCredentials } from "../../http/guard.ts";

@@ -4,9 +4,9 @@ import { connect } from "node:http2";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { SendRequestSchema } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
+import { startRpcServer } from "../../../test/rpc/rpc-server.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { startRpcServer } from "../../testing/rpc-server.ts";
 
 const CALLER = { principal: "tester", signal: new CallAborter() };
 

@@ -10,8 +10,8 @@ import {
 } from "@connectrpc/connect-node";
 import { ClusterService, ErrorDetailSchema, KQueueyError, QueueService } from "@kqueuey/contract";
 import { describe, expect, it } from "vitest";
+import { type RpcServerOptions, startRpcServer } from "../../../test/rpc/rpc-server.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { type RpcServerOptions, startRpcServer } from "../../testing/rpc-server.ts";
 
 async function setUp(options: RpcServerOptions = {}) {
   const clock = new MemoryCluster();

@@ -22,8 +22,8 @@ import {
   type WireWriter,
 } from "@kqueuey/contract";
 import { afterEach, describe, expect, it } from "vitest";
+import { startRpcServer } from "../../../test/rpc/rpc-server.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { startRpcServer } from "../../testing/rpc-server.ts";
 import { TestClient } from "../../testing/stream-client.ts";
 import type { StreamLimits } from "./stream-connection.ts";
 

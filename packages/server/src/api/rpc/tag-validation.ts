@@ -3,8 +3,8 @@
  * the other has set.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { bytesOfTags, isSystemTag, TAG_LIMITS } from "../sqs/tags.ts";
 import { hasAllowedCharacters } from "../sqs/validation/characters.ts";
+import { bytesOfTags, isSystemTag, TAG_LIMITS } from "../sqs/validation/tags.ts";
 
 /** Throws INVALID_ARGUMENT if a tag is invalid or the tags together exceed a limit. */
 export function checkTags(tags: Readonly<Record<string, string>>): void {

@@ -3,8 +3,8 @@
  * different node. Also checks that every action has a row.
  */
 import { describe, expect, test } from "vitest";
-import { SqsCaller } from "../../testing/sqs-caller.ts";
-import { BEHAVIOURS } from "../../testing/sqs-conformance/index.ts";
+import { BEHAVIOURS } from "../../../test/sqs/conformance/index.ts";
+import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { ACTION_NAMES } from "./actions/registry.ts";
 
 const ROWS = BEHAVIOURS.map((row) => [row.action, row.behaviour, row] as const);

@@ -2,7 +2,7 @@
  * Tests every SQS limit of both profiles at and beyond its boundary, and the automatic creation of queues on first use.
  */
 import { describe, expect, test } from "vitest";
-import { SqsCaller, type SqsReply } from "../../testing/sqs-caller.ts";
+import { SqsCaller, type SqsReply } from "../../../test/sqs/sqs-caller.ts";
 import { SQS_LIMITS, type SqsLimits } from "./limits.ts";
 
 const PROFILES = ["aws", "relaxed"] as const;

@@ -1,7 +1,7 @@
 /** Property tests: whatever a request contains, the response is a valid SQS response and no internal error occurs. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SqsCaller } from "../../testing/sqs-caller.ts";
+import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { hasAllowedCharacters } from "./validation/characters.ts";
 
 const ACTIONS = [

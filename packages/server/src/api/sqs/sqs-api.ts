@@ -4,7 +4,7 @@
  * as the sender.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import type { Authenticate } from "../../auth/authenticator.ts";
+import type { Authenticate } from "../../auth/sigv4/authenticator.ts";
 import type { Broker, CallContext } from "../../broker/broker.ts";
 import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { IdentifiedSignal } from "../../broker/call-signal.ts";

@@ -4,7 +4,7 @@
  * from the rows, so it cannot drift from the code.
  */
 import assert from "node:assert/strict";
-import type { SqsCaller, SqsReply } from "../sqs-caller.ts";
+import type { SqsCaller, SqsReply } from "../../../test/sqs/sqs-caller.ts";
 
 export interface Behaviour {
   readonly action: string;

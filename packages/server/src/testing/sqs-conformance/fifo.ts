@@ -1,6 +1,6 @@
 /** Conformance rows for FIFO queues: ordering within groups, group locking, deduplicated sends and retried receives. */
 import assert from "node:assert/strict";
-import type { SqsCaller } from "../sqs-caller.ts";
+import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { attributes, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
 
 const MINUTE = 60_000;

@@ -1,6 +1,6 @@
 /** Conformance rows for message move tasks, which redrive dead-lettered messages. */
 import assert from "node:assert/strict";
-import type { SqsCaller } from "../sqs-caller.ts";
+import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { ARN, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
 
 const SOURCE = { SourceArn: `${ARN}:dead` };

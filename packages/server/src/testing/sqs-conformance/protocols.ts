@@ -1,6 +1,6 @@
 /** Conformance rows that apply to every action: wire protocols, errors, queue URLs and SDK retries. */
 import assert from "node:assert/strict";
-import type { SqsCaller } from "../sqs-caller.ts";
+import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { type Behaviour, ok, receive, refused } from "./behaviour.ts";
 
 async function xml(sqs: SqsCaller, parameters: Record<string, string>): Promise<string> {

@@ -2,7 +2,7 @@
  * Conformance rows for queues: creating, finding, listing, purging and deleting them, and their tags and permissions.
  */
 import assert from "node:assert/strict";
-import { QUEUES_URL } from "../sqs-caller.ts";
+import { QUEUES_URL } from "../../../test/sqs/sqs-caller.ts";
 import { ATTRIBUTES } from "./attributes.ts";
 import { ARN, attributes, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
 

@@ -3,8 +3,8 @@
  * is tested in the JSON and the Query protocol.
  */
 import assert from "node:assert/strict";
-import { queryForm } from "../query-form.ts";
-import type { SqsCaller } from "../sqs-caller.ts";
+import { queryForm } from "../../../test/sqs/query-form.ts";
+import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { ARN, type Behaviour, redriveTo } from "./behaviour.ts";
 
 interface InvalidRequest {

@@ -1,4 +1,9 @@
 /** The SQS AddPermission action. */
+
+import { NO_OUTPUT, type SqsAction } from "../call.ts";
+import { invalidParameter, missingParameter } from "../errors.ts";
+import { queueArn, queueNameOf } from "../queue-url.ts";
+import { type Members, requiredString, stringList } from "../validation/input.ts";
 import {
   ACTIONS_MAX,
   checkCount,
@@ -10,11 +15,7 @@ import {
   parsePolicy,
   policyText,
   STATEMENTS_MAX,
-} from "../../../auth/policy.ts";
-import { NO_OUTPUT, type SqsAction } from "../call.ts";
-import { invalidParameter, missingParameter } from "../errors.ts";
-import { queueArn, queueNameOf } from "../queue-url.ts";
-import { type Members, requiredString, stringList } from "../validation/input.ts";
+} from "../validation/queue-policy.ts";
 
 /** The actions that a queue's owner may grant to other accounts. */
 const GRANTABLE: ReadonlySet<string> = new Set([

@@ -2,7 +2,11 @@
 
 import type { SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { REVIVES, readVisibilityChange, visibilityChangeError } from "../visibility-timeout.ts";
+import {
+  REVIVES,
+  readVisibilityChange,
+  visibilityChangeError,
+} from "../validation/visibility-timeout.ts";
 import { batchResult, performEach, readEach, readEntries, receiptOutcomes } from "./batch.ts";
 
 /** Changes the visibility timeouts of several messages, with one result per entry. */

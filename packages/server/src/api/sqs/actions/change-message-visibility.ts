@@ -2,7 +2,11 @@
 import { must } from "@kqueuey/base";
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { queueNameOf } from "../queue-url.ts";
-import { REVIVES, readVisibilityChange, visibilityChangeError } from "../visibility-timeout.ts";
+import {
+  REVIVES,
+  readVisibilityChange,
+  visibilityChangeError,
+} from "../validation/visibility-timeout.ts";
 
 /** Sets a message's visibility timeout, counted from now. A timeout of 0 makes the message available immediately. */
 export const changeMessageVisibility: SqsAction = async (call, input) => {

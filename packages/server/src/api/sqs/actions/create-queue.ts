@@ -3,7 +3,6 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { SqsAction, SqsCall, SqsResult } from "../call.ts";
 import { SqsError } from "../errors.ts";
 import { isFifoQueueName, isQueueName, queueUrl } from "../queue-url.ts";
-import { checkAllTags, checkTags } from "../tags.ts";
 import { isFifo } from "../validation/fifo-attributes.ts";
 import { type Members, requiredString, stringMap } from "../validation/input.ts";
 import {
@@ -14,6 +13,7 @@ import {
   findQueue,
   readAttributeChanges,
 } from "../validation/queue-attributes.ts";
+import { checkAllTags, checkTags } from "../validation/tags.ts";
 
 /** Creates a queue and returns its URL. It also succeeds if the queue already exists with the requested attributes. */
 export const createQueue: SqsAction = async (call, input) => {

@@ -1,6 +1,6 @@
 /** Tests the SQS ListDeadLetterSourceQueues action. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const ARN = "arn:aws:sqs:us-east-1:000000000000";

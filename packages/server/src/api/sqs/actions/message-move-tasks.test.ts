@@ -1,6 +1,6 @@
 /** Tests the SQS actions that start, list and cancel message move tasks. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { errorOutput, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const MISSING = "com.amazon.coral.service#MissingRequiredParameterException";

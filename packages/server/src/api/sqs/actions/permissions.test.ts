@@ -1,6 +1,6 @@
 /** Tests AddPermission and RemovePermission, which edit the statements of a queue's policy. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, SqsCaller, type SqsReply } from "../../../testing/sqs-caller.ts";
+import { errorOutput, SqsCaller, type SqsReply } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const MISSING = "com.amazon.coral.service#MissingRequiredParameterException";

@@ -1,6 +1,6 @@
 /** Tests the SQS actions CreateQueue, GetQueueUrl, ListQueues, DeleteQueue and PurgeQueue. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const MISSING = "com.amazon.coral.service#MissingRequiredParameterException";

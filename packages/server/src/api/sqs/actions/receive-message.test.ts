@@ -1,9 +1,9 @@
 /** Tests ReceiveMessage: parameter ranges, attribute selection, long polling and responses that are never delivered. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
+import { queryForm } from "../../../../test/sqs/query-form.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 import { nodeDigests } from "../../../host/digests.ts";
-import { queryForm } from "../../../testing/query-form.ts";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
 import { attributesDigest } from "../protocol/message-digest.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";

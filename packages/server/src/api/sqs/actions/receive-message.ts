@@ -11,6 +11,7 @@ import type { SqsAction, SqsCall } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { isWithinRange, type SqsLimits } from "../limits.ts";
 import { attributesDigest, hexOf, isBinary } from "../protocol/message-digest.ts";
+import { replaceForbidden } from "../protocol/xml.ts";
 import { isFifoQueueName, queueArn, queueNameOf } from "../queue-url.ts";
 import {
   type AttributeSelection,
@@ -22,8 +23,7 @@ import { hasAllowedCharacters } from "../validation/characters.ts";
 import { checkFifoId, NOT_FOR_THIS_TYPE } from "../validation/fifo-attributes.ts";
 import { type Members, optionalInteger, optionalString } from "../validation/input.ts";
 import { writeMessageAttributes } from "../validation/message-attributes.ts";
-import { checkVisibilityTimeout } from "../visibility-timeout.ts";
-import { replaceForbidden } from "../xml.ts";
+import { checkVisibilityTimeout } from "../validation/visibility-timeout.ts";
 
 /** Receives messages. With a wait time, it long-polls until the first message is available. */
 export const receiveMessage: SqsAction = async (call, input) => {

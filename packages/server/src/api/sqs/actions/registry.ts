@@ -2,9 +2,6 @@
 
 import type { SqsAction } from "../call.ts";
 import { echo, SqsError } from "../errors.ts";
-import { startMessageMoveTask } from "../start-message-move-task.ts";
-import { tagQueue } from "../tag-queue.ts";
-import { untagQueue } from "../untag-queue.ts";
 import { addPermission } from "./add-permission.ts";
 import { cancelMessageMoveTask } from "./cancel-message-move-task.ts";
 import { changeMessageVisibility } from "./change-message-visibility.ts";
@@ -25,6 +22,9 @@ import { removePermission } from "./remove-permission.ts";
 import { sendMessage } from "./send-message.ts";
 import { sendMessageBatch } from "./send-message-batch.ts";
 import { setQueueAttributes } from "./set-queue-attributes.ts";
+import { startMessageMoveTask } from "./start-message-move-task.ts";
+import { tagQueue } from "./tag-queue.ts";
+import { untagQueue } from "./untag-queue.ts";
 
 const ACTIONS: ReadonlyMap<string, SqsAction> = new Map([
   ["AddPermission", addPermission],

@@ -1,8 +1,15 @@
 /** The SQS RemovePermission action. */
-import { editPolicy, hasLabel, mayBeRetry, parsePolicy, policyText } from "../../../auth/policy.ts";
+
 import { NO_OUTPUT, type SqsAction } from "../call.ts";
 import { invalidParameter } from "../errors.ts";
 import { queueNameOf } from "../queue-url.ts";
+import {
+  editPolicy,
+  hasLabel,
+  mayBeRetry,
+  parsePolicy,
+  policyText,
+} from "../validation/queue-policy.ts";
 import { readLabel } from "./add-permission.ts";
 
 /** Removes the policy statement with the given label. Removing the last statement removes the policy. */

@@ -1,7 +1,7 @@
 /** Tests SendMessage and SendMessageBatch: bodies, attributes, sizes, digests and partial failure. */
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const MISSING = "com.amazon.coral.service#MissingRequiredParameterException";

@@ -1,8 +1,8 @@
 /** Tests SQS on the wire: request detection, headers, statuses, error shapes, caller identity and SDK retries. */
 import { ERRORS, isErrorCode, KQueueyError } from "@kqueuey/contract";
 import { beforeEach, describe, expect, test } from "vitest";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 import type { RequestHead } from "../../../http/exchange.ts";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
 import { isSqsRequest } from "../sqs-api.ts";
 
 let sqs: SqsCaller;

@@ -5,8 +5,8 @@
  */
 import { SqsError } from "../errors.ts";
 import { isMembers, type Members } from "../validation/input.ts";
-import { element, escapeText } from "../xml.ts";
 import type { ParameterNode } from "./query-parameters.ts";
+import { element, escapeText } from "./xml.ts";
 
 /** The flattened form of a list or a map. */
 type Flattened =

@@ -1,7 +1,7 @@
 /** Tests the SQS Query protocol, which carries the same members as the JSON protocol as parameters and XML. */
 import { encodeUtf8 } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { QUEUES_URL, SqsCaller, type SqsReply } from "../../../testing/sqs-caller.ts";
+import { QUEUES_URL, SqsCaller, type SqsReply } from "../../../../test/sqs/sqs-caller.ts";
 
 const ID = "00000000-0000-4000-8000-0000000000aa";
 const XMLNS = 'xmlns="http://queue.amazonaws.com/doc/2012-11-05/"';

@@ -4,11 +4,11 @@
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import { echo, SqsError } from "../errors.ts";
 import type { Members } from "../validation/input.ts";
-import { element, escapeText } from "../xml.ts";
 import type { Protocol, ProtocolRequest, ResponseTarget } from "./protocol.ts";
 import { asJsonResult } from "./query-json.ts";
 import { readMembers, writeMembers } from "./query-members.ts";
 import { parameter, readParameters } from "./query-parameters.ts";
+import { element, escapeText } from "./xml.ts";
 
 const DECLARATION = '<?xml version="1.0"?>';
 const JSON_TYPE = "application/json";

@@ -1,7 +1,7 @@
 /** Tests the attributes of FIFO queues: their valid values, how they are returned and which of them can change. */
 import { beforeEach, describe, expect, test } from "vitest";
+import { errorOutput, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 import type { CallContext } from "../../../broker/broker.ts";
-import { errorOutput, SqsCaller } from "../../../testing/sqs-caller.ts";
 
 const VALUE = "com.amazonaws.sqs#InvalidAttributeValue";
 

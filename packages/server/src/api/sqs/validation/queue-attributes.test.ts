@@ -1,6 +1,6 @@
 /** Tests GetQueueAttributes and SetQueueAttributes: defaults, ranges, policies, encryption and dead-letter settings. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { errorOutput, QUEUES_URL, SqsCaller } from "../../../testing/sqs-caller.ts";
+import { errorOutput, QUEUES_URL, SqsCaller } from "../../../../test/sqs/sqs-caller.ts";
 
 const INVALID = "com.amazon.coral.service#InvalidParameterValueException";
 const VALUE = "com.amazonaws.sqs#InvalidAttributeValue";

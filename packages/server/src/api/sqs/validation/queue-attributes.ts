@@ -1,7 +1,6 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import { KQueueyError } from "@kqueuey/contract";
-import { checkPolicyCounts, parsePolicy } from "../../../auth/policy.ts";
-import { isAccessPolicy, normalizePolicy } from "../../../auth/policy-statements.ts";
+import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import type {
   QueueAttributeChanges,
   QueueAttributes,
@@ -19,6 +18,7 @@ import {
   fifoTexts,
   readFifoAttribute,
 } from "./fifo-attributes.ts";
+import { checkPolicyCounts, parsePolicy } from "./queue-policy.ts";
 import {
   allowsSource,
   checkRedriveAllowPolicy,

@@ -1,0 +1,73 @@
+/** Components for findings and for empty, loading and error states. */
+import type { ReactNode } from "react";
+import type { Problem } from "../api/problem.ts";
+import type { Finding } from "../health/findings.ts";
+import { currentPath, pathOf } from "../routes.ts";
+import { useStore } from "../store.ts";
+import { Link } from "./link.tsx";
+
+/** Lists findings, each with its advice and a link to the page with details. */
+export function Notices({ findings }: { readonly findings: readonly Finding[] }): ReactNode {
+  const here = useStore(currentPath);
+  if (findings.length === 0) return null;
+  return (
+    <ul className="notices" aria-label="What needs attention">
+      {findings.map(({ level, title, advice, route }) => (
+        <li key={title} className={`notice notice--${level}`}>
+          <span className="notice__mark" aria-hidden="true" />
+          <div>
+            <p className="notice__title">
+              {pathOf(route) === here ? title : <Link to={route}>{title}</Link>}
+            </p>
+            <p className="notice__advice">{advice}</p>
+          </div>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+interface EmptyProps {
+  readonly title: string;
+  readonly children?: ReactNode;
+}
+
+/** A placeholder for missing content. */
+export function Empty({ title, children }: EmptyProps): ReactNode {
+  return (
+    <div className="empty">
+      <p className="empty__title">{title}</p>
+      {children}
+    </div>
+  );
+}
+
+interface LoadingProps {
+  /** The text to show while loading. */
+  readonly asking: string;
+  readonly problem: Problem | undefined;
+}
+
+/** A placeholder for content that has not loaded: the loading text, or the error. */
+export function Loading({ asking, problem }: LoadingProps): ReactNode {
+  return problem === undefined ? <Empty title={asking} /> : <LoadError problem={problem} />;
+}
+
+/** Shows why content could not be loaded. */
+export function LoadError({ problem }: { readonly problem: Problem }): ReactNode {
+  const title = TITLES[problem.kind] ?? "This could not be loaded";
+  return (
+    <div className="empty" role="status">
+      <p className="empty__title">{title}</p>
+      <p>{problem.message}</p>
+    </div>
+  );
+}
+
+const TITLES: Partial<Record<Problem["kind"], string>> = {
+  retry: "Temporarily unavailable",
+  unreachable: "No response",
+  "no-queue": "Queue not found",
+  denied: "Access denied",
+  unsupported: "Not supported by this node",
+};

@@ -1,0 +1,141 @@
+/** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
+import type { NodeStatus, QueueFigures, StatusResponse } from "@kqueuey/contract";
+import type { QueueTab, Route } from "../routes.ts";
+import { count, duration, plural } from "../text/format.ts";
+import { type Level, wordsFor } from "../words/conditions.ts";
+
+/** A problem or an informational note. */
+export interface Finding {
+  readonly level: Level;
+  readonly title: string;
+  readonly advice: string;
+  /** The page with the details. */
+  readonly route: Route;
+}
+
+const CLUSTER: Route = { page: "cluster" };
+
+const ORDER: readonly Level[] = ["bad", "warn", "note"];
+
+/** Returns the problems of the cluster and its nodes, most severe first. */
+export function clusterFindings(status: StatusResponse): readonly Finding[] {
+  const { nodes } = status;
+  const unreachable = nodes.filter(({ healthy }) => !healthy);
+  const voters = votersAmong(nodes);
+  const spare = voters.filter(canVote).length - quorumOf(voters.length);
+  const outage = outageOf(status);
+  const findings = [
+    ...(outage === undefined ? [] : [outage]),
+    ...unreachable.map((node) => unreachableFinding(node, spare)),
+    ...nodes.flatMap(conditionFindings),
+  ];
+  return sorted(findings);
+}
+
+/** Returns the quorum size for a number of voters. */
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
+
+/** Returns the voters. An unreachable node's role is unknown, so it is assumed to be a voter. */
+export function votersAmong(nodes: readonly NodeStatus[]): readonly NodeStatus[] {
+  return nodes.filter(({ role }) => role !== "learner");
+}
+
+/** A node in probation has lost its data: it is reachable but cannot vote until it is readmitted. */
+function canVote({ healthy, role }: NodeStatus): boolean {
+  return healthy && role !== "probation";
+}
+
+/** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
+export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined {
+  // Trust a healthy leader over the count: it would step down without a quorum, and an unreachable node may be a
+  // learner.
+  if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
+  const voters = votersAmong(nodes);
+  const able = voters.filter(canVote).length;
+  const missing = quorumOf(voters.length) - able;
+  if (missing > 0) {
+    const unreachable = voters.filter(({ healthy }) => !healthy).length;
+    const can = able + unreachable === voters.length ? "are reachable" : "can vote";
+    const next =
+      unreachable >= missing
+        ? `Start ${plural(missing, "more node")}. Acknowledged writes are safe, and clients retry automatically.`
+        : "Too many nodes lost their data. kqueuey recover exports the data of the remaining ones.";
+    return {
+      level: "bad",
+      title: `Quorum lost, queues unavailable: only ${able} of ${voters.length} nodes ${can}`,
+      advice: next,
+      route: CLUSTER,
+    };
+  }
+  if (leader !== undefined) return undefined;
+  return {
+    level: "warn",
+    title: "Leader election in progress",
+    advice: "This takes about a second. No data is lost, and clients retry automatically.",
+    route: CLUSTER,
+  };
+}
+
+/** The finding for an unreachable node. `spare` is the number of further failures that the cluster can tolerate. */
+function unreachableFinding({ id }: NodeStatus, spare: number): Finding {
+  const others =
+    spare > 0
+      ? `The cluster is available and can tolerate ${plural(spare, "more failure")}.`
+      : "The cluster is available but cannot tolerate another failure.";
+  const advice =
+    spare < 0
+      ? "Restart the node: it catches up automatically."
+      : `${others} Restart the node: it catches up automatically.`;
+  return { level: "warn", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
+}
+
+function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
+  return conditions.map((condition) => {
+    const { level, what, advice } = wordsFor(condition);
+    return { level, title: `Node ${id} ${what}`, advice, place: CLUSTER };
+  });
+}
+
+/** A queue without consumers is reported once its oldest message has waited this long. */
+const UNCONSUMED_MS = 60_000;
+
+/** Whether a queue has old messages and no sign of a consumer. */
+export function isUnconsumed(stats: QueueFigures): boolean {
+  const { available, inFlight, receivedPerSecond, receivesWaiting, oldestMs } = stats;
+  const hasNoConsumer = inFlight === 0 && receivedPerSecond === 0 && receivesWaiting === 0;
+  return available > 0 && hasNoConsumer && Number(oldestMs) >= UNCONSUMED_MS;
+}
+
+/**
+ * Returns notes about paused and unconsumed queues. `deadLetterQueues` are those that are expected to have no
+ * consumers.
+ */
+export function queueFindings(
+  queues: readonly QueueFigures[],
+  deadLetterQueues: ReadonlySet<string> = new Set(),
+): readonly Finding[] {
+  return queues.flatMap((stats) => {
+    const { queue, available, isPaused } = stats;
+    const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
+    const found = (title: string, advice: string, tab: QueueTab = "now"): Finding[] => [
+      { level: "note", title, advice, route: { page: "queue", queue, tab } },
+    ];
+    if (isPaused && available > 0) {
+      const advice = `${waiting}. Resume the queue to continue delivery.`;
+      return found(`${queue} is paused`, advice);
+    }
+    if (!isUnconsumed(stats)) return [];
+    if (deadLetterQueues.has(queue)) {
+      const title = `${queue} holds ${plural(available, "dead letter")}`;
+      return found(title, "Check why they failed, then redrive them.", "dead-letters");
+    }
+    const backlog = `${waiting}, the oldest for ${duration(Number(stats.oldestMs))}`;
+    return found(`${queue} has no consumers`, `${backlog}. Check that its workers are running.`);
+  });
+}
+
+function sorted(findings: readonly Finding[]): readonly Finding[] {
+  return findings.toSorted((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level));
+}

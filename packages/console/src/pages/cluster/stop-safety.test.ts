@@ -1,0 +1,25 @@
+/** Tests which nodes are safe to stop. */
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { type NodeStatusSchema, StatusResponseSchema } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import { checkStopSafety } from "./stop-safety.ts";
+
+function safeToStop(...nodes: MessageInitShape<typeof NodeStatusSchema>[]): readonly boolean[] {
+  const all = nodes.map((node, index) => ({ id: index + 1, healthy: true, ...node }));
+  const status = create(StatusResponseSchema, { leader: 1, nodes: all });
+  return status.nodes.map((node) => checkStopSafety(node, status).isSafe);
+}
+
+test("a node is safe to stop only if the other ready voters form a quorum", () => {
+  expect(safeToStop({}, {}, {})).toEqual([true, true, true]);
+  expect(safeToStop({}, {}, { healthy: false })).toEqual([false, false, true]);
+  expect(safeToStop({}, {}, { conditions: ["node.unready"] })).toEqual([false, false, true]);
+  expect(safeToStop({}, {}, { role: "probation" })).toEqual([false, false, true]);
+  expect(safeToStop({})).toEqual([false]);
+});
+
+test("a learner neither counts toward the quorum nor enlarges it", () => {
+  const learner = { role: "learner", conditions: ["node.unready"] };
+  expect(safeToStop({}, {}, {}, learner)).toEqual([true, true, true, true]);
+  expect(safeToStop({}, learner)).toEqual([false, true]);
+});

@@ -1,0 +1,28 @@
+/** Tests the current step of a message's timeline. */
+import { create } from "@bufbuild/protobuf";
+import { ExplainMessageResponseSchema, PeekedMessageSchema } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import { timelineOf } from "./timeline.ts";
+
+/** Returns the text of the current step for a ready message with this explanation. */
+function currentTextFor(reason: string, remainingMs?: bigint): string | undefined {
+  const message = create(PeekedMessageSchema, { state: "ready" });
+  const explanation = { reason, ...(remainingMs !== undefined && { remainingMs }) };
+  const timeline = timelineOf(
+    message,
+    create(ExplainMessageResponseSchema, explanation),
+    undefined,
+  );
+  return timeline.find(({ when }) => when === "now")?.text;
+}
+
+test("a ready message is shown as receivable only if nothing holds it back", () => {
+  expect([currentTextFor("ready"), currentTextFor("behind")]).toEqual([
+    "It can be received.",
+    "It can be received.",
+  ]);
+  expect(["paused", "full", "blocked"].map((reason) => currentTextFor(reason))).toEqual(
+    Array(3).fill("It is held back."),
+  );
+  expect(currentTextFor("blocked", 14_000n)).toBe("Held back for 14 s more.");
+});

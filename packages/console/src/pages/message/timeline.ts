@@ -1,0 +1,92 @@
+/** Builds a message's timeline: past events, its current state, and what happens next. */
+import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
+import { duration, plural, timestamp } from "../../text/format.ts";
+
+/** One entry of the timeline. */
+export interface Step {
+  readonly title: string;
+  readonly text: string;
+  readonly when: "past" | "now" | "next";
+}
+
+/** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
+export function timelineOf(
+  message: PeekedMessage,
+  explained: ExplainMessageResponse,
+  receivesMax: number | undefined,
+): readonly Step[] {
+  const { sender, receiveCount, firstReceivedAtMs } = message;
+  const sentAtMs = Number(message.sentAtMs);
+  const by = sender === "" || sender === "anonymous" ? "" : ` by ${sender}`;
+  const steps: Step[] = [{ title: "Sent", text: `${timestamp(sentAtMs)}${by}`, when: "past" }];
+  if (firstReceivedAtMs !== undefined) {
+    const waited = duration(Number(firstReceivedAtMs) - sentAtMs);
+    const text = `${timestamp(Number(firstReceivedAtMs))}, after ${waited}`;
+    steps.push({ title: "First received", text, when: "past" });
+  }
+  if (receiveCount > 1) {
+    const text = "It was redelivered because its lease expired or it was released.";
+    steps.push({ title: `Received ${plural(receiveCount, "time")}`, text, when: "past" });
+  }
+  if (message.deadLetterSource !== undefined) {
+    const title = `Dead-lettered from ${message.deadLetterSource}`;
+    steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
+  }
+  steps.push(currentStep(message, explained));
+  const next = nextStep(message, receivesMax);
+  return next === undefined ? steps : [...steps, next];
+}
+
+const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full"]);
+
+function currentStep(
+  { state }: PeekedMessage,
+  { reason, remainingMs }: ExplainMessageResponse,
+): Step {
+  const left = remainingMs === undefined ? "" : ` ${duration(Number(remainingMs))} more.`;
+  switch (state) {
+    case "delayed":
+      return {
+        title: "Delayed",
+        text: left === "" ? "Until its delay expires." : `For${left}`,
+        when: "now",
+      };
+    case "in_flight":
+      return {
+        title: "In flight",
+        text: left === "" ? "A worker holds its lease." : `Its lease lasts${left}`,
+        when: "now",
+      };
+    case "moving":
+      return { title: "Moving", text: "It is being moved to another queue.", when: "now" };
+    default: {
+      // Some reasons, such as a paused queue, have no known end time.
+      const text = HELD_BACK.has(reason) ? "It is held back." : "It can be received.";
+      return {
+        title: "In the queue",
+        text: left === "" ? text : `Held back for${left}`,
+        when: "now",
+      };
+    }
+  }
+}
+
+function nextStep(
+  { state, receiveCount }: PeekedMessage,
+  receivesMax: number | undefined,
+): Step | undefined {
+  const left = receivesMax === undefined ? undefined : receivesMax - receiveCount;
+  if (state === "in_flight") {
+    const text =
+      left !== undefined && left <= 0
+        ? "Or it is dead-lettered, if the lease expires first."
+        : "Or it is redelivered, if the lease expires first.";
+    return { title: "Acknowledged", text, when: "next" };
+  }
+  if (left === undefined || left <= 0) return undefined;
+  return {
+    title: "Received",
+    text: `It is dead-lettered after ${plural(left, "more receive")}.`,
+    when: "next",
+  };
+}

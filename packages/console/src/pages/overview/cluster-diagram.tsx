@@ -1,0 +1,109 @@
+/** The cluster diagram of the overview page, and the node descriptions that it shares with the cluster page. */
+import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { bytes, count } from "../../text/format.ts";
+import { wordsFor } from "../../words/conditions.ts";
+
+/** Draws the leader with a line to each follower. */
+export function ClusterDiagram({ status }: { readonly status: StatusResponse }): ReactNode {
+  const leading = leaderOf(status);
+  const others = status.nodes.filter((node) => node !== leading);
+  return (
+    <div className={`picture ${leading === undefined ? "picture--leaderless" : ""}`}>
+      {leading !== undefined && (
+        <ul className="picture__leader" aria-label="Leader">
+          <NodeCard node={leading} leading={leading} />
+        </ul>
+      )}
+      {leading !== undefined && others.length > 0 && <Wires nodes={others} />}
+      {others.length > 0 && (
+        <ul className="picture__others" aria-label={leading === undefined ? "Nodes" : "Followers"}>
+          {others.map((node) => (
+            <NodeCard key={node.id} node={node} leading={leading} />
+          ))}
+        </ul>
+      )}
+    </div>
+  );
+}
+
+/** The lines from the leader to its followers. The line to an unreachable node is dashed. */
+function Wires({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
+  return (
+    <svg
+      className="picture__wires"
+      viewBox="0 0 100 100"
+      preserveAspectRatio="none"
+      aria-hidden="true"
+    >
+      {nodes.map(({ id, healthy }, index) => {
+        const y = ((index + 0.5) / nodes.length) * 100;
+        const path = `M0 50C55 50 45 ${y} 100 ${y}`;
+        return <path key={id} d={path} className={healthy ? "wire" : "wire wire--broken"} />;
+      })}
+    </svg>
+  );
+}
+
+interface NodeCardProps {
+  readonly node: NodeStatus;
+  readonly leading: NodeStatus | undefined;
+}
+
+function NodeCard({ node, leading }: NodeCardProps): ReactNode {
+  const { id, clientUrl, peerAddress, conditions, diskFreeBytes, healthy, zone } = node;
+  const isHere = clientUrl === location.origin;
+  const state = stateOf(node, leading);
+  return (
+    <li
+      className={`node ${node === leading ? "node--leader" : ""} ${healthy ? "" : "node--silent"}`}
+    >
+      <p className="node__name">
+        <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
+        Node {id}
+        {node === leading && <span className="tag tag--strong">leader</span>}
+        {isHere && <span className="tag">this node</span>}
+      </p>
+      <p className="node__state">{zone === "" ? state : `${state}, in zone ${zone}`}</p>
+      <p className="node__place">
+        <span>{hostOf(clientUrl || peerAddress)}</span>
+        {healthy && diskFreeBytes !== undefined && <span>{bytes(Number(diskFreeBytes))} free</span>}
+      </p>
+      {conditions.map((condition) => (
+        <p key={condition} className={`node__condition level--${wordsFor(condition).level}`}>
+          {wordsFor(condition).what}
+        </p>
+      ))}
+    </li>
+  );
+}
+
+/** Returns the leader, or undefined if there is no healthy one. */
+export function leaderOf({ leader, nodes }: StatusResponse): NodeStatus | undefined {
+  return nodes.find(({ id, healthy }) => id === leader && healthy);
+}
+
+/** Strips the scheme from an address, to save space on a card. */
+export function hostOf(url: string): string {
+  return url.replace(/^https?:\/\//, "");
+}
+
+/** Returns the colour of a node's status dot. */
+export function statusColourOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "bad" {
+  if (!healthy) return "bad";
+  return conditions.length === 0 ? "good" : "warn";
+}
+
+/** A lag up to this many entries is normal under load and counts as caught up. */
+const CAUGHT_UP_LAG_MAX = 2_000;
+
+/** Describes a node's state in a few words that stay stable under load. */
+export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): string {
+  if (!node.healthy) return "unreachable";
+  if (node === leading) return `applied index ${count(Number(node.appliedIndex))}`;
+  if (node.role === "probation") return "lost its data; waiting to be readmitted";
+  if (node.role === "candidate") return "candidate in an election";
+  if (leading === undefined) return "waiting for a leader";
+  const behind = Number(leading.appliedIndex - node.appliedIndex);
+  return behind > CAUGHT_UP_LAG_MAX ? `${count(behind)} entries behind` : "caught up";
+}

@@ -1,0 +1,25 @@
+/**
+ * Checks that all dead letters have the same source before a redrive: the page shows only the first ones, but the
+ * redrive moves all.
+ */
+import { inspectApi } from "../../api/clients.ts";
+import { sourceOf } from "../../components/dead-letter.ts";
+
+const PAGE_SIZE = 100;
+/** Limits the check to 10,000 messages, because more would take too long. */
+const PAGES_MAX = 100;
+
+/**
+ * Whether no dead letter in `queue` came from a queue other than `destination`. False if there are too many to check.
+ */
+export async function allComeFrom(destination: string, queue: string): Promise<boolean> {
+  let after = 0n;
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const request = { queue, state: "all", after, limit: PAGE_SIZE, bodyBytes: 0 };
+    const { messages, nextAfter } = await inspectApi.peekMessages(request);
+    if (messages.some((letter) => (sourceOf(letter) ?? destination) !== destination)) return false;
+    if (nextAfter === undefined) return true;
+    after = nextAfter;
+  }
+  return false;
+}

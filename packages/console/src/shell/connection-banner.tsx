@@ -1,0 +1,48 @@
+/** The banner for an unreachable node or an unavailable cluster. */
+import type { NodeStatus } from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { connectionState } from "../api/clients.ts";
+import { useCluster } from "../api/cluster.ts";
+import { outageOf } from "../health/findings.ts";
+import { useStore } from "../store.ts";
+
+/** Warns that the page may be out of date, and links to other nodes' consoles if this node is unreachable. */
+export function ConnectionBanner(): ReactNode {
+  const { value: status } = useCluster();
+  const isUnreachable = useStore(connectionState) === "unreachable";
+  const outage = status && outageOf(status);
+  return (
+    <div role="status" className="connection">
+      {isUnreachable ? (
+        <p>
+          <strong>This node is unreachable.</strong> The data shown may be out of date. Retrying …
+          <OtherConsoles nodes={status?.nodes ?? []} />
+        </p>
+      ) : (
+        outage !== undefined && (
+          <p>
+            <strong>{outage.title}.</strong> {outage.advice}
+          </p>
+        )
+      )}
+    </div>
+  );
+}
+
+/** Links to the same page on the other healthy nodes. */
+function OtherConsoles({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
+  const others = nodes.filter(({ clientUrl, healthy }) => healthy && /^https?:/.test(clientUrl));
+  const reachable = others.filter(({ clientUrl }) => clientUrl !== location.origin);
+  if (reachable.length === 0) return null;
+  return (
+    <span className="connection__others">
+      {" "}
+      Open the console of{" "}
+      {reachable.map(({ id, clientUrl }) => (
+        <a key={id} href={`${clientUrl}${location.pathname}`}>
+          node {id}
+        </a>
+      ))}
+    </span>
+  );
+}

@@ -1,0 +1,31 @@
+/** The SQS StartMessageMoveTask action. */
+
+import type { SqsAction } from "../call.ts";
+import { queueArn } from "../queue-url.ts";
+import { optionalString, requiredString } from "../validation/input.ts";
+import {
+  checkDestination,
+  checkIsDeadLetterQueue,
+  readMessagesPerSecond,
+  readQueueArn,
+  writeTaskHandle,
+} from "./message-move-tasks.ts";
+
+/** Starts a background task that moves the messages currently in a dead-letter queue. */
+export const startMessageMoveTask: SqsAction = async (call, input) => {
+  requiredString(input, "SourceArn");
+  const messagesPerSecond = readMessagesPerSecond(input);
+  const source = await readQueueArn(call, input, "SourceArn");
+  const destination =
+    optionalString(input, "DestinationArn") === undefined
+      ? undefined
+      : await readQueueArn(call, input, "DestinationArn");
+  await checkIsDeadLetterQueue(call, source.name);
+  if (destination !== undefined) checkDestination(source, destination);
+  const { taskId } = await call.broker.startMoveTask(call.context, source.name, {
+    ...(destination === undefined ? {} : { destination: destination.name }),
+    ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
+  });
+  const handle = writeTaskHandle(taskId, queueArn(call.identity, source.name));
+  return { output: { TaskHandle: handle } };
+};

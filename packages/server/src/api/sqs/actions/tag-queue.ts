@@ -1,0 +1,19 @@
+/** The SQS TagQueue action. */
+import { NO_OUTPUT, type SqsAction } from "../call.ts";
+import { missingParameter } from "../errors.ts";
+import { queueNameOf } from "../queue-url.ts";
+import { stringMap } from "../validation/input.ts";
+import { checkAllTags, checkTags } from "../validation/tags.ts";
+
+/** Adds tags to a queue, overwriting existing tags with the same keys. */
+export const tagQueue: SqsAction = async (call, input) => {
+  const name = queueNameOf(input);
+  const added = stringMap(input, "Tags");
+  if (added.size === 0) throw missingParameter("Tags");
+  checkTags(added);
+  const tags = Object.fromEntries(added);
+  const queue = await call.broker.describeQueue(call.context, name);
+  checkAllTags(name, { ...queue.tags, ...tags });
+  await call.broker.setQueueAttributes(call.context, name, { attributes: {}, extra: {}, tags });
+  return NO_OUTPUT;
+};

@@ -1,0 +1,58 @@
+/** Tests how `AccessControl` identifies callers and how it behaves before the node has caught up. */
+import { expect, test } from "vitest";
+import { createLogger } from "../observe/log.ts";
+import { AccessControl } from "./access-control.ts";
+import { AuditLog } from "./audit/audit-log.ts";
+import { CatchUpGate } from "./catch-up-gate.ts";
+import { loadKey } from "./keys/loaded-key.ts";
+
+const wallMs = (): number => 0;
+const logger = createLogger({ level: "silent", format: "json", fields: {} });
+
+test("before a node has caught up, monitoring is allowed and administration is told to retry", () => {
+  let isCaughtUp = false;
+  const access = new AccessControl({
+    auth: "off",
+    isSecured: () => isCaughtUp,
+    keys: new Map(),
+    policyOf: () => undefined,
+    audit: new AuditLog({ node: 1, logger, wallMs }),
+    catchUp: new CatchUpGate(() => isCaughtUp, 0),
+    wallMs,
+  });
+  const credentials = { authorization: undefined, from: undefined, what: "GET /" };
+  expect(() => access.guardFor("watch")(credentials)).not.toThrow();
+  expect(() => access.guardFor("admin")(credentials)).toThrow(
+    "has not caught up with its cluster yet",
+  );
+  isCaughtUp = true;
+  expect(() => access.guardFor("watch")(credentials)).toThrow("no access key was provided");
+});
+
+test("an access key is accepted by HTTP Basic authentication or as a bearer token", () => {
+  const access = new AccessControl({
+    auth: "all",
+    isSecured: () => true,
+    keys: new Map([["shop", loadKey("shop", "s3cret:/+x")]]),
+    policyOf: () => undefined,
+    audit: new AuditLog({ node: 1, logger, wallMs }),
+    catchUp: new CatchUpGate(() => true, 0),
+    wallMs,
+  });
+  const encoded = btoa("shop:s3cret:/+x");
+  const identify = (authorization: string): string =>
+    access.identify({ authorization, from: undefined, operation: "GET /" });
+  const good = [`Basic ${encoded}`, `bearer ${encoded}`, "Bearer shop:s3cret:/+x"];
+  expect(good.map(identify)).toEqual(["shop", "shop", "shop"]);
+  for (const bad of [
+    "Bearer shop:s3cret",
+    "Bearer shop",
+    "Bearer ",
+    "Basic shop:s3cret:/+x",
+    `Digest ${encoded}`,
+    "Bearer shop:",
+    "",
+  ]) {
+    expect(() => identify(bad), bad).toThrow("the access key or its secret is invalid");
+  }
+});

@@ -1,0 +1,314 @@
+/**
+ * Authentication and authorization for a node. Every endpoint identifies its caller here: the SQS API by the request's
+ * signature, all others by the access key in the `Authorization` header. Every broker call is then checked here against
+ * the caller's rights, the queue's policy and the key's limits.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { Broker, CallContext } from "../broker/broker.ts";
+import type { AuthMode } from "../config/spec.ts";
+import type { Connection } from "../http/exchange.ts";
+import type { Guard, RequestCredentials } from "../http/guard.ts";
+import type { AuditLog } from "./audit/audit-log.ts";
+import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
+import type { Authorizer } from "./guarded-broker.ts";
+import {
+  hasSecret,
+  type KeyLookupSource,
+  type LoadedKey,
+  validSecrets,
+} from "./keys/loaded-key.ts";
+import { ConnectionLimiter } from "./limits/connection-limiter.ts";
+import type { QueueQuota } from "./limits/queue-quota.ts";
+import { RateLimiter } from "./limits/rate-limiter.ts";
+import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
+import {
+  CALL_ACTIONS,
+  CALL_PERMISSIONS,
+  GRANTABLE,
+  type Permission,
+} from "./required-permissions.ts";
+import { type Action, ALL_RIGHTS, type Rights } from "./rights.ts";
+import type { Authenticate } from "./sigv4/authenticator.ts";
+
+/** The dependencies of `AccessControl`. */
+export interface AccessControlDeps {
+  /** The authentication mode in the node's configuration. */
+  readonly auth: AuthMode;
+  /** Whether the cluster has been secured, which requires a key from every caller regardless of the configuration. */
+  readonly isSecured: () => boolean;
+  readonly keys: KeyLookupSource;
+  /** Returns a queue's access policy, or undefined if it has none. */
+  readonly policyOf: (queue: string) => PolicyEvaluator | undefined;
+  readonly audit: AuditLog;
+  readonly catchUp: CatchUpGate;
+  /** The wall clock. */
+  readonly wallMs: () => number;
+}
+
+interface KeyLookup {
+  readonly id: string;
+  /** Undefined if no key has this id. */
+  readonly key: LoadedKey | undefined;
+}
+
+/** The principal of a caller that was not authenticated. */
+export const ANONYMOUS = "anonymous";
+
+/** Identifies callers and decides what they may do. */
+export class AccessControl implements Authorizer {
+  readonly #deps: AccessControlDeps;
+  readonly audit: AuditLog;
+  readonly #throttle = new RateLimiter(() => performance.now());
+  readonly #connections = new ConnectionLimiter();
+  #authenticate: Promise<Authenticate> | undefined;
+  /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
+  #lastLookup: KeyLookup | undefined;
+
+  constructor(deps: AccessControlDeps) {
+    this.#deps = deps;
+    this.audit = deps.audit;
+  }
+
+  /** The effective authentication mode. */
+  get auth(): AuthMode {
+    const { auth, isSecured } = this.#deps;
+    return auth === "all" || isSecured() ? "all" : auth;
+  }
+
+  /** Whether the node has caught up with its cluster and therefore knows the effective mode. */
+  get isCaughtUp(): boolean {
+    return this.#deps.catchUp.isCaughtUp;
+  }
+
+  get pending(): Promise<void> | undefined {
+    return this.#deps.catchUp.pending;
+  }
+
+  /**
+   * The verifier for SQS signatures. Undefined while authentication is off, so that the signing library is never
+   * loaded.
+   */
+  get authenticate(): Authenticate | undefined {
+    return this.auth === "off" && this.#deps.catchUp.isCaughtUp ? undefined : this.#verify;
+  }
+
+  readonly #verify: Authenticate = async (request) => {
+    await this.pending;
+    if (this.auth === "off") return undefined;
+    this.#authenticate ??= this.#makeAuthenticator();
+    const authenticate = await this.#authenticate;
+    const id = await authenticate(request).catch((error: unknown) => {
+      const answer = error instanceof Error && "kind" in error ? String(error.kind) : "INTERNAL";
+      const what = request.header("x-amz-target") ?? "SQS";
+      this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
+      throw error;
+    });
+    if (id !== undefined) this.#countConnection(id, request.connection);
+    return id;
+  };
+
+  /**
+   * Returns the principal for a request's credentials. Throws UNAUTHENTICATED if a key is required and no valid one is
+   * presented. A valid key is recognized even when none is required, so that its connection keeps working once the
+   * cluster is secured.
+   */
+  readonly identify = (credentials: RequestCredentials): string => {
+    const { authorization } = credentials;
+    const id = authorization === undefined ? undefined : this.#verifiedKeyId(authorization);
+    if (id !== undefined) {
+      this.#countConnection(id, credentials.connection);
+      return id;
+    }
+    if (authorization !== undefined && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
+    if (this.auth !== "all") return ANONYMOUS;
+    const what =
+      authorization === undefined
+        ? "no access key was provided"
+        : "the access key or its secret is invalid";
+    const { from, operation } = credentials;
+    this.audit.recordRejection({
+      who: ANONYMOUS,
+      from,
+      what: operation,
+      answer: "UNAUTHENTICATED",
+    });
+    const how = "by HTTP Basic authentication or as the bearer token ID:SECRET";
+    throw new KQueueyError(
+      "UNAUTHENTICATED",
+      `${what}: this node requires an access key, sent ${how}`,
+    );
+  };
+
+  /**
+   * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
+   * that opened the connection may expire while it is open.
+   */
+  connectionCallerOf(
+    credentials: RequestCredentials,
+  ): Pick<CallContext, "principal" | "from" | "isEncrypted"> {
+    const { from, isEncrypted } = credentials;
+    const id = this.identify(credentials);
+    if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
+    const { secret } = parseAuthorization(credentials.authorization ?? "");
+    const { keys, wallMs } = this.#deps;
+    return {
+      from,
+      isEncrypted,
+      get principal() {
+        const key = keys.get(id);
+        const isValid =
+          key === undefined || validSecrets(key, wallMs()).some(({ text }) => text === secret);
+        if (!isValid) return `${id} (old secret)`; // No key can have this id, so authorization fails.
+        return id;
+      },
+    };
+  }
+
+  /** Creates a guard that admits only callers whose key has the permission `required`. */
+  guardFor(required: Action | "key" | "nothing"): Guard {
+    if (required === "nothing") return () => undefined;
+    return (credentials) => {
+      if (required === "admin" && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
+      const principal = this.identify(credentials);
+      const rejection = checkPermission(principal, this.#rightsOf(principal), { required });
+      if (rejection === undefined) return;
+      const { from, operation } = credentials;
+      this.audit.recordRejection({ who: principal, from, what: operation, answer: rejection.code });
+      throw rejection;
+    };
+  }
+
+  refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
+    const { principal } = context;
+    const rights = this.#rightsOf(principal);
+    const required = CALL_PERMISSIONS[call];
+    // A key with the right `all` owns every queue, so no queue policy applies to it.
+    if (queue === undefined || rights === undefined || rights.isAll) {
+      return checkPermission(principal, rights, { required, queue });
+    }
+    const policy = this.#deps.policyOf(queue);
+    const actions = CALL_ACTIONS[call];
+    if (policy?.denies(context, actions) === true) {
+      const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
+      return new KQueueyError("ACCESS_DENIED", text, { details: { right: required, queue } });
+    }
+    const refusal = checkPermission(principal, rights, { required, queue });
+    if (refusal === undefined || policy === undefined) return refusal;
+    // A policy that allows any action on a queue also makes the queue visible.
+    const granted =
+      required === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
+    return policy.allows(context, granted) ? undefined : refusal;
+  }
+
+  consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
+    if (principal === ANONYMOUS || this.auth === "off") return undefined;
+    const lookup = this.#lastLookup?.id === principal ? this.#lastLookup : this.#keyOf(principal);
+    const limits = lookup.key?.limits;
+    return limits === undefined ? undefined : this.#throttle.take(principal, limits, bytes);
+  }
+
+  recordAudit(
+    { principal: who, from }: CallContext,
+    what: string,
+    on?: string,
+    error?: unknown,
+  ): void {
+    const answer = error === undefined ? "done" : KQueueyError.from(error).code;
+    const act = { who, from, what, on, answer };
+    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.recordRejection(act);
+    else this.audit.recordAction(act);
+  }
+
+  visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined {
+    const rights = this.#rightsOf(context.principal);
+    if (rights === undefined) return () => false;
+    if (rights.seesAll) return undefined;
+    const { policyOf } = this.#deps;
+    return (queue) => rights.sees(queue) || policyOf(queue)?.allows(context, GRANTABLE) === true;
+  }
+
+  queueQuotaOf({ principal }: CallContext): QueueQuota | undefined {
+    if (principal === ANONYMOUS || this.auth === "off") return undefined;
+    const key = this.#deps.keys.get(principal);
+    const max = key?.limits?.queues;
+    if (key === undefined || max === undefined) return undefined;
+    return { id: principal, max, manages: (queue) => key.rights.allows("manage", queue) };
+  }
+
+  /** Counts a connection against the key's limit. Throws THROTTLED if the key already has its maximum. */
+  #countConnection(id: string, connection: Connection | undefined): void {
+    if (connection === undefined || this.auth === "off") return;
+    const max = this.#deps.keys.get(id)?.limits?.connections;
+    const refusal = max === undefined ? undefined : this.#connections.admit(id, max, connection);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  /** The principal's rights, or undefined if a key is required and the principal has no valid one. */
+  #rightsOf(principal: string): Rights | undefined {
+    const { auth } = this;
+    if (auth === "off") return ALL_RIGHTS;
+    // The `keys` mode covers only the SQS API, so anonymous native API calls are allowed.
+    if (principal === ANONYMOUS) return auth === "keys" ? ALL_RIGHTS : undefined;
+    return this.#keyOf(principal).key?.rights;
+  }
+
+  #keyOf(id: string): KeyLookup {
+    const lookup = { id, key: this.#deps.keys.get(id) };
+    this.#lastLookup = lookup;
+    return lookup;
+  }
+
+  #verifiedKeyId(authorization: string): string | undefined {
+    const { id, secret } = parseAuthorization(authorization);
+    const { keys, wallMs } = this.#deps;
+    return hasSecret(validSecrets(keys.get(id), wallMs()), secret) ? id : undefined;
+  }
+
+  async #makeAuthenticator(): Promise<Authenticate> {
+    const { createAuthenticator } = await import("./sigv4/authenticator.ts");
+    const { keys, wallMs } = this.#deps;
+    const secretsOf = (id: string): readonly string[] =>
+      validSecrets(keys.get(id), wallMs()).map(({ text }) => text);
+    return createAuthenticator({ secretsOf, wallMs });
+  }
+}
+
+/** Parses an `Authorization` header: HTTP Basic, or a bearer token `ID:SECRET`, either plain or base64-encoded. */
+function parseAuthorization(authorization: string): {
+  readonly id: string;
+  readonly secret: string;
+} {
+  const [, scheme = "", text = ""] = /^(basic|bearer) +([!-~]+)$/i.exec(authorization.trim()) ?? [];
+  const isPlain = scheme.toLowerCase() === "bearer" && text.includes(":");
+  const isEncoded = /^[\w+/]+=*$/.test(text);
+  const decoded = isPlain ? text : isEncoded ? Buffer.from(text, "base64").toString() : "";
+  const colon = decoded.indexOf(":");
+  return { id: decoded.slice(0, Math.max(0, colon)), secret: decoded.slice(colon + 1) };
+}
+
+function checkPermission(
+  principal: string,
+  rights: Rights | undefined,
+  { required, queue }: { readonly required: Permission; readonly queue?: string | undefined },
+): KQueueyError | undefined {
+  if (rights === undefined) {
+    return new KQueueyError(
+      "UNAUTHENTICATED",
+      principal === ANONYMOUS
+        ? "this cluster now requires an access key: reconnect with one"
+        : `the access key ${principal} is no longer valid`,
+    );
+  }
+  if (hasPermission(rights, required, queue)) return undefined;
+  const where = queue === undefined ? "" : ` on queue ${queue}`;
+  const lacks = required === "see" ? `has no right${where}` : `lacks the right ${required}${where}`;
+  return new KQueueyError("ACCESS_DENIED", `The access key ${principal} ${lacks}.`, {
+    details: { right: required, ...(queue === undefined ? {} : { queue }) },
+  });
+}
+
+function hasPermission(rights: Rights, required: Permission, queue: string | undefined): boolean {
+  if (required === "key") return true;
+  if (required === "see") return queue !== undefined && rights.sees(queue);
+  return rights.allows(required, queue);
+}

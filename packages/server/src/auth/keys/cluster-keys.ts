@@ -1,0 +1,149 @@
+/**
+ * The access keys that are stored in the cluster's replicated settings. Lookups read this node's replica, so a new or
+ * revoked key takes effect as soon as the node applies the change. Secrets are stored encrypted with a sealing key (see
+ * sealing-key.ts).
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import { Rights } from "../rights.ts";
+import { SealingKey } from "../sealing.ts";
+import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
+import { type KeyLookupSource, type LoadedKey, loadSecret } from "./loaded-key.ts";
+
+/** The setting that holds the sealing key which the cluster generates if the operator provides none. */
+const GENERATED_SEALING_KEY = "access/sealing";
+/** The size of the cache of decrypted keys. */
+const CACHE_MAX = 20_000;
+
+interface CacheEntry {
+  /** The value of `changes` when this entry was last validated. */
+  at: number | undefined;
+  /** The stored record that the key was decrypted from. The entry is stale if the record differs. */
+  readonly text: string;
+  readonly sealingKeys: readonly SealingKey[];
+  readonly key: LoadedKey | undefined;
+}
+
+/** The dependencies of `ClusterKeys`. */
+export interface ClusterKeysDeps {
+  readonly settings: ClusterSettings;
+  /** The operator's sealing keys; the first one encrypts. If empty, the cluster generates its own. */
+  readonly sealingKeys: readonly SealingKey[];
+  /** Called when none of this node's sealing keys can decrypt the secret of the access key `id`. */
+  readonly onUndecryptable: (id: string) => void;
+  /**
+   * Returns a counter that changes whenever a setting may have changed. Without it, every lookup reads the settings.
+   */
+  readonly changes?: () => number;
+}
+
+/** Looks up, decrypts and caches the cluster's access keys. */
+export class ClusterKeys implements KeyLookupSource {
+  readonly #settings: ClusterSettings;
+  readonly #onUndecryptable: (id: string) => void;
+  readonly #changes: (() => number) | undefined;
+  readonly #cache = new Map<string, CacheEntry>();
+  #sealingKeys: readonly SealingKey[];
+  #generated: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
+
+  constructor(options: ClusterKeysDeps) {
+    this.#settings = options.settings;
+    this.#sealingKeys = options.sealingKeys;
+    this.#onUndecryptable = options.onUndecryptable;
+    this.#changes = options.changes;
+  }
+
+  /** Replaces the operator's sealing keys and clears the cache. */
+  setSealingKeys(sealingKeys: readonly SealingKey[]): void {
+    this.#sealingKeys = sealingKeys;
+    this.#generated = undefined;
+    this.#cache.clear();
+  }
+
+  get(id: string): LoadedKey | undefined {
+    const found = this.#find(id);
+    if (found !== undefined && found.key === undefined) this.#onUndecryptable(id);
+    return found?.key;
+  }
+
+  #find(id: string): CacheEntry | undefined {
+    const at = this.#changes?.();
+    const cached = this.#cache.get(id);
+    if (at !== undefined && cached?.at === at) return cached;
+    const text = this.#settings.get(KEY_PREFIX + id);
+    if (text === undefined) {
+      this.#cache.delete(id);
+      return undefined;
+    }
+    const sealingKeys = this.#decryptionKeys();
+    if (cached?.text === text && cached.sealingKeys === sealingKeys) {
+      cached.at = at;
+      return cached;
+    }
+    const record = readKeyRecord(text);
+    const key = record && decryptRecord(id, record, sealingKeys);
+    if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
+    const found = { at, text, sealingKeys, key };
+    this.#cache.set(id, found);
+    return found;
+  }
+
+  /** Whether secrets are encrypted with the operator's sealing key rather than one stored next to them. */
+  get isSealedByOperator(): boolean {
+    return this.#sealingKeys.length > 0;
+  }
+
+  /** The sealing key that encrypts new secrets. Generates the cluster's own key if necessary. */
+  async encryptionKey(): Promise<SealingKey> {
+    const [first] = this.#sealingKeys;
+    if (first !== undefined) return first;
+    const fresh = Buffer.from(crypto.getRandomValues(new Uint8Array(32))).toString("base64");
+    await this.#settings.put(GENERATED_SEALING_KEY, fresh, { from: undefined });
+    const text = this.#settings.get(GENERATED_SEALING_KEY);
+    if (text !== undefined) return new SealingKey(text);
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      "this node has not caught up with the cluster: retry later",
+    );
+  }
+
+  /** Decrypts a secret. Returns undefined if none of this node's sealing keys can decrypt it. */
+  decrypt(id: string, sealed: string): string | undefined {
+    return decryptWith(this.#decryptionKeys(), sealed, id);
+  }
+
+  /** All sealing keys that can decrypt. The array keeps its identity until a key changes, which the cache relies on. */
+  #decryptionKeys(): readonly SealingKey[] {
+    const text = this.#settings.get(GENERATED_SEALING_KEY);
+    if (text === undefined) return this.#sealingKeys;
+    if (this.#generated?.text !== text) {
+      this.#generated = { text, keys: [...this.#sealingKeys, new SealingKey(text)] };
+    }
+    return this.#generated.keys;
+  }
+}
+
+/** Decrypts a stored key. Returns undefined if none of the sealing keys can decrypt its secret. */
+function decryptRecord(
+  id: string,
+  { secret: sealed, before, allow, limits }: KeyRecord,
+  sealingKeys: readonly SealingKey[],
+): LoadedKey | undefined {
+  const secret = decryptWith(sealingKeys, sealed, id);
+  if (secret === undefined) return undefined;
+  const old = before === undefined ? undefined : decryptWith(sealingKeys, before.secret, id);
+  const previous = old === undefined ? [] : [loadSecret(old, before?.untilMs)];
+  return { id, secrets: [loadSecret(secret), ...previous], rights: new Rights(allow), limits };
+}
+
+function decryptWith(
+  sealingKeys: readonly SealingKey[],
+  sealed: string,
+  keyId: string,
+): string | undefined {
+  for (const sealingKey of sealingKeys) {
+    const text = sealingKey.decrypt(sealed, keyId);
+    if (text !== undefined) return text;
+  }
+  return undefined;
+}

@@ -1,0 +1,216 @@
+/** Tests the lifecycle of the cluster's access keys and the encryption of their secrets. */
+import { expect, test } from "vitest";
+import { type ClusterSettings, memorySettings } from "../../broker/cluster-settings.ts";
+import { MemoryCluster } from "../../testing/memory-cluster.ts";
+import { SealingKey } from "../sealing.ts";
+import { ClusterKeys } from "./cluster-keys.ts";
+import { KeyAdmin } from "./key-admin.ts";
+import { hasSecret, loadKey, validSecrets } from "./loaded-key.ts";
+
+const OPERATOR_KEY = new SealingKey("the operator's current sealing key, for tests");
+const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");
+
+function setUp(
+  sealingKeys: readonly SealingKey[] = [],
+  settings: ClusterSettings = memorySettings(),
+) {
+  const time = { nowMs: 1_000 };
+  const undecryptable: string[] = [];
+  const keys = new ClusterKeys({
+    settings,
+    sealingKeys,
+    onUndecryptable: (id) => undecryptable.push(id),
+  });
+  const fileKeys = new Map([["ops", loadKey("ops", "s")]]);
+  const admin = new KeyAdmin({ settings, keys, fileKeys, wallMs: () => time.nowMs });
+  const accepts = (id: string, secret: string): boolean =>
+    hasSecret(validSecrets(keys.get(id), time.nowMs), secret);
+  const stored = (): string => JSON.stringify(settings.list(""));
+  return { settings, keys, admin, time, unopened: undecryptable, opens: accepts, stored };
+}
+
+test("a secret is returned once and is never listed or stored in plaintext", async () => {
+  const { admin, opens: accepts, stored } = setUp([OPERATOR_KEY]);
+  const { secret, ...info } = await admin.create("shop", ["send:orders-*"], "ops");
+  expect(info).toEqual({
+    id: "shop",
+    allow: ["send:orders-*"],
+    createdAt: "1970-01-01T00:00:01.000Z",
+    createdBy: "ops",
+    sealed: true,
+  });
+  expect([accepts("shop", secret), accepts("shop", "guessed"), accepts("other", secret)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  const shown = JSON.stringify([admin.list(), admin.show("shop"), stored()]);
+  expect(shown).not.toContain(secret);
+  expect(shown).not.toContain(Buffer.from(secret).toString("base64"));
+});
+
+test("the old secret of a rotated key works until its grace period ends", async () => {
+  const { admin, opens: accepts, time } = setUp();
+  const { secret: first } = await admin.create("shop", ["all"], "ops");
+  const { secret: second, oldSecretUntil } = await admin.rotate("shop", 5_000);
+  expect(oldSecretUntil).toBe("1970-01-01T00:00:06.000Z");
+  expect([accepts("shop", first), accepts("shop", second)]).toEqual([true, true]);
+  time.nowMs += 5_000;
+  expect([accepts("shop", first), accepts("shop", second)]).toEqual([false, true]);
+  expect(admin.show("shop")).not.toHaveProperty("oldSecretUntil");
+  const { secret: third } = await admin.rotate("shop", 0);
+  expect([first, second, third].map((secret) => accepts("shop", secret))).toEqual([
+    false,
+    false,
+    true,
+  ]);
+});
+
+test("repeating a rotation after a lost response keeps the secret that clients still use", async () => {
+  const { admin, opens: accepts, time } = setUp();
+  const { secret: used } = await admin.create("shop", ["all"], "ops");
+  const { secret: lost } = await admin.rotate("shop", 86_400_000);
+  time.nowMs += 10_000;
+  const { secret: returned } = await admin.rotate("shop", 86_400_000);
+  expect([used, lost, returned].map((secret) => accepts("shop", secret))).toEqual([
+    true,
+    false,
+    true,
+  ]);
+  time.nowMs += 60_000;
+  await admin.rotate("shop", 86_400_000);
+  expect([used, returned].map((secret) => accepts("shop", secret))).toEqual([false, true]);
+});
+
+test("a revoked key stops working immediately, and its id can be reused", async () => {
+  const { admin, opens: accepts } = setUp();
+  const { secret } = await admin.create("shop", ["all"], "ops");
+  await admin.revoke("shop");
+  expect(accepts("shop", secret)).toBe(false);
+  await expect(admin.revoke("shop")).rejects.toThrow("the cluster has no access key shop");
+  await admin.create("shop", ["all"], "ops");
+  expect(accepts("shop", secret)).toBe(false);
+});
+
+test("when all administrator keys are revoked concurrently, at least one remains", async () => {
+  const { admin, opens: accepts } = setUp([OPERATOR_KEY], new MemoryCluster().node.settings);
+  const one = await admin.secure("one", "ops");
+  const two = await admin.create("two", ["admin"], "one");
+  const revoked = await Promise.allSettled([admin.revoke("one"), admin.revoke("two")]);
+  const kept = [one, two].filter(({ id, secret }) => accepts(id, secret));
+  expect(kept.length).toBeGreaterThan(0);
+  expect(revoked.filter(({ status }) => status === "rejected")).toHaveLength(kept.length);
+});
+
+test("an administrator key remains when writes fail during concurrent revocations", async () => {
+  const { settings } = new MemoryCluster().node;
+  const { admin } = setUp([OPERATOR_KEY], settings);
+  await admin.secure("one", "ops");
+  await admin.create("two", ["admin"], "one");
+  const put = settings.put.bind(settings);
+  settings.put = (name, ...rest) =>
+    name.startsWith("access/key/") ? Promise.reject(new Error("no leader")) : put(name, ...rest);
+  await Promise.allSettled([admin.revoke("one"), admin.revoke("two")]);
+  expect(admin.list()).toHaveLength(1);
+});
+
+test("an administrator key remains when two callers secure the cluster concurrently and both keys are revoked", async () => {
+  const { admin, settings } = setUp([OPERATOR_KEY]);
+  const { put, delete: remove } = settings;
+  let unblock = (): void => undefined;
+  const blocked = new Promise<void>((resolve) => {
+    unblock = resolve;
+  });
+  settings.put = async (name, value, only) => {
+    if (name === "access/closed" && value.includes("slow")) await blocked;
+    return put(name, value, only);
+  };
+  const second = admin.secure("two", "slow");
+  await admin.secure("one", "ops");
+  settings.delete = async (name) => {
+    settings.delete = remove;
+    unblock();
+    await second;
+    await admin.revoke("two").catch(() => undefined);
+    return remove(name);
+  };
+  await admin.revoke("one");
+  expect(admin.list()).toHaveLength(1);
+});
+
+test("secrets can be re-encrypted from any sealing key to another", async () => {
+  const { admin, keys, opens: accepts, settings } = setUp();
+  const { secret, sealed } = await admin.create("shop", ["all"], "ops");
+  const { secret: old } = await admin.rotate("shop", 60_000);
+  expect(sealed).toBe(false);
+  keys.setSealingKeys([OPERATOR_KEY]);
+  expect(await admin.reseal()).toBe(1);
+  keys.setSealingKeys([NEXT_KEY, OPERATOR_KEY]);
+  expect(await admin.reseal()).toBe(1);
+  keys.setSealingKeys([NEXT_KEY]);
+  expect([accepts("shop", secret), accepts("shop", old)]).toEqual([true, true]);
+  const without = setUp([OPERATOR_KEY], settings);
+  // Reported on every lookup, because the node condition clears when it is no longer reported.
+  expect([without.opens("shop", secret), without.opens("shop", secret)]).toEqual([false, false]);
+  expect(without.unopened).toEqual(["shop", "shop"]);
+  await expect(without.admin.reseal()).rejects.toThrow("no sealing key of this node can decrypt");
+});
+
+test("securing the cluster creates an administrator key, and the last such key cannot be revoked", async () => {
+  const { admin, settings } = setUp();
+  expect(await admin.secure("admin", "anonymous")).toMatchObject({ id: "admin", allow: ["all"] });
+  expect(settings.get("access/closed")).toBeDefined();
+  await expect(admin.secure("boss", "admin")).rejects.toThrow("already secured");
+  await admin.create("shop", ["send"], "admin");
+  await expect(admin.revoke("admin")).rejects.toThrow("the last access key with the right admin");
+  await admin.create("second", ["admin"], "admin");
+  await admin.revoke("admin");
+  expect(admin.list().map(({ id }) => id)).toEqual(["second", "shop"]);
+});
+
+test("securing the cluster with a supplied secret can be repeated after a failure or a lost response", async () => {
+  const { admin, opens: accepts, settings } = setUp();
+  const { put } = settings;
+  settings.put = async (name, ...rest) => {
+    if (name === "access/closed") throw new Error("no leader");
+    return put(name, ...rest);
+  };
+  const supplied = "a-secret_of_40_characters-drawn_by_chance";
+  await expect(admin.secure("admin", "anonymous", supplied)).rejects.toThrow("no leader");
+  settings.put = put;
+  const responses = [
+    await admin.secure("admin", "anonymous", supplied),
+    await admin.secure("admin", "admin", supplied),
+  ];
+  expect(responses).toMatchObject([{ secret: supplied }, { secret: supplied }]);
+  expect([accepts("admin", supplied), settings.get("access/closed") !== undefined]).toEqual([
+    true,
+    true,
+  ]);
+  for (const other of [undefined, supplied.replace("a", "b")]) {
+    await expect(admin.secure("admin", "x", other)).rejects.toThrow("already secured");
+  }
+});
+
+test("securing the cluster with a malformed or short secret is rejected", async () => {
+  const { admin } = setUp();
+  for (const supplied of ["", "short", `${"a".repeat(40)} `, "a".repeat(129)]) {
+    await expect(admin.secure("admin", "anonymous", supplied)).rejects.toThrow(
+      "40 to 128 random letters",
+    );
+  }
+  expect(admin.list()).toEqual([]);
+});
+
+test.each([
+  ["a b", ["all"], '"a b" is not a valid access key id'],
+  ["anonymous", ["all"], "is not a valid access key id"],
+  ["ops", ["all"], "the access key ops already exists in the node's accessKeysFile"],
+  ["shop", [], "a key needs at least one right"],
+  ["shop", ["fly"], '"fly" is not a valid right'],
+  ["taken", ["all"], "the access key taken already exists in the cluster"],
+])("creating the key %s with the rights %j is rejected", async (id, allow, expected) => {
+  const { admin } = setUp();
+  await admin.create("taken", ["all"], "ops");
+  await expect(admin.create(id, allow, "ops")).rejects.toThrow(expected);
+});

@@ -1,0 +1,307 @@
+/**
+ * Creates, rotates and revokes the access keys that the cluster stores. A secret is returned only once, by the call
+ * that generates it.
+ */
+import { randomBytes } from "node:crypto";
+import { isAccessKeyId, KQueueyError } from "@kqueuey/contract";
+import type { ClusterSettings } from "../../broker/cluster-settings.ts";
+import { checkLimits, type KeyLimits } from "../limits/rate-limiter.ts";
+import { ALL, checkRights } from "../rights.ts";
+import type { ClusterKeys } from "./cluster-keys.ts";
+import { KEY_PREFIX, type KeyRecord, readKeyRecord } from "./key-record.ts";
+import { hasSecret, type KeyLookupSource, validSecrets } from "./loaded-key.ts";
+
+/**
+ * The setting that exists once the cluster has been secured. All nodes then require a key, regardless of their
+ * configuration.
+ */
+export const SECURED_SETTING = "access/closed";
+
+/** The public description of an access key. */
+export interface KeyInfo {
+  readonly id: string;
+  readonly allow: readonly string[];
+  readonly limits?: KeyLimits;
+  readonly createdAt: string;
+  readonly createdBy: string;
+  readonly rotatedAt?: string;
+  /** The time until which the previous secret also works. */
+  readonly oldSecretUntil?: string;
+}
+
+/** A key description with its new secret, which cannot be retrieved again. */
+export interface NewKey extends KeyInfo {
+  readonly secret: string;
+  /** Whether the secret is encrypted with the operator's sealing key rather than one stored next to it. */
+  readonly sealed: boolean;
+}
+
+/** The longest grace period for an old secret. */
+const GRACE_MS_MAX = 90 * 86_400_000;
+/**
+ * A second rotation within this time is assumed to be a retry after a lost response, so no client has the secret of the
+ * first.
+ */
+const RETRY_WINDOW_MS = 60_000;
+/** The format of a secret that the caller supplies. It must be at least as long as a generated one. */
+const SUPPLIED_SECRET_PATTERN = /^[\w-]{40,128}$/;
+/** The maximum number of compare-and-set attempts when concurrent changes conflict. */
+const ATTEMPTS_MAX = 10;
+
+/** The dependencies of `KeyAdmin`. */
+export interface KeyAdminDeps {
+  readonly settings: ClusterSettings;
+  readonly keys: ClusterKeys;
+  /** The keys in this node's key file. A cluster key may not reuse one of their ids. */
+  readonly fileKeys: KeyLookupSource;
+  /** The wall clock. */
+  readonly wallMs: () => number;
+}
+
+/** The administrative operations on the cluster's access keys. */
+export class KeyAdmin {
+  readonly #deps: KeyAdminDeps;
+
+  constructor(deps: KeyAdminDeps) {
+    this.#deps = deps;
+  }
+
+  list(): readonly KeyInfo[] {
+    return this.#deps.settings.list(KEY_PREFIX).flatMap(({ name, value }) => {
+      const record = readKeyRecord(value);
+      return record === undefined ? [] : [this.#infoOf(name.slice(KEY_PREFIX.length), record)];
+    });
+  }
+
+  show(id: string): KeyInfo {
+    return this.#infoOf(id, this.#find(id).record);
+  }
+
+  create(id: string, allow: readonly string[], by: string, limits?: KeyLimits): Promise<NewKey> {
+    return this.#create(id, { allow, createdBy: by, ...(limits && { limits }) }, newSecret());
+  }
+
+  async #create(
+    id: string,
+    fields: Pick<KeyRecord, "allow" | "createdBy" | "limits">,
+    secret: string,
+  ): Promise<NewKey> {
+    const { settings, fileKeys, wallMs } = this.#deps;
+    if (!isAccessKeyId(id) || id === "anonymous") {
+      const form = "3 to 128 letters, digits and underscores, such as shop_eu";
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        `"${id}" is not a valid access key id: use ${form}`,
+      );
+    }
+    checkRights(fields.allow);
+    checkLimits(fields.limits ?? {});
+    if (fileKeys.get(id) !== undefined)
+      throw alreadyExistsError(id, "in the node's accessKeysFile");
+    const { sealed, text } = await this.#seal(id, secret);
+    const record: KeyRecord = { ...fields, secret: text, createdAtMs: wallMs() };
+    const isNew = await settings.put(KEY_PREFIX + id, JSON.stringify(record), { from: undefined });
+    if (!isNew) throw alreadyExistsError(id, "in the cluster");
+    return { ...this.#infoOf(id, record), secret, sealed };
+  }
+
+  /** Gives a key a new secret. The old one keeps working for `keepMs`. */
+  async rotate(id: string, keepMs: number): Promise<NewKey> {
+    if (!(Number.isSafeInteger(keepMs) && keepMs >= 0 && keepMs <= GRACE_MS_MAX)) {
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "the grace period of the old secret must be 0 to 90 days",
+      );
+    }
+    const secret = newSecret();
+    const { sealed, text } = await this.#seal(id, secret);
+    const record = await this.#update(id, ({ before: former, ...old }) => {
+      const nowMs = this.#deps.wallMs();
+      const isRetry =
+        Math.abs(nowMs - (old.rotatedAtMs ?? Number.NEGATIVE_INFINITY)) < RETRY_WINDOW_MS;
+      // If the last rotation's response was lost, clients still use the secret from before it.
+      const used = isRetry && former !== undefined && former.untilMs > nowMs ? former : old;
+      const before = { secret: used.secret, untilMs: nowMs + keepMs };
+      const rotated = { ...old, secret: text, rotatedAtMs: nowMs };
+      return keepMs === 0 ? rotated : { ...rotated, before };
+    });
+    return { ...this.#infoOf(id, record), secret, sealed };
+  }
+
+  async revoke(id: string): Promise<void> {
+    const { record } = this.#find(id);
+    if (mayAdminister(record.allow)) await this.#markRevoking(id);
+    if (!(await this.#deps.settings.delete(KEY_PREFIX + id))) throw this.#unknownKeyError(id);
+  }
+
+  /**
+   * Records in the replicated settings that an administrator key is about to be revoked, or throws if it is the last
+   * one. Concurrent revocations, also on other nodes, then count this key as gone, so one administrator always remains
+   * and no failure needs a rollback.
+   */
+  async #markRevoking(id: string): Promise<void> {
+    const { settings } = this.#deps;
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      const secured = settings.get(SECURED_SETTING);
+      if (secured === undefined) return;
+      const { going, ...rest } = parseSecuredSetting(secured);
+      const keys = this.list().filter(({ allow }) => mayAdminister(allow));
+      const others = keys.filter((key) => key.id !== id);
+      if (others.every((key) => going.includes(uniqueKeyName(key))))
+        throw lastAdministratorError(id);
+      const leaving = keys.filter((key) => key.id === id || going.includes(uniqueKeyName(key)));
+      const value = JSON.stringify({ ...rest, going: leaving.map(uniqueKeyName) });
+      if (await settings.put(SECURED_SETTING, value, { from: secured })) return;
+    }
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      "conflict with concurrent revocations of access keys: retry",
+    );
+  }
+
+  /** Re-encrypts every secret with the current first sealing key, and returns the number of access keys. */
+  async reseal(): Promise<number> {
+    const { settings, keys } = this.#deps;
+    const encryptionKey = await keys.encryptionKey();
+    const resealed = (id: string, sealed: string): string => {
+      const secret = keys.decrypt(id, sealed);
+      if (secret !== undefined) return encryptionKey.encrypt(secret, id);
+      const text = `no sealing key of this node can decrypt the secret of ${id}: add the key that encrypted it to sealingKeyFile`;
+      throw new KQueueyError("CONFIG_INVALID", text);
+    };
+    let count = 0;
+    for (const { name } of settings.list(KEY_PREFIX)) {
+      const id = name.slice(KEY_PREFIX.length);
+      await this.#update(id, (record) => {
+        const { before } = record;
+        return {
+          ...record,
+          secret: resealed(id, record.secret),
+          ...(before && { before: { ...before, secret: resealed(id, before.secret) } }),
+        };
+      });
+      count += 1;
+    }
+    return count;
+  }
+
+  /**
+   * Creates the administrator's key and makes every node require a key from now on. A caller that supplies its own
+   * secret is not locked out if the response is lost, and can repeat the call with the same result.
+   */
+  async secure(id: string, by: string, suppliedSecret?: string): Promise<NewKey> {
+    const { settings, wallMs } = this.#deps;
+    if (suppliedSecret !== undefined && !SUPPLIED_SECRET_PATTERN.test(suppliedSecret)) {
+      const form = "40 to 128 random letters, digits, hyphens and underscores";
+      throw new KQueueyError("INVALID_ARGUMENT", `the secret must be ${form}`);
+    }
+    const former =
+      suppliedSecret === undefined ? undefined : this.#administratorWith(id, suppliedSecret);
+    if (former === undefined && settings.get(SECURED_SETTING) !== undefined) {
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "this cluster is already secured and requires access keys",
+      );
+    }
+    const fields = { allow: [ALL], createdBy: by };
+    const key = former ?? (await this.#create(id, fields, suppliedSecret ?? newSecret()));
+    // Write only if absent: a concurrent call may have set it, and revocations may have been recorded in it since.
+    await settings.put(SECURED_SETTING, JSON.stringify({ sinceMs: wallMs(), by }), {
+      from: undefined,
+    });
+    return key;
+  }
+
+  /** The administrator key that an earlier attempt created with this secret, if any. */
+  #administratorWith(id: string, secret: string): NewKey | undefined {
+    const { settings, keys, wallMs } = this.#deps;
+    const record = readKeyRecord(settings.get(KEY_PREFIX + id));
+    if (record === undefined || !mayAdminister(record.allow)) return undefined;
+    if (!hasSecret(validSecrets(keys.get(id), wallMs()), secret)) return undefined;
+    return { ...this.#infoOf(id, record), secret, sealed: keys.isSealedByOperator };
+  }
+
+  async #seal(
+    id: string,
+    secret: string,
+  ): Promise<{ readonly sealed: boolean; readonly text: string }> {
+    const { keys } = this.#deps;
+    const encryptionKey = await keys.encryptionKey();
+    return { sealed: keys.isSealedByOperator, text: encryptionKey.encrypt(secret, id) };
+  }
+
+  async #update(id: string, edit: (record: KeyRecord) => KeyRecord): Promise<KeyRecord> {
+    for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
+      const { record, text } = this.#find(id);
+      const changed = edit(record);
+      const value = JSON.stringify(changed);
+      if (await this.#deps.settings.put(KEY_PREFIX + id, value, { from: text })) return changed;
+    }
+    throw new KQueueyError(
+      "UNAVAILABLE",
+      `conflict with concurrent changes of the access key ${id}: retry`,
+    );
+  }
+
+  #find(id: string): { readonly record: KeyRecord; readonly text: string } {
+    const text = isAccessKeyId(id) ? this.#deps.settings.get(KEY_PREFIX + id) : undefined;
+    const record = readKeyRecord(text);
+    if (record === undefined || text === undefined) throw this.#unknownKeyError(id);
+    return { record, text };
+  }
+
+  #unknownKeyError(id: string): KQueueyError {
+    const isInKeyFile = this.#deps.fileKeys.get(id) !== undefined;
+    return new KQueueyError(
+      "INVALID_ARGUMENT",
+      isInKeyFile
+        ? `the access key ${id} is defined in the configuration: change it in each node's accessKeysFile`
+        : `the cluster has no access key ${id}: run \`kqueuey key list\` to see the existing keys`,
+    );
+  }
+
+  #infoOf(id: string, record: KeyRecord): KeyInfo {
+    const { allow, limits, createdAtMs, createdBy, rotatedAtMs, before } = record;
+    const isInGracePeriod = before !== undefined && before.untilMs > this.#deps.wallMs();
+    return {
+      id,
+      allow,
+      ...(limits && { limits }),
+      createdAt: new Date(createdAtMs).toISOString(),
+      createdBy,
+      ...(rotatedAtMs === undefined ? {} : { rotatedAt: new Date(rotatedAtMs).toISOString() }),
+      ...(isInGracePeriod ? { oldSecretUntil: new Date(before.untilMs).toISOString() } : {}),
+    };
+  }
+}
+
+function newSecret(): string {
+  return randomBytes(30).toString("base64url");
+}
+
+/** Parses the `SECURED_SETTING`. `going` lists the administrator keys whose revocation has started. */
+function parseSecuredSetting(text: string): { readonly going: readonly unknown[] } {
+  const value: unknown = JSON.parse(text);
+  if (typeof value !== "object" || value === null) return { going: [] };
+  const going = "going" in value && Array.isArray(value.going) ? value.going : [];
+  return { ...value, going };
+}
+
+/** Identifies one incarnation of a key, because its id can be reused after a revocation. */
+function uniqueKeyName({ id, createdAt }: KeyInfo): string {
+  return `${id} ${createdAt}`;
+}
+
+function mayAdminister(allow: readonly string[]): boolean {
+  return allow.includes(ALL) || allow.includes("admin");
+}
+
+function lastAdministratorError(id: string): KQueueyError {
+  const text = `${id} is the last access key with the right admin: create another administrator key before revoking it`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function alreadyExistsError(id: string, where: string): KQueueyError {
+  const text = `the access key ${id} already exists ${where}: choose another id, or rotate that key`;
+  return new KQueueyError("INVALID_ARGUMENT", text);
+}

@@ -1,0 +1,44 @@
+/**
+ * The access keys in a node's key file. The file is read at startup and again on SIGHUP. If a reload fails, the
+ * previous keys remain in use.
+ */
+import { type AccessKeys, readAccessKeys } from "../../config/access-keys.ts";
+import type { Logger } from "../../observe/log.ts";
+import { type KeyLookupSource, type LoadedKey, loadKey } from "./loaded-key.ts";
+
+/** Looks up the access keys of the key file. */
+export class KeyFile implements KeyLookupSource {
+  readonly #path: string | undefined;
+  readonly #logger: Logger;
+  #keys: ReadonlyMap<string, LoadedKey>;
+
+  /** Without a path there are no keys. */
+  constructor(path: string | undefined, logger: Logger) {
+    this.#path = path;
+    this.#logger = logger;
+    this.#keys = path === undefined ? new Map() : loadKeys(readAccessKeys(path));
+  }
+
+  get(id: string): LoadedKey | undefined {
+    return this.#keys.get(id);
+  }
+
+  /** Reloads the keys from the file. */
+  reload(): void {
+    const path = this.#path;
+    if (path === undefined) return;
+    try {
+      const keys = readAccessKeys(path);
+      if (keys.size === 0) throw new Error(`${path} has no keys`);
+      this.#keys = loadKeys(keys);
+      this.#logger.info("keys.read", { path, keys: keys.size });
+    } catch (error) {
+      const why = error instanceof Error ? error.message : String(error);
+      this.#logger.error("keys.refused", { why, advice: "the previous access keys remain in use" });
+    }
+  }
+}
+
+function loadKeys(keys: AccessKeys): ReadonlyMap<string, LoadedKey> {
+  return new Map([...keys].map(([id, { secret, allow }]) => [id, loadKey(id, secret, allow)]));
+}

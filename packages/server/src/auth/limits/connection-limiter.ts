@@ -1,0 +1,52 @@
+/**
+ * Enforces the limit on open connections per access key on this node. A connection counts for a key from the first call
+ * that presents the key until it closes. A proxy's connection counts for every key whose calls it carries.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { Connection } from "../../http/exchange.ts";
+
+/** How long a connection over the limit stays open, so that the rejection can reach the client. */
+const LINGER_MS = 1_000;
+
+/** Counts the open connections of each access key. */
+export class ConnectionLimiter {
+  readonly #open = new Map<string, number>();
+  readonly #keyIds = new WeakMap<Connection, Set<string>>();
+
+  /** Counts the connection for the key. Returns THROTTLED if the key already has `max` other connections. */
+  admit(id: string, max: number, connection: Connection): KQueueyError | undefined {
+    // The client disconnected while it was being authenticated.
+    if (connection.destroyed) return undefined;
+    const keyIds = this.#keyIds.get(connection) ?? this.#track(connection);
+    if (keyIds.has(id)) return undefined;
+    const open = this.#open.get(id) ?? 0;
+    if (open >= max) {
+      if (keyIds.size === 0) this.#closeAfterLinger(connection, keyIds);
+      const text = `the access key ${id} has reached its limit of ${max} connections per node: reuse an open connection, or retry after one is closed`;
+      return new KQueueyError("THROTTLED", text, { details: { retryAfterMs: LINGER_MS } });
+    }
+    keyIds.add(id);
+    this.#open.set(id, open + 1);
+    return undefined;
+  }
+
+  #track(connection: Connection): Set<string> {
+    const keyIds = new Set<string>();
+    this.#keyIds.set(connection, keyIds);
+    connection.once("close", () => {
+      for (const id of keyIds) {
+        const left = (this.#open.get(id) ?? 1) - 1;
+        if (left === 0) this.#open.delete(id);
+        else this.#open.set(id, left);
+      }
+    });
+    return keyIds;
+  }
+
+  /** Closes the connection after a delay, unless another key has been admitted on it by then. */
+  #closeAfterLinger(connection: Connection, keyIds: ReadonlySet<string>): void {
+    setTimeout(() => {
+      if (keyIds.size === 0) connection.destroy();
+    }, LINGER_MS).unref();
+  }
+}

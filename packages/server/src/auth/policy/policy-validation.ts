@@ -1,0 +1,80 @@
+/** Validates the structure of a queue's access policy as Amazon SQS does, and normalizes policies for comparison. */
+import { isMembers, type Members } from "../../api/sqs/validation/input.ts";
+import type { Policy } from "../../api/sqs/validation/queue-policy.ts";
+
+const VERSIONS: readonly unknown[] = [undefined, "2008-10-17", "2012-10-17"];
+const PRINCIPALS: readonly string[] = ["AWS", "CanonicalUser", "Federated", "Service"];
+const DOCUMENT: readonly string[] = ["Version", "Id", "Statement"];
+const STATEMENT: readonly string[] = [
+  "Sid",
+  "Effect",
+  "Principal",
+  "NotPrincipal",
+  "Action",
+  "NotAction",
+  "Resource",
+  "NotResource",
+  "Condition",
+];
+
+/** Whether the policy has at least one statement and all its statements are valid. */
+export function isAccessPolicy({ document, statements }: Policy): boolean {
+  return (
+    hasOnly(document, DOCUMENT) &&
+    VERSIONS.includes(document["Version"]) &&
+    statements.length > 0 &&
+    statements.every((statement) => isMembers(statement) && isStatement(statement))
+  );
+}
+
+/** Whether a statement has a valid effect, principal and SQS action, and no unknown or malformed element. */
+export function isStatement(statement: Members): boolean {
+  const { Effect: effect, Sid: sid, Condition: condition } = statement;
+  const principal = oneOf(statement, "Principal", "NotPrincipal");
+  const action = oneOf(statement, "Action", "NotAction");
+  return (
+    hasOnly(statement, STATEMENT) &&
+    (effect === "Allow" || effect === "Deny") &&
+    (sid === undefined || typeof sid === "string") &&
+    isPrincipal(principal) &&
+    isStrings(action, (text) => text === "*" || /^sqs:[a-z0-9*?]+$/i.test(text)) &&
+    !("Resource" in statement && "NotResource" in statement) &&
+    isStrings(statement["Resource"] ?? statement["NotResource"] ?? "*", (text) => text !== "") &&
+    (condition === undefined || (isMembers(condition) && Object.values(condition).every(isMembers)))
+  );
+}
+
+/** The value of whichever of the two members is present. Undefined if both or neither are. */
+function oneOf(statement: Members, name: string, opposite: string): unknown {
+  return name in statement && opposite in statement
+    ? undefined
+    : (statement[name] ?? statement[opposite]);
+}
+
+function isPrincipal(principal: unknown): boolean {
+  if (principal === "*") return true;
+  if (!isMembers(principal) || Object.keys(principal).length === 0) return false;
+  const isNamed = (value: unknown): boolean => isStrings(value, (text) => text !== "");
+  return hasOnly(principal, PRINCIPALS) && Object.values(principal).every(isNamed);
+}
+
+function isStrings(value: unknown, isValid: (text: string) => boolean): boolean {
+  const texts: readonly unknown[] = Array.isArray(value) ? value : [value];
+  return texts.length > 0 && texts.every((text) => typeof text === "string" && isValid(text));
+}
+
+function hasOnly(members: Members, names: readonly string[]): boolean {
+  return Object.keys(members).every((name) => names.includes(name));
+}
+
+/** Normalizes a policy, so that two policies compare equal if they differ only in member order and statement ids. */
+export function normalizePolicy(text: string): string {
+  try {
+    return JSON.stringify(JSON.parse(text), (key, value: unknown) => {
+      if (!isMembers(value)) return key === "Sid" ? undefined : value;
+      return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+    });
+  } catch {
+    return text;
+  }
+}

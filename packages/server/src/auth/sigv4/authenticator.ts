@@ -1,0 +1,241 @@
+/**
+ * Verifies the AWS Signature Version 4 of a request against the access keys. The canonical request is built by the same
+ * library that the AWS SDK signs with. The surrounding rules are implemented here: which headers must be signed, how
+ * much clock skew is tolerated, and that the body is the one that was signed.
+ */
+import { createHmac, hash, timingSafeEqual } from "node:crypto";
+import {
+  ALGORITHM_IDENTIFIER,
+  getCanonicalHeaders,
+  KEY_TYPE_IDENTIFIER,
+  SignatureV4Base,
+} from "@smithy/signature-v4";
+import { echo, SqsError } from "../../api/sqs/errors.ts";
+import { decodeQuery } from "../../api/sqs/protocol/query-parameters.ts";
+import type { PlainRequest } from "../../http/exchange.ts";
+import { formatAmzDate, parseAmzDate, readSignature, type Signature } from "./signature.ts";
+
+/**
+ * Returns the id of the access key that signed the request, or undefined if no signature is required. Throws
+ * `SignatureError` if the request is not validly signed.
+ */
+export type Authenticate = (request: PlainRequest) => Promise<string | undefined>;
+
+/** The dependencies of `createAuthenticator`. */
+export interface AuthenticatorDeps {
+  /** The currently valid secrets of an access key. Empty for an unknown id. */
+  readonly secretsOf: (id: string) => readonly string[];
+  /** The wall clock. */
+  readonly wallMs: () => number;
+}
+
+const SERVICE = "sqs";
+/** The tolerated clock skew between client and server, in either direction. */
+const SKEW_MINUTES = 15;
+const SKEW_MS = SKEW_MINUTES * 60_000;
+/** Headers that affect what a request does, and therefore must be signed if they are present. */
+const GUARDED_HEADERS = [
+  "x-amz-content-sha256",
+  "x-amz-date",
+  "x-amz-security-token",
+  "x-amz-target",
+] as const;
+
+/** Creates a signature verifier that caches derived signing keys. */
+export function createAuthenticator(options: AuthenticatorDeps): Authenticate {
+  const signingKeys = new Map<string, Buffer>();
+  return async (request) => {
+    const signature = readSignature(request);
+    if (signature === undefined) {
+      const message = `Access to the resource ${echo(request.origin + request.path)} is denied.`;
+      throw new SqsError("AccessDenied", message);
+    }
+    const secrets = options.secretsOf(signature.accessKeyId);
+    if (secrets.length === 0) {
+      throw new SqsError(
+        "InvalidClientTokenId",
+        "The security token included in the request is invalid.",
+      );
+    }
+    checkScope(signature);
+    checkTime(signature, options.wallMs());
+    checkSignedHeaders(request, signature);
+    const form = canonical.of(request, signature, hashOfBody(request));
+    const { accessKeyId, date, scopeDate, region } = signature;
+    const scope = `${scopeDate}/${region}/${SERVICE}/${KEY_TYPE_IDENTIFIER}`;
+    const toSign = `${ALGORITHM_IDENTIFIER}\n${date}\n${scope}\n${hash("sha256", form, "hex")}`;
+    for (const secret of secrets) {
+      const keyName = `${secret} ${scopeDate}/${region}`;
+      const key = signingKeys.get(keyName) ?? signingKeyOf(secret, scopeDate, region);
+      const expected = createHmac("sha256", key).update(toSign).digest("hex");
+      if (!isEqual(expected, signature.signature)) continue;
+      // Cache the key only after a match. Otherwise an attacker could fill or flush the cache with invented scopes.
+      if (signingKeys.size >= SIGNING_KEYS_MAX) signingKeys.clear();
+      signingKeys.set(keyName, key);
+      return accessKeyId;
+    }
+    throw mismatch();
+  };
+}
+
+/** The size of the signing key cache. One key serves all of a client's requests for one region and day. */
+const SIGNING_KEYS_MAX = 1_000;
+
+/** Derives the SigV4 signing key from the secret, the date, the region and the service. */
+function signingKeyOf(secret: string, scopeDate: string, region: string): Buffer {
+  let key: Buffer = Buffer.from(`AWS4${secret}`);
+  for (const part of [scopeDate, region, SERVICE, KEY_TYPE_IDENTIFIER]) {
+    key = createHmac("sha256", key).update(part).digest();
+  }
+  return key;
+}
+
+function signatureRejected(message: string): SqsError {
+  return new SqsError("SignatureDoesNotMatch", message);
+}
+
+function mismatch(): SqsError {
+  return signatureRejected(
+    "The request signature we calculated does not match the signature you provided. Check your AWS Secret Access Key and signing method. Consult the service documentation for details.",
+  );
+}
+
+/** Validates the credential scope. Any region is accepted, because a cluster does not belong to one. */
+function checkScope(signature: Signature): void {
+  const { service, terminator, scopeDate, date } = signature;
+  if (service !== SERVICE) {
+    throw signatureRejected(`Credential should be scoped to correct service: '${SERVICE}'.`);
+  }
+  if (terminator !== KEY_TYPE_IDENTIFIER) {
+    throw signatureRejected(
+      `Credential should be scoped with a valid terminator: '${KEY_TYPE_IDENTIFIER}', not '${echo(terminator)}'.`,
+    );
+  }
+  if (scopeDate !== date.slice(0, 8)) {
+    throw signatureRejected(
+      `Date in Credential scope does not match YYYYMMDD from ISO-8601 version of date from HTTP: '${echo(scopeDate)}' != '${date.slice(0, 8)}', from '${date}'.`,
+    );
+  }
+}
+
+function checkTime(signature: Signature, nowMs: number): void {
+  const { date, expiresSeconds } = signature;
+  const signedAtMs = parseAmzDate(date) ?? 0;
+  const endMs = signedAtMs + (expiresSeconds === undefined ? SKEW_MS : expiresSeconds * 1_000);
+  if (nowMs > endMs) {
+    const now = formatAmzDate(nowMs);
+    const earliest = formatAmzDate(nowMs - SKEW_MS);
+    throw signatureRejected(
+      expiresSeconds === undefined
+        ? `Signature expired: ${date} is now earlier than ${earliest} (${now} - ${SKEW_MINUTES} min.)`
+        : `Signature expired: ${formatAmzDate(endMs)} is now earlier than ${now}.`,
+    );
+  }
+  if (signedAtMs > nowMs + SKEW_MS) {
+    const latest = formatAmzDate(nowMs + SKEW_MS);
+    throw signatureRejected(
+      `Signature not yet current: ${date} is still later than ${latest} (${formatAmzDate(nowMs)} + ${SKEW_MINUTES} min.)`,
+    );
+  }
+}
+
+function checkSignedHeaders(request: PlainRequest, signature: Signature): void {
+  const { signedHeaders } = signature;
+  if (!signedHeaders.includes("host") && !signedHeaders.includes(":authority")) {
+    throw signatureRejected(
+      "'Host' or ':authority' must be a 'SignedHeader' in the AWS Authorization.",
+    );
+  }
+  for (const name of GUARDED_HEADERS) {
+    if (request.header(name) === undefined || signedHeaders.includes(name)) continue;
+    throw signatureRejected(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
+  }
+}
+
+/** The hex SHA-256 of the body. Throws if `x-amz-content-sha256` states a different value. */
+function hashOfBody(request: PlainRequest): string {
+  const found = hash("sha256", request.body, "hex");
+  const declared = request.header("x-amz-content-sha256");
+  if (declared !== undefined && declared !== found) throw mismatch();
+  return found;
+}
+
+function isEqual(expected: string, given: string): boolean {
+  const a = Buffer.from(expected);
+  const b = Buffer.from(given);
+  return a.length === b.length && timingSafeEqual(a, b);
+}
+
+/** The host and path as the client signed them. A proxy may have changed the host and stripped a path prefix. */
+function addressOf({ origin, path }: PlainRequest): {
+  readonly host: string;
+  readonly path: string;
+} {
+  const host = origin.slice(origin.indexOf("://") + 3);
+  const slash = host.indexOf("/");
+  if (slash < 0) return { host, path };
+  return { host: host.slice(0, slash), path: host.slice(slash) + path };
+}
+
+/** Exposes the signing library's canonical request builder for verifying a client's signature. */
+class CanonicalRequestBuilder extends SignatureV4Base {
+  constructor() {
+    // The canonical request needs no credentials, region or hash function, so these are placeholders.
+    super({
+      service: SERVICE,
+      region: "",
+      credentials: { accessKeyId: "", secretAccessKey: "" },
+      sha256: NoHash,
+    });
+  }
+
+  of(request: PlainRequest, signature: Signature, bodyHash: string): string {
+    const { host, path } = addressOf(request);
+    const plain = {
+      method: request.method,
+      protocol: "http:",
+      hostname: "",
+      path,
+      query: queryOf(request.query),
+      headers: signedHeadersOf(request, signature, host),
+    };
+    const headers = getCanonicalHeaders(plain, undefined, new Set(signature.signedHeaders));
+    return this.createCanonicalRequest(plain, headers, bodyHash);
+  }
+}
+
+function signedHeadersOf(
+  request: PlainRequest,
+  signature: Signature,
+  host: string,
+): Record<string, string> {
+  const headers: [string, string][] = [];
+  for (const name of signature.signedHeaders) {
+    const value = name === "host" ? host : request.header(name);
+    if (value !== undefined) headers.push([name, value]);
+  }
+  return Object.fromEntries(headers);
+}
+
+function queryOf(query: string): Record<string, string | string[]> {
+  const values = new Map<string, string[]>();
+  for (const [name, value] of decodeQuery(query)) {
+    const known = values.get(name);
+    if (known === undefined) values.set(name, [value]);
+    else known.push(value);
+  }
+  return Object.fromEntries(values);
+}
+
+/** A placeholder for the hash that the library's constructor requires. The methods used here never call it. */
+class NoHash {
+  update(): void {
+    throw new Error("building a canonical request must not compute a hash");
+  }
+
+  digest(): Promise<Uint8Array> {
+    return Promise.reject(new Error("building a canonical request must not compute a hash"));
+  }
+}
+
+const canonical = new CanonicalRequestBuilder();

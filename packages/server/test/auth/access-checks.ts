@@ -1,0 +1,254 @@
+/**
+ * Access control checks that throw on failure. `authorization.test.ts` runs them on the real server, and
+ * `mutants.test.ts` runs them with a guard removed and expects them to fail.
+ */
+import assert from "node:assert/strict";
+import type { JsonObject } from "@bufbuild/protobuf";
+import { authorizationOf } from "@kqueuey/contract";
+import type { WebSocket } from "ws";
+import type { KeyLimits } from "../../src/auth/limits/rate-limiter.ts";
+import { Invitations } from "../../src/members/invitations.ts";
+import { decodeToken, encodeToken } from "../../src/members/token.ts";
+import {
+  type AccessOutcome,
+  type ApiCall,
+  callOnStream,
+  connect,
+  openStream,
+  path,
+  sqsJson,
+  sqsQuery,
+  stream,
+  type TestKey,
+} from "./api-calls.ts";
+import { type GuardedNode, startGuardedNode } from "./guarded-node.ts";
+import { ACTIONS, type ExpectedPermission, NATIVE, RIGHTS } from "./permission-table.ts";
+
+/** A node with a key for every combination of rights, and the queues that the calls use. */
+export class AccessFixture implements AsyncDisposable {
+  readonly node: GuardedNode;
+  readonly #secrets = new Map<string, string>();
+
+  private constructor(node: GuardedNode) {
+    this.node = node;
+  }
+
+  static async open(): Promise<AccessFixture> {
+    const fixture = new AccessFixture(await startGuardedNode());
+    for (const [id, allow] of Object.entries(RIGHTS)) await fixture.makeKey(id, allow);
+    await fixture.makeKey("revoked", ["all"]);
+    await fixture.node.keys.revoke("revoked");
+    await fixture.prepare();
+    return fixture;
+  }
+
+  /** Creates a key, replacing any existing key with that id. */
+  async makeKey(id: string, allow: readonly string[], limits?: KeyLimits): Promise<TestKey> {
+    const { keys } = this.node;
+    if (this.#secrets.has(id)) await keys.revoke(id).catch(() => undefined);
+    const { secret } = await keys.create(id, allow, "test", limits);
+    this.#secrets.set(id, secret);
+    return { id, secret };
+  }
+
+  key(id: string): TestKey {
+    return { id, secret: this.#secrets.get(id) ?? "unknown-secret" };
+  }
+
+  callAs(call: ApiCall, id: string): Promise<AccessOutcome> {
+    return call(this.node.url, this.key(id));
+  }
+
+  /** Calls the native API and returns the response body. */
+  async call(method: string, id: string, body: JsonObject): Promise<Readonly<JsonObject>> {
+    const authorization = authorizationOf(this.key(id));
+    const headers = { "content-type": "application/json", authorization };
+    const url = `${this.node.url}/kqueuey.v1.QueueService/${method}`;
+    const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
+    return Object(await response.json());
+  }
+
+  async prepare(): Promise<void> {
+    const attributes = { deadLetter: { queue: "q", maximumReceives: 3 } };
+    await this.call("CreateQueue", "owner", { queue: "q" });
+    await this.call("CreateQueue", "owner", { queue: "source" });
+    await this.call("SetQueueAttributes", "owner", { queue: "source", attributes });
+  }
+
+  /** Asserts that the call has the right outcome for each kind of credential. */
+  async check(call: ApiCall, required: ExpectedPermission): Promise<void> {
+    const { url } = this.node;
+    const action = ACTIONS.find((each) => each === required);
+    const outcomes = {
+      none: await call(url, undefined),
+      wrong: await call(url, { id: "owner", secret: "guessed" }),
+      revoked: await this.callAs(call, "revoked"),
+      another: await this.callAs(call, "another"),
+      lacking: await this.callAs(call, action === undefined ? "another" : `all_but_${action}`),
+      right: await this.callAs(call, action === undefined ? "may_send" : `may_${action}`),
+    };
+    const withoutValidKey = required === "nothing" ? "allowed" : "unauthenticated";
+    const other = required === "nothing" || required === "any key" ? "allowed" : "denied";
+    const invalidKeys = { none: withoutValidKey, wrong: withoutValidKey, revoked: withoutValidKey };
+    assert.deepEqual(outcomes, {
+      ...invalidKeys,
+      another: other,
+      lacking: other,
+      right: "allowed",
+    });
+  }
+
+  /** Runs `use` on a stream that was opened with `key`. */
+  async onStream(key: TestKey, use: (socket: WebSocket) => Promise<void>): Promise<void> {
+    const socket = await openStream(this.node.url, key);
+    assert.ok(socket, "the key could not open a stream");
+    const closed = new Promise((resolve) => {
+      socket.once("close", resolve);
+    });
+    try {
+      await use(socket);
+    } finally {
+      socket.terminate();
+      await closed;
+    }
+  }
+
+  [Symbol.asyncDispose](): PromiseLike<void> {
+    return this.node[Symbol.asyncDispose]();
+  }
+}
+
+const SEND = NATIVE.send[1] ?? {};
+
+export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise<void>>> = {
+  "every API accepts and rejects each kind of credential correctly": async (fixture) => {
+    const message = { QueueUrl: "q", MessageBody: "x" };
+    for (const open of [sqsJson, sqsQuery])
+      await fixture.check(open("SendMessage", message), "send");
+    for (const open of [connect, stream]) await fixture.check(open("send", SEND), "send");
+    await fixture.check(path("/lostz"), "admin");
+  },
+
+  "a revoked key is rejected, even on a stream that it opened": async (fixture) => {
+    const key = await fixture.makeKey("short", ["all"]);
+    await fixture.onStream(key, async (socket) => {
+      assert.equal(await callOnStream(socket, "send", SEND), "allowed");
+      await fixture.node.keys.revoke(key.id);
+      assert.equal(await callOnStream(socket, "send", SEND), "unauthenticated");
+    });
+    const all = [sqsJson("ListQueues", {}), sqsQuery("ListQueues", {}), connect("send", SEND)];
+    for (const call of [...all, stream("send", SEND), path("/clusterz")]) {
+      assert.equal(await call(fixture.node.url, key), "unauthenticated");
+    }
+  },
+
+  "an expired secret is rejected, even on a stream that it opened": async (fixture) => {
+    const key = await fixture.makeKey("rotated", ["all"]);
+    await fixture.onStream(key, async (socket) => {
+      await fixture.node.keys.rotate(key.id, 60_000);
+      assert.equal(await callOnStream(socket, "listQueues", {}), "allowed");
+      await fixture.node.keys.rotate(key.id, 0);
+      assert.equal(await callOnStream(socket, "listQueues", {}), "unauthenticated");
+      assert.equal(await callOnStream(socket, "send", SEND), "unauthenticated");
+    });
+    const rejection = {
+      who: "rotated (old secret)",
+      what: "listQueues",
+      answer: "UNAUTHENTICATED",
+    };
+    const records = fixture.node.lines.map((line): Record<string, unknown> => JSON.parse(line));
+    const isLogged = records.some((line) =>
+      Object.entries(rejection).every(([name, value]) => line[name] === value),
+    );
+    assert.ok(isLogged, "the rejection is missing from the audit log");
+  },
+
+  "an old secret is rejected after its grace period": async (fixture) => {
+    const key = await fixture.makeKey("brief", ["all"]);
+    await fixture.node.keys.rotate(key.id, 1);
+    const endsMs = Date.now() + 1;
+    while (Date.now() <= endsMs) await new Promise((resolve) => setImmediate(resolve));
+    assert.equal(await connect("listQueues", {})(fixture.node.url, key), "unauthenticated");
+  },
+
+  "a signature is valid for fifteen minutes either way": async (fixture) => {
+    for (const [minutes, expected] of [
+      [14, "allowed"],
+      [16, "unauthenticated"],
+      [-16, "unauthenticated"],
+    ] as const) {
+      const list = sqsJson("ListQueues", {}, { agoMs: minutes * 60_000 });
+      assert.equal(await fixture.callAs(list, "owner"), expected, `${minutes} minutes ago`);
+    }
+  },
+
+  "ListQueues omits the queues that a key may not see": async (fixture) => {
+    await fixture.call("CreateQueue", "owner", { queue: "other-1" });
+    const { queues } = await fixture.call("ListQueues", "owner", {});
+    assert.ok(Array.isArray(queues) && queues.includes("q"), "the owner does not see q");
+    const seen = await fixture.call("ListQueues", "another", {});
+    assert.deepEqual(seen["queues"], ["other-1", "source"]);
+    assert.deepEqual(await fixture.call("ListQueues", "another", { limit: 1 }), {
+      queues: ["other-1"],
+      nextAfter: "other-1",
+    });
+  },
+
+  "a key may set only a dead-letter queue that it may send to": async (fixture) => {
+    await fixture.call("CreateQueue", "owner", { queue: "other-1" });
+    const attributes = { deadLetter: { queue: "q", maximumReceives: 1 } };
+    const change = { queue: "other-1", attributes };
+    const { code, message } = await fixture.call("SetQueueAttributes", "another", change);
+    assert.deepEqual(
+      [code, message],
+      ["permission_denied", "The access key another lacks the right send on queue q."],
+    );
+  },
+
+  "a policy's Deny overrides a key's rights": async (fixture) => {
+    const Policy = JSON.stringify({
+      Statement: [{ Effect: "Deny", Principal: "*", Action: "sqs:SendMessage" }],
+    });
+    const set = (policy: string): ApiCall =>
+      sqsJson("SetQueueAttributes", { QueueUrl: "q", Attributes: { Policy: policy } });
+    assert.equal(await fixture.callAs(set(Policy), "owner"), "allowed");
+    const denied = await fixture.callAs(connect("send", SEND), "may_send");
+    assert.equal(await fixture.callAs(set(""), "owner"), "allowed");
+    assert.equal(denied, "denied");
+    assert.equal(await fixture.callAs(connect("send", SEND), "may_send"), "allowed");
+  },
+
+  "a key's call rate is limited, except for read-only calls": async (fixture) => {
+    await fixture.makeKey("slow", ["all"], { callsPerSecond: 1 });
+    const purge = sqsJson("PurgeQueue", { QueueUrl: "q" });
+    const all = Array.from({ length: 5 }, () => fixture.callAs(purge, "slow"));
+    assert.ok((await Promise.all(all)).includes("throttled"), "nothing was throttled");
+    const getAttributes = sqsJson("GetQueueAttributes", { QueueUrl: "q" });
+    assert.equal(await fixture.callAs(getAttributes, "slow"), "allowed");
+  },
+
+  "a key's connections are limited": async (fixture) => {
+    const key = await fixture.makeKey("lonely", ["all"], { connections: 1 });
+    await fixture.onStream(key, async () => {
+      assert.equal(await fixture.callAs(sqsJson("ListQueues", {}), "lonely"), "throttled");
+    });
+  },
+
+  "a key's queues are limited": async (fixture) => {
+    await fixture.makeKey("small", ["manage:small-*"], { queues: 1 });
+    const make = async (queue: string): Promise<unknown> =>
+      (await fixture.call("CreateQueue", "small", { queue }))["code"];
+    assert.equal(await make("small-1"), undefined);
+    assert.equal(await make("small-2"), "resource_exhausted");
+  },
+
+  "joining the cluster requires a valid token": async ({ node }) => {
+    // Not over HTTP, because a node that a mutant admitted would remain a cluster member.
+    const { settings } = node.cluster.node;
+    const invitations = new Invitations({ clusterId: "test", settings, wallMs: Date.now });
+    const endsMs = Date.now() + 60_000;
+    const token = decodeToken(await invitations.make({ node: 9, replaces: undefined, endsMs }));
+    const guessed = encodeToken({ ...token, secret: "guessed" });
+    await assert.rejects(invitations.take(guessed, "d"), { code: "ACCESS_DENIED" });
+  },
+};

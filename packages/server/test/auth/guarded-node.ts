@@ -1,0 +1,61 @@
+/** Starts a node's real client port on an in-memory engine, for access control tests. */
+import type { KeyAdmin } from "../../src/auth/keys/key-admin.ts";
+import { NodeAccess } from "../../src/auth/node-access.ts";
+import { loadConfig } from "../../src/config/load.ts";
+import type { ServerConfig } from "../../src/config/spec.ts";
+import { ClientPort } from "../../src/lifecycle/client-port.ts";
+import { Conditions } from "../../src/observe/conditions.ts";
+import { createLogger } from "../../src/observe/log.ts";
+import { Histogram } from "../../src/observe/metrics/histogram.ts";
+import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
+
+export interface GuardedNode extends AsyncDisposable {
+  readonly url: string;
+  readonly keys: KeyAdmin;
+  readonly cluster: MemoryCluster;
+  /** The node's log output, one JSON object per line. */
+  readonly lines: readonly string[];
+}
+
+/** Starts a node that requires an access key from every caller, unless `changes` overrides that. */
+export async function startGuardedNode(changes: Partial<ServerConfig> = {}): Promise<GuardedNode> {
+  const flags = { clientListen: "127.0.0.1:0" };
+  const loaded = loadConfig({ flags, env: {}, readFile: () => "" });
+  const config: ServerConfig = { ...loaded.config, auth: "all", ...changes };
+  const cluster = new MemoryCluster();
+  const { engine, settings } = cluster.node;
+  const lines: string[] = [];
+  const logger = createLogger({
+    level: "info",
+    format: "json",
+    fields: {},
+    write: (line) => lines.push(line),
+  });
+  const conditions = new Conditions(logger, () => 0);
+  const access = new NodeAccess(config, { engine, settings, conditions, logger });
+  const port = new ClientPort(config, {
+    engine,
+    settings,
+    conditions,
+    access,
+    certificate: undefined,
+    logger,
+    health: {
+      unreadyReason: () => undefined,
+      longestTurn: () => ({ wallMs: 0, cpuMs: 0 }),
+      log: () => engine.log,
+    },
+    facts: {
+      version: "test",
+      syncTimes: new Histogram(),
+      commitTimes: new Histogram(),
+      isPeerUp: () => true,
+      freeBytes: () => Promise.resolve(undefined),
+    },
+    clientUrl: () => "",
+    leaderUrl: () => undefined,
+    onAcceptError: () => undefined,
+  });
+  const url = `http://127.0.0.1:${await port.open()}`;
+  return { url, keys: access.keys, cluster, lines, [Symbol.asyncDispose]: () => port.close(0) };
+}

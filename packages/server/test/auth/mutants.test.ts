@@ -1,0 +1,154 @@
+/**
+ * Mutation test of access control: removes one guard at a time from the server and expects a specific check to fail.
+ */
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { bundleMutants, type Mutant, type MutatedChecks } from "./auth-mutants.ts";
+
+/** A mutant, with the check in `access-checks.ts` that must detect it. */
+interface NamedMutant extends Mutant {
+  readonly name: string;
+  readonly detectedBy: string;
+}
+
+const CREDENTIALS_CHECK = "every API accepts and rejects each kind of credential correctly";
+
+const MUTANTS: readonly NamedMutant[] = [
+  {
+    name: "rights are not checked",
+    file: "auth/access-control.ts",
+    guard: "isMet(rights, need, queue)",
+    replacement: "true",
+    detectedBy: CREDENTIALS_CHECK,
+  },
+  {
+    name: "any secret is accepted",
+    file: "auth/keys/loaded-key.ts",
+    guard: "timingSafeEqual(shown, digest)",
+    replacement: "true",
+    detectedBy: CREDENTIALS_CHECK,
+  },
+  {
+    name: "any signature is accepted",
+    file: "auth/sigv4/authenticator.ts",
+    guard: "!isEqual(expected, signature.signature)",
+    replacement: "false",
+    detectedBy: CREDENTIALS_CHECK,
+  },
+  {
+    name: "HTTP paths do not check rights",
+    file: "auth/access-control.ts",
+    guard: "refusalTo(who, this.#rightsOf(who), { need })",
+    replacement: "undefined",
+    detectedBy: CREDENTIALS_CHECK,
+  },
+  {
+    name: "signatures never expire",
+    file: "auth/sigv4/authenticator.ts",
+    guard: "nowMs > endMs",
+    replacement: "false",
+    detectedBy: "a signature is valid for fifteen minutes either way",
+  },
+  {
+    name: "signatures from the future are accepted",
+    file: "auth/sigv4/authenticator.ts",
+    guard: "madeMs > nowMs + SKEW_MS",
+    replacement: "false",
+    detectedBy: "a signature is valid for fifteen minutes either way",
+  },
+  {
+    name: "cached keys are never invalidated",
+    file: "auth/keys/cluster-keys.ts",
+    guard: "known?.at === at",
+    replacement: "known !== undefined",
+    detectedBy: "a revoked key is rejected, even on a stream that it opened",
+  },
+  {
+    name: "a stream outlives the secret that opened it",
+    file: "auth/access-control.ts",
+    guard: "!isGood",
+    replacement: "false",
+    detectedBy: "an expired secret is rejected, even on a stream that it opened",
+  },
+  {
+    name: "old secrets never expire",
+    file: "auth/keys/loaded-key.ts",
+    guard: "untilMs !== undefined && untilMs <= nowMs",
+    replacement: "false",
+    detectedBy: "an old secret is rejected after its grace period",
+  },
+  {
+    name: "queue lists are not filtered",
+    file: "auth/access-control.ts",
+    guard: "rights.seesAll",
+    replacement: "true",
+    detectedBy: "ListQueues omits the queues that a key may not see",
+  },
+  {
+    name: "dead-letter targets are not authorized",
+    file: "auth/guarded-broker.ts",
+    guard: "refusalToFeed(judge, context, other)",
+    replacement: "undefined",
+    detectedBy: "a key may set only a dead-letter queue that it may send to",
+  },
+  {
+    name: "Deny statements are ignored",
+    file: "auth/access-control.ts",
+    guard: "policy?.denies(context, actions) === true",
+    replacement: "false",
+    detectedBy: "a policy's Deny overrides a key's rights",
+  },
+  {
+    name: "the rate limit is not enforced",
+    file: "auth/limits/rate-limiter.ts",
+    guard: "retryAfterMs === 0",
+    replacement: "true",
+    detectedBy: "a key's call rate is limited, except for read-only calls",
+  },
+  {
+    name: "the connection limit is not enforced",
+    file: "auth/limits/connection-limiter.ts",
+    guard: "open >= most",
+    replacement: "false",
+    detectedBy: "a key's connections are limited",
+  },
+  {
+    name: "the queue quota is not enforced",
+    file: "auth/limits/queue-quota.ts",
+    guard: "count < most",
+    replacement: "true",
+    detectedBy: "a key's queues are limited",
+  },
+  {
+    name: "any join token is accepted",
+    file: "members/invitations.ts",
+    guard: "!isSame(invitation.digest, secret)",
+    replacement: "false",
+    detectedBy: "joining the cluster requires a valid token",
+  },
+];
+
+/** Generous, because it must catch only a hang and not a slow machine. */
+const BUNDLE_TIMEOUT_MS = 120_000;
+
+let mutated: MutatedChecks;
+let fixture: Awaited<ReturnType<MutatedChecks["Doors"]["open"]>>;
+
+beforeAll(async () => {
+  mutated = await bundleMutants(MUTANTS);
+  fixture = await mutated.Doors.open();
+}, BUNDLE_TIMEOUT_MS);
+afterAll(async () => {
+  await fixture[Symbol.asyncDispose]();
+  await mutated[Symbol.asyncDispose]();
+});
+
+test.each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))(
+  "the access checks detect the mutant in which %s",
+  async (_name, mutant) => {
+    const check = async (): Promise<void> => mutated.CHECKS[mutant.detectedBy]?.(fixture);
+    mutated.activate(undefined);
+    await check();
+    mutated.activate(mutant);
+    await expect(check()).rejects.toMatchObject({ code: "ERR_ASSERTION" });
+  },
+);

@@ -1,0 +1,118 @@
+/** The expected permission and a sample input for every call and path of a node, for access control tests. */
+import type { JsonObject } from "@bufbuild/protobuf";
+import type { MethodName } from "@kqueuey/contract";
+import type { GuardedPath } from "../../src/auth/required-permissions.ts";
+
+/**
+ * The permission that a call requires according to the documentation. It is deliberately not derived from the code
+ * under test.
+ */
+export type ExpectedPermission =
+  | "send"
+  | "receive"
+  | "manage"
+  | "watch"
+  | "admin"
+  | "any right"
+  | "any key"
+  | "nothing";
+export type Row = readonly [needs: ExpectedPermission, input?: JsonObject];
+
+const QUEUE = { QueueUrl: "q" };
+const ARN = "arn:aws:sqs:us-east-1:000000000000:q";
+const TASK = JSON.stringify({ taskId: "00000000-0000-4000-8000-000000000000", sourceArn: ARN });
+const HANDLE = { ...QUEUE, ReceiptHandle: "x" };
+
+export const SQS: Readonly<Record<string, Row>> = {
+  AddPermission: [
+    "manage",
+    { ...QUEUE, Label: "l", AWSAccountIds: ["123456789012"], Actions: ["SendMessage"] },
+  ],
+  CancelMessageMoveTask: ["manage", { TaskHandle: Buffer.from(TASK).toString("base64") }],
+  ChangeMessageVisibility: ["receive", { ...HANDLE, VisibilityTimeout: 1 }],
+  ChangeMessageVisibilityBatch: [
+    "receive",
+    { ...QUEUE, Entries: [{ Id: "a", ReceiptHandle: "x", VisibilityTimeout: 1 }] },
+  ],
+  CreateQueue: ["manage", { QueueName: "q" }],
+  DeleteMessage: ["receive", HANDLE],
+  DeleteMessageBatch: ["receive", { ...QUEUE, Entries: [{ Id: "a", ReceiptHandle: "x" }] }],
+  GetQueueAttributes: ["any right", QUEUE],
+  GetQueueUrl: ["any right", { QueueName: "q" }],
+  ListDeadLetterSourceQueues: ["any right", QUEUE],
+  ListMessageMoveTasks: ["any right", { SourceArn: ARN }],
+  ListQueueTags: ["any right", QUEUE],
+  ListQueues: ["any key", {}],
+  PurgeQueue: ["manage", QUEUE],
+  ReceiveMessage: ["receive", QUEUE],
+  RemovePermission: ["manage", { ...QUEUE, Label: "l" }],
+  SendMessage: ["send", { ...QUEUE, MessageBody: "x" }],
+  SendMessageBatch: ["send", { ...QUEUE, Entries: [{ Id: "a", MessageBody: "x" }] }],
+  SetQueueAttributes: ["manage", { ...QUEUE, Attributes: { VisibilityTimeout: "40" } }],
+  StartMessageMoveTask: ["manage", { SourceArn: ARN }],
+  TagQueue: ["manage", { ...QUEUE, Tags: { a: "b" } }],
+  UntagQueue: ["manage", { ...QUEUE, TagKeys: ["a"] }],
+  // Last, because the other actions need the queue.
+  DeleteQueue: ["manage", QUEUE],
+};
+
+const queue = "q";
+export const NATIVE: Readonly<Record<MethodName, Row>> = {
+  send: ["send", { queue, messages: [{ text: "x" }] }],
+  receive: ["receive", { queue, waitMs: 0 }],
+  tombstone: ["receive", { queue, receiptHandles: ["x"] }],
+  extend: ["receive", { queue, entries: [{ receiptHandle: "x", visibilityTimeoutMs: 1_000 }] }],
+  release: ["receive", { queue, entries: [{ receiptHandle: "x" }] }],
+  createQueue: ["manage", { queue }],
+  describeQueue: ["any right", { queue }],
+  listQueues: ["any key", {}],
+  setQueueAttributes: ["manage", { queue, attributes: { delayMs: 0 } }],
+  purgeQueue: ["manage", { queue }],
+  startMoveTask: ["manage", { queue }],
+  listMoveTasks: ["any right", { queue }],
+  cancelMoveTask: ["manage", { queue, taskId: "x" }],
+  clusterStatus: ["any key", {}],
+  pauseQueue: ["manage", { queue }],
+  resumeQueue: ["manage", { queue }],
+  peekMessages: ["receive", { queue }],
+  explainMessage: ["any right", { queue, messageId: "x" }],
+  listQueueFigures: ["any key", {}],
+  deleteQueue: ["manage", { queue }],
+};
+
+export const PATHS: Readonly<Record<GuardedPath, Row>> = {
+  "/healthz": ["nothing"],
+  "/readyz": ["nothing"],
+  "/clusterz": ["any key"],
+  "/metrics": ["watch"],
+  "/lostz": ["admin"],
+  "/backup": ["admin"],
+  "/members": ["admin"],
+  "/join": ["nothing"],
+  "/access/": ["admin"],
+};
+
+export const ACTIONS = ["send", "receive", "manage", "watch", "admin"] as const;
+
+/** The right to `action` on the queue `q`, or on the whole cluster for `admin` and `watch`. */
+function right(action: string): string {
+  return action === "admin" || action === "watch" ? action : `${action}:q`;
+}
+
+/**
+ * The test keys: for each action, one with only that right and one with all other rights. Every key can see `source`,
+ * whose dead-letter queue is `q`.
+ */
+export const RIGHTS: Readonly<Record<string, readonly string[]>> = {
+  ...Object.fromEntries(
+    ACTIONS.map((action) => [`may_${action}`, [right(action), "watch:source"]]),
+  ),
+  ...Object.fromEntries(
+    ACTIONS.map((action) => [
+      `all_but_${action}`,
+      ["watch:source", ...ACTIONS.filter((other) => other !== action).map(right)],
+    ]),
+  ),
+  another: ["send:other-*", "receive:other-*", "manage:other-*", "watch:other-*", "watch:source"],
+  owner: ["all"],
+};

@@ -1,0 +1,79 @@
+/** A test server that serves the native API for a broker on a free loopback port. */
+import { STREAM_PATH } from "@kqueuey/contract";
+import { createConnectHandler, RPC_PATH_PREFIX } from "../../src/api/rpc/connect-handler.ts";
+import type { StreamLimits } from "../../src/api/rpc/stream-connection.ts";
+import { StreamEndpoint } from "../../src/api/rpc/stream-endpoint.ts";
+import type { Broker } from "../../src/broker/broker.ts";
+import { createListener } from "../../src/http/listener.ts";
+import { pathPrefix } from "../../src/http/router.ts";
+
+export interface RpcServer extends AsyncDisposable {
+  readonly host: string;
+  readonly port: number;
+  readonly url: string;
+  readonly stream: StreamEndpoint;
+  /** The internal errors that the handlers reported. */
+  readonly faults: unknown[];
+  /** The leader URL that the stream reports to clients. */
+  leaderUrl: string | undefined;
+  /** The feature level that the stream reports to clients. */
+  featureLevel: number;
+}
+
+export interface RpcServerOptions {
+  readonly limits?: Partial<StreamLimits>;
+  readonly bodyBytesInFlightMax?: number;
+  readonly monotonicMs?: () => number;
+}
+
+/** Starts a server for `broker`. Dispose of it with `await using`. */
+export async function startRpcServer(
+  broker: Broker,
+  options: RpcServerOptions = {},
+): Promise<RpcServer> {
+  const faults: unknown[] = [];
+  const onFault = (error: unknown): void => {
+    faults.push(error);
+  };
+  const node = {
+    clusterId: "memory",
+    nodeId: 1,
+    clientUrl: () => server.url,
+    leaderUrl: () => server.leaderUrl,
+    featureLevel: () => server.featureLevel,
+  };
+  const stream = new StreamEndpoint(broker, { ...options, node, onFault });
+  const rpc = createConnectHandler(broker, {
+    bodyBytesMax: 8 * 1_048_576,
+    bodyBytesInFlightMax: options.bodyBytesInFlightMax ?? 64 * 1_048_576,
+    onFault,
+  });
+  const listener = createListener(
+    { host: "127.0.0.1", port: 0 },
+    {
+      requests: [pathPrefix(RPC_PATH_PREFIX, rpc)],
+      upgrades: [
+        {
+          path: STREAM_PATH,
+          handle: (request, socket, head) => stream.upgrade(request, socket, head),
+        },
+      ],
+    },
+  );
+  const { host, port } = await listener.listen();
+  const server: RpcServer = {
+    host,
+    port,
+    url: `http://${host}:${port}`,
+    stream,
+    faults,
+    leaderUrl: undefined,
+    featureLevel: 1,
+    async [Symbol.asyncDispose]() {
+      await stream.stop(0);
+      await listener.stop(0);
+    },
+  };
+  server.leaderUrl = server.url;
+  return server;
+}

@@ -1,0 +1,539 @@
+/**
+ * The implementation of `GroupStore`. It wires together the log tail, entry map, body reader, repair, compactor,
+ * checkpointer and snapshots, and decides what may be reclaimed. See group-store.ts for the contract.
+ */
+import {
+  assert,
+  type GroupId,
+  type LogIndex,
+  logIndex,
+  type MonotonicMs,
+  must,
+  type Term,
+} from "@kqueuey/base";
+import type { Entry } from "@kqueuey/raft";
+import { BodyReader } from "../bodies/body-reader.ts";
+import { Compactor } from "../bodies/compactor.ts";
+import { EntryCache } from "../bodies/entry-cache.ts";
+import type { EntryMap } from "../bodies/entry-map.ts";
+import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
+import type { SegmentSource } from "../bodies/segment-source.ts";
+import { Checkpointer, type CheckpointHost } from "../checkpoint/checkpointer.ts";
+import type { Generation } from "../checkpoint/generation.ts";
+import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
+import { UnusedLog } from "../checkpoint/sparse-log-detector.ts";
+import { BodyMender } from "../repair/body-repair.ts";
+import { makeLender } from "../repair/repair-source.ts";
+import { Installations } from "../snapshot/installations.ts";
+import { SnapshotSenders } from "../snapshot/senders.ts";
+import type { SnapshotInstaller, SnapshotSender } from "../snapshot/types.ts";
+import type {
+  Appended,
+  AppendRequest,
+  BodyRef,
+  CheckpointMeta,
+  CheckpointSource,
+  CheckpointUnit,
+  GroupRecovered,
+  LiveBodies,
+  StoreDone,
+  StoreFailure,
+  StoreResult,
+} from "../store-types.ts";
+import type { GroupPorts } from "./group-deps.ts";
+import { markDamaged, type OpenedGroup } from "./group-open.ts";
+import type { GroupStore, GroupStoreStats } from "./group-store.ts";
+import { LogTail } from "./log-tail.ts";
+
+/** Checkpoint bytes that each `tick` writes, so that a checkpoint progresses even without calls to `pump`. */
+const TICK_BYTES = 64 * 1024;
+/** How long background work pauses after hitting a full disk. */
+const NO_SPACE_PAUSE_MS = 1_000;
+/** How long moved bodies wait for the replica's next checkpoint before the entry map is written on its own. */
+const MAINTENANCE_MS = 5_000;
+
+/** The components that are rebuilt when a snapshot replaces the group's state. */
+interface Components {
+  readonly generation: Generation;
+  readonly map: EntryMap;
+  readonly source: SegmentSource;
+  readonly reader: BodyReader;
+  readonly tail: LogTail;
+  readonly checkpointer: Checkpointer;
+  readonly mender: BodyMender;
+}
+
+/** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
+export class GroupEngine implements GroupStore {
+  readonly recovered: GroupRecovered;
+  readonly #ports: GroupPorts;
+  readonly #cache: EntryCache;
+  readonly #snapshotProvider: SnapshotSenders;
+  readonly #snapshotReceiver: Installations;
+  readonly #sparseLog: UnusedLog;
+  #components: Components;
+  #compactor: Compactor | undefined;
+  #live: LiveBodies | undefined;
+  #neededFrom: number = Number.MAX_SAFE_INTEGER;
+  #fullFollowerFrom: number = Number.MAX_SAFE_INTEGER;
+  #nowMs = 0;
+  #pausedUntilMs = 0;
+  #noSpace = false;
+  /** When moved bodies started waiting for a manifest. */
+  #movedAtMs: number | undefined;
+  #uncheckpointedBytes = 0;
+  /** The part of the uncheckpointed bytes that the running checkpoint will cover. */
+  #bytesToCover = 0;
+  #stopped = false;
+
+  constructor(ports: GroupPorts, opened: OpenedGroup) {
+    this.#ports = ports;
+    this.recovered = opened.recovered;
+    this.#cache = new EntryCache(followerCacheBytes(ports.limits.cacheBytesMax));
+    this.#sparseLog = new UnusedLog(ports.wal, ports.group);
+    this.#components = this.#build(opened);
+    this.#snapshotProvider = new SnapshotSenders(ports, (failure) => this.#fail(failure));
+    this.#snapshotReceiver = new Installations(ports, {
+      generationNumber: () => this.#components.generation.number,
+      covered: () => this.#components.generation.meta?.index ?? 0,
+      holds: (point) => this.#components.tail.termAt(point.index) === point.term,
+      quiet: () => this.#components.tail.waiting === 0,
+      installed: (loaded) => this.#replace(loaded),
+      failed: (failure) => this.#fail(failure),
+    });
+    const { last, checkpoint } = opened.recovered;
+    this.#uncheckpointedBytes = this.#dataBytes(checkpoint?.index ?? 0, last.index);
+    if (checkpoint !== undefined) ports.wal.cover(ports.group, checkpoint.index);
+  }
+
+  get group(): GroupId {
+    return this.#ports.group;
+  }
+
+  append(request: AppendRequest, done: StoreDone<Appended>): void {
+    for (const entry of request.entries) this.#uncheckpointedBytes += entry.data.length;
+    this.#components.tail.append(request, done);
+  }
+
+  readEntries(
+    range: { readonly from: LogIndex; readonly upTo: LogIndex; readonly bytesMax: number },
+    done: StoreDone<readonly Entry[] | "compacted">,
+  ): void {
+    const components = this.#components;
+    components.tail.readEntries(range, (result) => done(this.#checkRead(components, result)));
+  }
+
+  readBodies(refs: readonly BodyRef[], done: StoreDone<readonly Uint8Array[]>): void {
+    const components = this.#components;
+    components.reader.read(refs, (result) => done(this.#checkRead(components, result)));
+  }
+
+  setLeading(isLeading: boolean, term?: Term): void {
+    const { cacheBytesMax } = this.#ports.limits;
+    this.#cache.ownTerm = isLeading ? term : undefined;
+    this.#cache.bound(isLeading ? cacheBytesMax : followerCacheBytes(cacheBytesMax));
+  }
+
+  setLive(entry: LogIndex, count: number): void {
+    assert(this.#compactor === undefined, "live bodies are reported before finishRestore");
+    if (count === 0 || this.#components.map.addLive(entry, count)) return;
+    const { folder } = this.#components.generation;
+    const message = `${folder}: the checkpoint references bodies of entry ${entry}, which is missing`;
+    this.#failIfFatal({ code: "damaged", message });
+  }
+
+  finishRestore(live: LiveBodies): void {
+    assert(this.#compactor === undefined, "finishRestore is called once");
+    const { map, source, generation, reader, checkpointer, mender } = this.#components;
+    map.buryUnreported();
+    this.#live = live;
+    const { disk, crc32, group, framing, reserve, limits } = this.#ports;
+    this.#compactor = new Compactor({
+      disk,
+      crc32,
+      group,
+      framing,
+      reserve,
+      map,
+      source,
+      live,
+      folder: generation.folder,
+      segmentBytesMax: limits.bodySegmentBytes,
+      leftBytes: limits.reserveBytes / 2,
+      lastRead: () => reader.lastNumber,
+      readsPast: (number) => reader.isPast(number),
+      nextSequence: () => checkpointer.nextSequence,
+      failed: (failure) => this.#fail(failure),
+      mender,
+    });
+  }
+
+  bodiesBorn(entry: LogIndex, count: number): void {
+    this.#components.map.born(entry, count);
+  }
+
+  bodiesDied(entry: LogIndex, count: number): void {
+    this.#components.map.died(entry, count);
+  }
+
+  checkpoint(
+    source: CheckpointSource,
+    meta: Pick<CheckpointMeta, "index" | "term" | "membership">,
+    done: StoreDone<CheckpointMeta>,
+  ): boolean {
+    const { checkpointer, tail, generation } = this.#components;
+    const isPaused = this.#nowMs < this.#pausedUntilMs;
+    if (this.#stopped || isPaused || checkpointer.running || this.#compactor === undefined) {
+      return false;
+    }
+    assert(
+      meta.index >= (generation.meta?.index ?? 0),
+      "a checkpoint must not be older than the previous one",
+    );
+    assert(
+      tail.termAt(meta.index) === meta.term,
+      "a checkpoint's index and term must be in the log",
+    );
+    // A restart would still replay the entries after `meta.index`.
+    const behind = this.#dataBytes(meta.index, tail.last.index);
+    this.#bytesToCover = Math.max(0, this.#uncheckpointedBytes - behind);
+    const { index, term, membership } = meta;
+    const hardState = tail.hardState;
+    checkpointer.begin(source, { index, term, membership, hardState }, (result) => {
+      this.#bytesToCover = 0;
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
+      done(result);
+    });
+    return true;
+  }
+
+  isCheckpointWorthwhile(applied: LogIndex): boolean {
+    const { map, generation } = this.#components;
+    const covered = generation.meta?.index ?? 0;
+    if (applied > covered && this.#snapshotProvider.wantsCheckpoint(this.#components)) return true;
+    return this.#sparseLog.isWorthACheckpoint(map.ledger, { covered, applied, nowMs: this.#nowMs });
+  }
+
+  pump(bytesMax: number): boolean {
+    const { pacer } = this.#ports;
+    if (this.#stopped || !pacer.open) return false;
+    const { checkpointer } = this.#components;
+    if (!checkpointer.running) return false;
+    const more = checkpointer.pump(bytesMax);
+    pacer.spend(checkpointer.takeSpent());
+    return more && pacer.open;
+  }
+
+  latestCheckpoint(): CheckpointMeta | undefined {
+    return this.#components.generation.meta;
+  }
+
+  loadCheckpoint(visit: (unit: CheckpointUnit) => void, done: StoreDone<CheckpointMeta>): void {
+    const { generation } = this.#components;
+    const meta = must(generation.meta, "loadCheckpoint requires a checkpoint");
+    const take = (unit: CheckpointUnit): undefined => {
+      visit(unit);
+      return undefined;
+    };
+    const from = { generation, kind: "machine", table: generation.machineUnits } as const;
+    loadUnits(this.#ports, from, take, (failure) => {
+      if (failure === undefined) {
+        done({ ok: true, value: meta });
+        return;
+      }
+      this.#failIfFatal(failure);
+      done({ ok: false, failure });
+    });
+  }
+
+  lostBodies(): readonly BodyRef[] {
+    return this.#components.mender.lost();
+  }
+
+  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void {
+    this.#neededFrom = index;
+    this.#fullFollowerFrom = fullFollowerIndex ?? Number.MAX_SAFE_INTEGER;
+  }
+
+  logHeadroomBytes(): number {
+    return this.#ports.wal.headroomBytes();
+  }
+
+  firstIndex(): LogIndex {
+    return logIndex(this.#components.tail.base.index + 1);
+  }
+
+  createSnapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
+    const { generation, map, source, mender, tail } = this.#components;
+    const least = Math.max(from, tail.base.index);
+    this.#snapshotProvider.create({ generation, map, source, mender }, least, done);
+    if (from === 0) this.#snapshotProvider.keepLog();
+  }
+
+  beginInstall(manifest: Uint8Array, done: StoreDone<SnapshotInstaller>): void {
+    this.#snapshotReceiver.begin(manifest, done);
+  }
+
+  stats(): GroupStoreStats {
+    const { tail, map, source, generation, checkpointer, reader } = this.#components;
+    return {
+      firstIndex: this.firstIndex(),
+      lastIndex: tail.last.index,
+      durableIndex: tail.durableIndex,
+      checkpointIndex: generation.meta?.index ?? logIndex(0),
+      uncheckpointedBytes: this.#uncheckpointedBytes,
+      mapEntries: map.entries,
+      mapBytes: map.bytes,
+      cacheBytes: this.#cache.bytes + reader.cacheBytes,
+      liveBodies: map.liveBodies,
+      bodySegments: source.bodyCount,
+      bodySegmentBytes: source.bodyBytes,
+      checkpointRunning: checkpointer.running,
+      noSpace: this.#noSpace,
+    };
+  }
+
+  // The following methods are called by the node's storage.
+
+  tick(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (this.#stopped) return;
+    const { pacer } = this.#ports;
+    this.#components.tail.flush();
+    this.#components.mender.tick(nowMs);
+    this.#snapshotProvider.tick(nowMs);
+    this.#snapshotReceiver.tick();
+    this.pump(TICK_BYTES);
+    if (!pacer.open || nowMs < this.#pausedUntilMs) return;
+    // Compaction pauses while a snapshot is planned, or the snapshot would miss bodies that died since the checkpoint.
+    if (!this.#snapshotProvider.planning) pacer.spend(this.#compactor?.pump() ?? 0);
+    this.#persistMoves();
+    this.#reclaimBodySegments();
+  }
+
+  /** Whether the entries up to `index` may leave the log, given that `bytesBehind` bytes of log would be retained. */
+  mayRelease(index: LogIndex, bytesBehind: number): boolean {
+    if (this.#compactor === undefined) return false;
+    const covered = index <= (this.#components.generation.meta?.index ?? 0);
+    const snapshotNeedsIt = this.#snapshotProvider.neededFrom <= index;
+    const isShorter =
+      this.#fullFollowerFrom <= index && bytesBehind <= this.#components.map.ledger.allLiveBytes;
+    const { wal, limits } = this.#ports;
+    const wanted = snapshotNeedsIt || (isShorter && !wal.isFull) || this.#neededFrom <= index;
+    const more = snapshotNeedsIt && !wal.isFull ? this.#snapshotProvider.logBytes : 0;
+    return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
+  }
+
+  /** Removes the entries up to `index` from the log. */
+  release(index: LogIndex): void {
+    if (index > this.#components.tail.base.index) this.#components.tail.advance(index);
+  }
+
+  /** Returns this group's usage of a segment, or undefined while the segment must not be reclaimed or compacted. */
+  usesOf(
+    ref: SegmentRef,
+  ): { readonly bodyEntries: number; readonly liveBytes: number } | undefined {
+    if (this.#compactor === undefined || this.#snapshotReceiver.switching) return undefined;
+    const { map, source, generation } = this.#components;
+    const held = source.isHeld(ref, generation.sequence) || this.#compactor.reading === ref;
+    if (held) return undefined;
+    return { bodyEntries: map.ledger.bodyEntries(ref), liveBytes: map.ledger.liveBytes(ref) };
+  }
+
+  /** Starts compacting the segment in the background. Returns false if compaction is busy or paused. */
+  compact(ref: SegmentRef): boolean {
+    const compactor = this.#compactor;
+    const isPaused = this.#nowMs < this.#pausedUntilMs;
+    if (compactor === undefined || compactor.running || isPaused || this.#stopped) return false;
+    compactor.begin(ref, (failure) => {
+      if (failure !== undefined) this.#pauseIfNoSpace(failure);
+    });
+    return true;
+  }
+
+  /** Called when a WAL segment has been reclaimed. */
+  forgetSegment(ref: SegmentRef): void {
+    this.#components.source.forgetLogSegment(ref);
+  }
+
+  /** Whether this group has any durable state. */
+  get holdsSomething(): boolean {
+    const { tail } = this.#components;
+    return tail.hardState !== undefined || tail.durableIndex > 0;
+  }
+
+  /** Stops all work. Pending appends fail with `closed`. */
+  stop(): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#snapshotProvider.stop();
+    this.#snapshotReceiver.stop();
+    this.#components.checkpointer.stop();
+    this.#compactor?.stop();
+    this.#components.mender.stop();
+    this.#components.tail.close({ code: "closed", message: "the store was closed" });
+    this.#components.source.close();
+  }
+
+  /**
+   * Writes the entry map on its own once bodies moved by compaction or repair have waited long enough for a checkpoint.
+   * Until then a restart would look for them at their old location, and repairs would be lost.
+   */
+  #persistMoves(): void {
+    const { checkpointer, generation, source } = this.#components;
+    if (!source.hasMovedSince(generation.sequence)) {
+      this.#movedAtMs = undefined;
+      return;
+    }
+    this.#movedAtMs ??= this.#nowMs;
+    if (checkpointer.running || generation.meta === undefined) return;
+    if (this.#nowMs - this.#movedAtMs < MAINTENANCE_MS) return;
+    this.#movedAtMs = undefined;
+    checkpointer.beginMaintenance((result) => {
+      if (!result.ok) this.#pauseIfNoSpace(result.failure);
+    });
+  }
+
+  /** Deletes unreferenced body segments and compacts a sparse one. */
+  #reclaimBodySegments(): void {
+    const compactor = this.#compactor;
+    if (compactor === undefined || this.#snapshotReceiver.switching) return;
+    const { map, source, generation, mender } = this.#components;
+    for (const { number, bytes } of source.bodySegments()) {
+      const ref = bodySegmentRef(number);
+      if (ref === compactor.writing || ref === compactor.reading) continue;
+      if (ref === mender.writing) continue;
+      if (source.isHeld(ref, generation.sequence)) continue;
+      if (map.ledger.bodyEntries(ref) === 0) source.removeBodySegment(ref);
+      else if (map.ledger.liveBytes(ref) * 2 < bytes && !compactor.running) this.compact(ref);
+    }
+  }
+
+  #build(opened: Omit<OpenedGroup, "recovered">): Components {
+    const { generation, map, source, log } = opened;
+    const { wal, group, crc32, framing, disk, reserve } = this.#ports;
+    const cache = this.#cache;
+    const failed = (failure: StoreFailure): void => this.#fail(failure);
+    const covered = (): number => generation.meta?.index ?? 0;
+    const ports = { map, cache, source, framing, crc32, covered };
+    const mender = new BodyMender({
+      ...ports,
+      ...this.#ports,
+      folder: generation.folder,
+      live: () => this.#live,
+      wantedOf: (index) => reader.wantedOf(index),
+      nextSequence: () => checkpointer.nextSequence,
+      changed: () => reader.forget(),
+      failed,
+    });
+    const reader = new BodyReader({ ...ports, mender });
+    this.#ports.copies?.serveFrom(makeLender(ports));
+    const tail = new LogTail({ ...ports, wal, group, failed, mender: mender.entries }, log);
+    const checkpointerDeps: CheckpointHost = {
+      disk,
+      crc32,
+      reserve,
+      generation,
+      map,
+      durableIndex: () => tail.durableIndex,
+      bodySegments: () => source.bodySegments(),
+      published: (meta) => this.#published(meta),
+      maySettle: (number) => reader.isPast(number) && !this.#snapshotProvider.planning,
+      lastRead: () => reader.lastNumber,
+      failed,
+    };
+    const checkpointer = new Checkpointer(checkpointerDeps);
+    return { generation, map, source, reader, tail, checkpointer, mender };
+  }
+
+  #published(meta: CheckpointMeta): void {
+    this.#noSpace = false;
+    this.#ports.wal.cover(this.group, meta.index);
+    this.#uncheckpointedBytes = Math.max(0, this.#uncheckpointedBytes - this.#bytesToCover);
+    this.#bytesToCover = 0;
+    // Restart the delay: a snapshot of this checkpoint may be requested, and it needs the old locations of moved
+    // entries.
+    if (!this.#ports.wal.isFull) this.#movedAtMs = undefined;
+  }
+
+  /** Switches to the state of an installed snapshot and cancels all work on the old state. */
+  #replace(loaded: LoadedGeneration): void {
+    const old = this.#components;
+    assert(old.tail.waiting === 0, "no append is pending when a snapshot replaces the state");
+    this.#snapshotProvider.stop();
+    old.checkpointer.stop();
+    this.#compactor?.stop();
+    this.#compactor = undefined;
+    old.mender.stop();
+    this.#live = undefined;
+    old.tail.close({ code: "closed", message: "a snapshot replaced the log" });
+    old.source.close();
+    this.#cache.clear();
+    const { index, term } = must(loaded.generation.meta, "an installed snapshot has a checkpoint");
+    const point = { index, term };
+    loaded.map.advanceLog(index);
+    const log = { base: point, last: point, termRuns: [], hardState: old.tail.hardState };
+    this.#components = this.#build({ ...loaded, log });
+    this.#neededFrom = Number.MAX_SAFE_INTEGER;
+    this.#uncheckpointedBytes = 0;
+    this.#bytesToCover = 0;
+    this.#movedAtMs = undefined;
+    this.#ports.wal.cover(this.group, index);
+  }
+
+  #dataBytes(after: number, upTo: number): number {
+    let bytes = 0;
+    for (let index = after + 1; index <= upTo; index++) {
+      bytes += this.#components.map.locate(index)?.length ?? 0;
+    }
+    return bytes;
+  }
+
+  #pauseIfNoSpace(failure: StoreFailure): void {
+    if (failure.code !== "no-space") return;
+    this.#pausedUntilMs = this.#nowMs + NO_SPACE_PAUSE_MS;
+    if (this.#noSpace) return;
+    this.#noSpace = true;
+    this.#ports.failed(failure);
+  }
+
+  /** Fails the store if a read failed, unless a snapshot has replaced the state that was being read. */
+  #checkRead<T>(components: Components, result: StoreResult<T>): StoreResult<T> {
+    if (result.ok) return result;
+    if (components !== this.#components) {
+      return { ok: false, failure: { code: "closed", message: "a snapshot replaced the state" } };
+    }
+    this.#failIfFatal(result.failure);
+    return result;
+  }
+
+  /** Fails the store on corruption or an I/O error. After corruption the next start must not trust this state. */
+  #failIfFatal(failure: StoreFailure): void {
+    if (failure.code === "damaged" || failure.code === "io") this.#fail(failure);
+  }
+
+  #fail(failure: StoreFailure): void {
+    if (this.#stopped) return;
+    if (failure.code === "no-space") {
+      this.#pauseIfNoSpace(failure);
+      return;
+    }
+    this.stop();
+    if (failure.code !== "damaged") {
+      this.#ports.failed(failure);
+      return;
+    }
+    const { disk, group, reserve } = this.#ports;
+    markDamaged(disk, { group, why: failure, reserve }, () => this.#ports.failed(failure));
+  }
+}
+
+const FOLLOWER_CACHE_FRACTION = 1 / 32;
+
+/**
+ * Returns the cache size of a follower, which serves no bodies. Cached entries survive into the garbage collector's old
+ * generation and would cause a full heap marking for every 64 MiB.
+ */
+function followerCacheBytes(cacheBytesMax: number): number {
+  return cacheBytesMax * FOLLOWER_CACHE_FRACTION;
+}

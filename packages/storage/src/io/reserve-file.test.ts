@@ -1,0 +1,180 @@
+/** Tests creation, release and recreation of the reserve file. */
+import { expect, test } from "vitest";
+import { DEFAULT_LIMITS, Pacer } from "../group/group-deps.ts";
+import { MemoryDisk } from "../testing/memory-disk.ts";
+import { ReserveFile } from "./reserve-file.ts";
+
+const BYTES = 100;
+
+function reserveSize(disk: MemoryDisk): number | undefined {
+  let bytes: number | undefined;
+  disk.list("", (listed) => {
+    if (listed.ok) bytes = listed.value.find(({ name }) => name === "reserve")?.bytes;
+  });
+  disk.run();
+  return bytes;
+}
+
+function giveUp(disk: MemoryDisk, reserve: ReserveFile): boolean {
+  const answers: boolean[] = [];
+  reserve.release((freed) => answers.push(freed));
+  disk.run();
+  expect(answers.length).toBe(1);
+  return answers[0] === true;
+}
+
+test("the reserve is created on the first tick, released once, and recreated later", () => {
+  const disk = new MemoryDisk();
+  disk.spaceBytes = 150;
+  const reserve = new ReserveFile(disk, BYTES);
+  reserve.tick(1_000);
+  disk.run();
+  expect([reserveSize(disk), disk.spaceBytes]).toEqual([BYTES, 50]);
+  reserve.tick(20_000);
+  expect(disk.pending).toBe(0);
+  expect([giveUp(disk, reserve), reserveSize(disk), disk.spaceBytes]).toEqual([
+    true,
+    undefined,
+    150,
+  ]);
+  expect(giveUp(disk, reserve)).toBe(false);
+  reserve.tick(29_999);
+  expect(disk.pending).toBe(0);
+  // There is not enough space yet, and the failed attempt leaves no file behind.
+  disk.spaceBytes = 50;
+  reserve.tick(30_000);
+  disk.run();
+  expect([reserveSize(disk), disk.spaceBytes, giveUp(disk, reserve)]).toEqual([
+    undefined,
+    50,
+    false,
+  ]);
+  disk.spaceBytes = 150;
+  reserve.tick(40_000);
+  disk.run();
+  expect(reserveSize(disk)).toBe(BYTES);
+});
+
+test("concurrent releases of the reserve all succeed", () => {
+  const disk = new MemoryDisk();
+  const reserve = new ReserveFile(disk, BYTES);
+  reserve.tick(0);
+  disk.run();
+  const answers: boolean[] = [];
+  for (let at = 0; at < 2; at++) reserve.release((freed) => answers.push(freed));
+  disk.run();
+  expect(answers).toEqual([true, true]);
+});
+
+test("a release during creation completes when the creation succeeds or fails", () => {
+  for (const space of [150, 50]) {
+    const disk = new MemoryDisk();
+    disk.spaceBytes = space;
+    const reserve = new ReserveFile(disk, BYTES);
+    reserve.tick(0);
+    disk.step();
+    expect(giveUp(disk, reserve)).toBe(true);
+    expect([reserveSize(disk), disk.spaceBytes]).toEqual([undefined, space]);
+  }
+});
+
+test("a complete reserve file from the previous process is reused on a full disk", () => {
+  for (const left of [BYTES, BYTES - 1]) {
+    const disk = new MemoryDisk();
+    const before = new ReserveFile(disk, left);
+    before.tick(0);
+    disk.run();
+    disk.crash();
+    disk.spaceBytes = 0;
+    let isMade = false;
+    disk.fault = (request) => {
+      isMade ||= request === "allocate";
+      return undefined;
+    };
+    const reserve = new ReserveFile(disk, BYTES);
+    reserve.tick(0);
+    disk.run();
+    expect(isMade).toBe(left !== BYTES);
+    expect(reserveSize(disk)).toBe(left === BYTES ? BYTES : undefined);
+    expect(giveUp(disk, reserve)).toBe(left === BYTES);
+  }
+  // The file can be released before the first tick has checked it.
+  const disk = new MemoryDisk();
+  new ReserveFile(disk, BYTES).tick(0);
+  disk.run();
+  const early = new ReserveFile(disk, BYTES);
+  expect(giveUp(disk, early)).toBe(true);
+  expect(reserveSize(disk)).toBeUndefined();
+  early.tick(9_999);
+  expect(disk.pending).toBe(0);
+  early.tick(10_000);
+  expect(disk.pending).toBe(1);
+});
+
+test("creating the reserve on a full disk is retried every ten seconds", () => {
+  const disk = new MemoryDisk();
+  disk.spaceBytes = BYTES - 1;
+  const reserve = new ReserveFile(disk, BYTES);
+  const requests = [0, 9_999, 10_000, 10_001].map((ms) => {
+    reserve.tick(ms);
+    const { pending } = disk;
+    disk.run();
+    return pending;
+  });
+  expect(requests).toEqual([1, 0, 1, 0]);
+});
+
+test("releasing a reserve that could not be created frees nothing", () => {
+  const disk = new MemoryDisk();
+  disk.fault = (request) => (request === "open" ? { code: "io", message: "no" } : undefined);
+  const reserve = new ReserveFile(disk, BYTES);
+  reserve.tick(0);
+  disk.run();
+  expect(giveUp(disk, reserve)).toBe(false);
+});
+
+test("a size of 0 disables the reserve", () => {
+  const disk = new MemoryDisk();
+  const reserve = new ReserveFile(disk, 0);
+  reserve.tick(0);
+  expect([disk.pending, giveUp(disk, reserve)]).toEqual([0, false]);
+});
+
+test("the default limits of a group's store match their documentation", () => {
+  expect(DEFAULT_LIMITS).toEqual({
+    cacheBytesMax: 67_108_864,
+    retainedBytesMax: 268_435_456,
+    backgroundBytesPerSecond: 67_108_864,
+    snapshotIdleMs: 60_000,
+    bodySegmentBytes: 67_108_864,
+    reserveBytes: 16_777_216,
+    sparseObservationMs: 2_000,
+  });
+});
+
+test("the pacer allows its rate, with a burst of a tenth of a second", () => {
+  const pacer = new Pacer(1_000);
+  const opens = (nowMs: number, spend = 0): boolean => {
+    pacer.tick(nowMs);
+    const { open } = pacer;
+    pacer.spend(spend);
+    return open;
+  };
+  expect(opens(5_000, 100)).toBe(true);
+  expect(opens(5_000)).toBe(false);
+  // An overdraft must be paid off first.
+  expect(opens(5_010, 60)).toBe(true);
+  expect(opens(5_060)).toBe(false);
+  expect(opens(5_061)).toBe(true);
+  // A clock that goes backwards earns nothing, and a long pause earns only the burst.
+  expect(opens(5_000, 1)).toBe(true);
+  expect(opens(5_000)).toBe(false);
+  expect(opens(99_000, 99)).toBe(true);
+  expect(opens(99_000, 1)).toBe(true);
+  expect(opens(99_000)).toBe(false);
+  // The time before the first tick earns nothing.
+  const early = new Pacer(1_000);
+  early.spend(100);
+  early.tick(5_000);
+  expect(early.open).toBe(false);
+});

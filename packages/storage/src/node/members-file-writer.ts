@@ -1,0 +1,79 @@
+/**
+ * Keeps the `members` file up to date as the membership changes. One write runs at a time, and the latest value wins.
+ */
+
+import type { StoreFailure } from "../store-types.ts";
+import {
+  type KnownMembers,
+  type MemberAddress,
+  type MemberPorts,
+  sameIds,
+  sameMembers,
+  writeMembers,
+} from "./members-file.ts";
+
+/** Holds the known membership and persists it when it changes. */
+export class MembersKeeper {
+  readonly #ports: MemberPorts;
+  readonly #failed: (failure: StoreFailure) => void;
+  #known: KnownMembers | undefined;
+  #isWritten: boolean;
+  #isWriting = false;
+
+  /** If `found.members` is undefined, no members were configured and nothing is ever written. */
+  constructor(
+    ports: MemberPorts,
+    found: { readonly members: KnownMembers | undefined; readonly isWritten: boolean },
+    failed: (failure: StoreFailure) => void,
+  ) {
+    this.#ports = ports;
+    this.#known = found.members;
+    this.#isWritten = found.isWritten;
+    this.#failed = failed;
+  }
+
+  get known(): KnownMembers | undefined {
+    return this.#known;
+  }
+
+  /** Whether the file on disk matches `known`. */
+  get isWritten(): boolean {
+    return this.#isWritten;
+  }
+
+  /** Records a membership or address change from the log entry at `index`. */
+  update(members: readonly MemberAddress[], index: number): void {
+    if (this.#known === undefined) return;
+    const { founders, index: before } = this.#known;
+    // Readmitting the bootstrap members does not count as a membership change.
+    const isBootstrapMembership =
+      before === 0 &&
+      sameIds(
+        members,
+        founders.map((id) => ({ id })),
+      );
+    const next = {
+      ...this.#known,
+      members,
+      index: isBootstrapMembership ? 0 : Math.max(index, before),
+    };
+    if (sameMembers(next, this.#known, this.#ports.crc32)) return;
+    this.#known = next;
+    this.#isWritten = false;
+    this.write();
+  }
+
+  /** Writes the file if it is out of date. After a full disk, the next call retries. */
+  write(): void {
+    const known = this.#known;
+    if (known === undefined || this.#isWritten || this.#isWriting) return;
+    this.#isWriting = true;
+    writeMembers(this.#ports, known, (failure) => {
+      this.#isWriting = false;
+      if (failure === undefined) {
+        this.#isWritten = known === this.#known;
+        this.write();
+      } else if (failure.code !== "no-space") this.#failed(failure);
+    });
+  }
+}

@@ -1,0 +1,426 @@
+/**
+ * The entry point to a node's storage: its identity, the WAL that all groups share, and each group's store. Opening it
+ * validates that this node may use the data directory, and runs recovery.
+ */
+import { type GroupId, type MonotonicMs, must, type NodeId } from "@kqueuey/base";
+import {
+  DEFAULT_LIMITS,
+  type GroupPorts,
+  type GroupStoreLimits,
+  Pacer,
+} from "../group/group-deps.ts";
+import { GroupEngine } from "../group/group-engine.ts";
+import { markDamaged, openGroup } from "../group/group-open.ts";
+import type { GroupStore } from "../group/group-store.ts";
+import { SettlingDisk } from "../io/draining-disk.ts";
+import { runSteps, type StepDone } from "../io/files.ts";
+import { ReserveFile } from "../io/reserve-file.ts";
+import type { RepairPeers } from "../repair/repair-peers.ts";
+import {
+  type BodyFraming,
+  damage,
+  newerFailure,
+  type StoragePorts,
+  type StoreDone,
+  type StoreFailure,
+} from "../store-types.ts";
+import { LOG_START } from "../wal/group-log.ts";
+import { openWal, quarantineWal } from "../wal/open.ts";
+import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
+import type { KnownMembers, MemberAddress } from "./members-file.ts";
+import { MembersKeeper } from "./members-file-writer.ts";
+import {
+  type Identity,
+  type NodeMeta,
+  type OpenRejection,
+  openIdentity,
+  writeIdentity,
+} from "./node-meta.ts";
+import { Reclaimer } from "./reclaimer.ts";
+
+/** Settings and callbacks of `openNodeStorage`. */
+export interface NodeStorageConfig {
+  /** 16 bytes. */
+  readonly clusterId: Uint8Array;
+  readonly nodeId: NodeId;
+  /** The bootstrap members. If given, they must match the directory's, unless the membership has changed since. */
+  readonly members?: readonly MemberAddress[] | undefined;
+  /** If the directory is empty, this node joins the existing members instead of bootstrapping with them. */
+  readonly joins?: boolean | undefined;
+  /** The groups to host. Any other groups found in the WAL are opened too. */
+  readonly groups: readonly GroupId[];
+  readonly framing: BodyFraming;
+  readonly limits?: Partial<GroupStoreLimits>;
+  readonly wal?: Partial<WalConfig>;
+  /** Called with the directory's members before the WAL is read, because recovery may need repairs from them. */
+  readonly onMembers?: (members: KnownMembers | undefined) => void;
+  /** Returns a group's peers for repairing corrupt data. If omitted, nothing is fetched from peers. */
+  readonly repairPeers?: (group: GroupId) => RepairPeers;
+  /**
+   * Called on a fatal failure (`io` or `damaged`). The process must stop, and after corruption the next start is in
+   * probation. Also called with `no-space` each time that background work starts waiting for disk space.
+   */
+  readonly onFailure: (failure: StoreFailure) => void;
+}
+
+/** The result of `openNodeStorage`. */
+export type OpenNodeResult =
+  | { readonly ok: true; readonly storage: NodeStorage }
+  | { readonly ok: false; readonly rejection: OpenRejection };
+
+/** A node's open data directory. */
+export interface NodeStorage {
+  /** True if this directory has never held cluster data. */
+  readonly fresh: boolean;
+  /**
+   * The boot number, 1 … 2^53 - 1. Every open durably increases it by a step of 1 … 2^32. The step is random, so that
+   * starts from two copies of a directory differ.
+   */
+  readonly boot: number;
+  /** Set if the shared WAL was corrupt or missing. A corrupt WAL is quarantined, and every group starts empty. */
+  readonly corruption: StoreFailure | undefined;
+  /** The groups that are open, ascending. */
+  readonly groups: readonly GroupId[];
+  group(id: GroupId): GroupStore;
+  /** Whether the `members` file on disk is up to date. */
+  readonly isMembershipPersisted: boolean;
+  /** The cluster's members as the directory knows them, or undefined if none were ever configured. */
+  readonly members: KnownMembers | undefined;
+  /** Persists the configured members, once a quorum is known to be operating with them. */
+  confirmMembers(): void;
+  /** Records a membership or address change from the log entry at `index`. */
+  updateMembers(members: readonly MemberAddress[], index: number): void;
+  /** Raises the directory's format, because the state now needs it. The next tick persists the change. */
+  requireFormat(format: number): void;
+  /** Whether the disk is too full for another WAL segment. */
+  readonly isLogFull: boolean;
+  walStats(): WalStats;
+  /** Drives all timers and background work. Call it every 10 to 50 ms. */
+  tick(nowMs: MonotonicMs): void;
+  /**
+   * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
+   * directory is no longer modified, and another process may open it.
+   */
+  close(done: StoreDone<undefined>): void;
+}
+
+/** State that is passed between the steps of opening. */
+interface Opening {
+  readonly config: NodeStorageConfig;
+  readonly ports: StoragePorts & { readonly disk: SettlingDisk };
+  readonly limits: GroupStoreLimits;
+  readonly reserve: ReserveFile;
+  readonly identity: Identity;
+  readonly done: (result: OpenNodeResult) => void;
+}
+
+interface OpenedLog {
+  readonly wal: Wal;
+  readonly listener: WalFailureListener;
+  readonly fresh: boolean;
+  readonly groups: ReadonlyMap<GroupId, RecoveredGroup>;
+  readonly corruption: StoreFailure | undefined;
+}
+
+/** Receives a WAL failure even if no append is pending. Unset until opening has finished. */
+interface WalFailureListener {
+  onFailure: ((failure: StoreFailure) => void) | undefined;
+}
+
+/** After `close`, failures are not reported through `onFailure`; the result of `close` reports them. */
+interface Lifecycle {
+  isClosed: boolean;
+}
+
+/** Opens the storage in the data directory, or initialises it if the directory is empty. */
+export function openNodeStorage(
+  config: NodeStorageConfig,
+  hostPorts: StoragePorts,
+  done: (result: OpenNodeResult) => void,
+): void {
+  const ports = { ...hostPorts, disk: new SettlingDisk(hostPorts.disk) };
+  const limits = { ...DEFAULT_LIMITS, ...config.limits };
+  const reserve = new ReserveFile(ports.disk, limits.reserveBytes);
+  openIdentity({ ...ports, reserve }, config, (identity) => {
+    if (!identity.ok) {
+      done(identity);
+      return;
+    }
+    const opening: Opening = { config, ports, limits, reserve, identity: identity.value, done };
+    config.onMembers?.(identity.value.members);
+    openLog(opening, undefined, (log) => openGroups(opening, log));
+  });
+}
+
+function refuse(opening: Opening, failure: StoreFailure): void {
+  const { newer } = failure;
+  const rejection: OpenRejection =
+    newer === undefined ? { kind: "disk", failure } : { kind: "newer-format", ...newer };
+  opening.done({ ok: false, rejection });
+}
+
+/** Opens the WAL. A corrupt WAL is quarantined, at most once, and a new one is created. */
+function openLog(
+  opening: Opening,
+  before: Pick<OpenedLog, "damage" | "groups"> | undefined,
+  done: (log: OpenedLog) => void,
+): void {
+  const { config } = opening;
+  const { meta } = opening.identity;
+  const walConfig = config.wal ?? {};
+  const listener: WalFailureListener = { onFailure: undefined };
+  const ports = {
+    ...opening.ports,
+    owedBytes: () => opening.reserve.owedBytes,
+    failed: (failure: WalFailure): void => listener.onFailure?.({ ...failure }),
+  };
+  openWal(ports, walConfig, (result) => {
+    if (result.kind === "open") {
+      const { wal, recovered } = result;
+      const missing = recovered.fresh && meta.used && before === undefined;
+      const lost = missing
+        ? damage("wal", "the write-ahead log is missing, but node.meta records that it held data")
+        : before?.corruption;
+      const groups = before === undefined ? recovered.groups : hardStatesOf(before.groups);
+      const log = { wal, watch: listener, fresh: recovered.fresh, groups, damage: lost };
+      if (lost === undefined || !missing) done(log);
+      else
+        markAllGroupsCorrupt(opening, { why: lost, groups: idsOf(config, groups) }, () =>
+          done(log),
+        );
+    } else if (result.kind === "newer-format") {
+      refuse(opening, newerFailure(result.newer));
+    } else if (result.kind === "failed") {
+      refuse(opening, { ...result.failure });
+    } else if (before !== undefined) {
+      refuse(opening, {
+        code: "io",
+        message: "the new WAL that replaced a corrupt one is also corrupt",
+      });
+    } else {
+      const { segment, position, message } = result.corruption;
+      const failure = damage(`WAL segment ${segment} at offset ${position}`, message);
+      const { groups } = result.recovered;
+      markAllGroupsCorrupt(opening, { why: failure, groups: idsOf(config, groups) }, () =>
+        quarantineWal(opening.ports, walConfig, (moved) => {
+          if (!moved.ok) refuse(opening, { ...moved.failure });
+          else openLog(opening, { corruption: failure, groups }, done);
+        }),
+      );
+    }
+  });
+}
+
+/**
+ * Writes the corruption marker of every group. All lose their state with the WAL, so all are marked before any opens.
+ */
+function markAllGroupsCorrupt(
+  opening: Opening,
+  mark: { readonly why: StoreFailure; readonly groups: readonly GroupId[] },
+  done: () => void,
+): void {
+  const { why, groups } = mark;
+  const steps = groups.map(
+    (group) =>
+      (next: StepDone): void =>
+        markDamaged(opening.ports.disk, { group, why, reserve: opening.reserve }, next),
+  );
+  runSteps(steps, (failure) => {
+    if (failure === undefined) done();
+    else refuse(opening, failure);
+  });
+}
+
+/** Returns the configured groups and those found in the WAL, ascending. */
+function idsOf(config: NodeStorageConfig, known: ReadonlyMap<GroupId, RecoveredGroup>): GroupId[] {
+  return [...new Set([...config.groups, ...known.keys()])].sort((a, b) => a - b);
+}
+
+/** Keeps only the hard states of a corrupt WAL, which serve as hints. */
+function hardStatesOf(
+  groups: ReadonlyMap<GroupId, RecoveredGroup>,
+): ReadonlyMap<GroupId, RecoveredGroup> {
+  const hints = new Map<GroupId, RecoveredGroup>();
+  for (const [id, group] of groups) {
+    hints.set(id, {
+      group: id,
+      hardState: group.hardState,
+      snapshotMarker: undefined,
+      compacted: LOG_START,
+      last: LOG_START,
+      termRuns: [],
+      placements: [],
+      corruptEntries: [],
+    });
+  }
+  return hints;
+}
+
+function openGroups(opening: Opening, log: OpenedLog): void {
+  const { config, ports, limits, reserve } = opening;
+  const pacer = new Pacer(limits.backgroundBytesPerSecond);
+  const { disk, crc32, digest } = ports;
+  const { framing } = config;
+  const lifecycle: Lifecycle = { isClosed: false };
+  const failed = (failure: StoreFailure): void => {
+    if (!lifecycle.isClosed) config.onFailure(failure);
+  };
+  const ids = idsOf(config, log.groups);
+  const engines = new Map<GroupId, GroupEngine>();
+  const next = (at: number): void => {
+    const group = ids[at];
+    if (group === undefined) {
+      const storage = new OpenStorage(opening, { log, engines, pacer, lifecycle, failed });
+      opening.done({ ok: true, storage });
+      return;
+    }
+    const groupPorts: GroupPorts = {
+      disk,
+      crc32,
+      digest,
+      wal: log.wal,
+      group,
+      framing,
+      limits,
+      reserve,
+      pacer,
+      copies: config.repairPeers?.(group),
+      failed,
+    };
+    const context = { log: log.groups.get(group), damage: log.corruption };
+    openGroup(groupPorts, context, (opened) => {
+      if (!opened.ok) {
+        refuse(opening, opened.failure);
+        return;
+      }
+      engines.set(group, new GroupEngine(groupPorts, opened.value));
+      next(at + 1);
+    });
+  };
+  next(0);
+}
+
+class OpenStorage implements NodeStorage {
+  readonly fresh: boolean;
+  readonly boot: number;
+  readonly corruption: StoreFailure | undefined;
+  readonly #ports: Opening["ports"];
+  readonly #wal: Wal;
+  readonly #engines: ReadonlyMap<GroupId, GroupEngine>;
+  readonly #reserve: ReserveFile;
+  readonly #pacer: Pacer;
+  readonly #reclaimer: Reclaimer;
+  readonly #failed: (failure: StoreFailure) => void;
+  readonly #members: MembersKeeper;
+  readonly #lifecycle: Lifecycle;
+  #meta: NodeMeta;
+  #format: number;
+  #isWritingMeta = false;
+
+  constructor(
+    opening: Opening,
+    parts: {
+      readonly log: OpenedLog;
+      readonly engines: ReadonlyMap<GroupId, GroupEngine>;
+      readonly pacer: Pacer;
+      readonly lifecycle: Lifecycle;
+      readonly failed: (failure: StoreFailure) => void;
+    },
+  ) {
+    const { meta } = opening.identity;
+    const { log, engines, failed } = parts;
+    this.#members = new MembersKeeper(opening.ports, opening.identity, failed);
+    this.fresh = !meta.used && log.fresh && log.corruption === undefined;
+    this.boot = meta.boot;
+    this.corruption = log.corruption;
+    this.#ports = opening.ports;
+    this.#wal = log.wal;
+    this.#engines = engines;
+    this.#reserve = opening.reserve;
+    this.#pacer = parts.pacer;
+    this.#reclaimer = new Reclaimer(log.wal, engines, opening.limits.sparseObservationMs);
+    this.#failed = failed;
+    this.#lifecycle = parts.lifecycle;
+    this.#meta = meta;
+    this.#format = meta.format;
+    log.listener.onFailure = failed;
+  }
+
+  get groups(): readonly GroupId[] {
+    return [...this.#engines.keys()];
+  }
+
+  group(id: GroupId): GroupStore {
+    return must(this.#engines.get(id), "the group is open");
+  }
+
+  get isMembershipPersisted(): boolean {
+    return this.#members.isWritten;
+  }
+
+  get members(): KnownMembers | undefined {
+    return this.#members.known;
+  }
+
+  confirmMembers(): void {
+    if (!this.#lifecycle.isClosed) this.#members.write();
+  }
+
+  updateMembers(members: readonly MemberAddress[], index: number): void {
+    if (!this.#lifecycle.isClosed) this.#members.update(members, index);
+  }
+
+  requireFormat(format: number): void {
+    this.#format = Math.max(this.#format, format);
+  }
+
+  get isLogFull(): boolean {
+    return this.#wal.isFull;
+  }
+
+  walStats(): WalStats {
+    return this.#wal.stats();
+  }
+
+  tick(nowMs: MonotonicMs): void {
+    if (this.#lifecycle.isClosed) return;
+    this.#pacer.tick(nowMs);
+    this.#reserve.tick(nowMs);
+    this.#wal.tick(nowMs);
+    for (const engine of this.#engines.values()) engine.tick(nowMs);
+    this.#reclaimer.tick(nowMs);
+    this.#updateMeta();
+  }
+
+  close(done: StoreDone<undefined>): void {
+    this.#lifecycle.isClosed = true;
+    this.#wal.close((result) => {
+      for (const engine of this.#engines.values()) engine.stop();
+      this.#ports.disk.settled(() => {
+        if (result.ok) done({ ok: true, value: undefined });
+        else done({ ok: false, failure: { ...result.failure } });
+      });
+    });
+  }
+
+  /**
+   * Updates `node.meta` when the format rises or the first data is durable. From then on an empty WAL means data loss.
+   */
+  #updateMeta(): void {
+    if (this.#isWritingMeta || this.#lifecycle.isClosed) return;
+    const used = this.#meta.used || this.#holdsSomething;
+    const format = this.#format;
+    if (used === this.#meta.used && format === this.#meta.format) return;
+    this.#isWritingMeta = true;
+    const meta = { ...this.#meta, used, format };
+    writeIdentity({ ...this.#ports, reserve: this.#reserve }, meta, (failure) => {
+      this.#isWritingMeta = false;
+      if (failure === undefined) this.#meta = meta;
+      else if (failure.code !== "no-space") this.#failed(failure);
+    });
+  }
+
+  get #holdsSomething(): boolean {
+    return [...this.#engines.values()].some((engine) => engine.holdsSomething);
+  }
+}

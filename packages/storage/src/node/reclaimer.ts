@@ -1,0 +1,110 @@
+/**
+ * Reclaims WAL segments. All groups share them, so a segment is freed only when this holds for every group: a durable
+ * checkpoint covers its entries, no follower needs them, it has no live bodies, no manifest references it, and
+ * compaction is not reading it.
+ *
+ * A segment that is less than half live is compacted, unless it is emptying by itself. Otherwise a queue that is
+ * drained in order would have half of its bodies copied just before they die.
+ */
+import type { GroupId } from "@kqueuey/base";
+import type { GroupEngine } from "../group/group-engine.ts";
+import type { SegmentId, SegmentInfo, Wal } from "../wal/types.ts";
+
+const CHECK_INTERVAL_MS = 100;
+/** A segment is stable if its live bytes shrink by at most this fraction of its data during the observation. */
+const STABLE_FRACTION: number = 1 / 32;
+
+interface Segments extends Pick<Wal, "coveredSegments" | "segments" | "reclaim"> {
+  readonly isFull: boolean;
+}
+type SegmentUser = Pick<
+  GroupEngine,
+  "mayRelease" | "release" | "usesOf" | "compact" | "forgetSegment"
+>;
+
+/** The latest observation of a sparse segment. */
+interface Observation {
+  readonly liveBytes: number;
+  readonly atMs: number;
+  /** True if the live bytes barely shrank since the previous observation. */
+  readonly lasts: boolean;
+}
+
+/** Periodically frees or compacts the WAL segments that checkpoints cover. */
+export class Reclaimer {
+  readonly #wal: Segments;
+  readonly #groups: ReadonlyMap<GroupId, SegmentUser>;
+  readonly #observationMs: number;
+  readonly #sparse = new Map<SegmentId, Observation>();
+  #nextLookMs = 0;
+
+  /** `observationMs` is how long a sparse segment is observed before it is compacted. */
+  constructor(wal: Segments, groups: ReadonlyMap<GroupId, SegmentUser>, observationMs: number) {
+    this.#wal = wal;
+    this.#groups = groups;
+    this.#observationMs = observationMs;
+  }
+
+  tick(nowMs: number): void {
+    if (nowMs < this.#nextLookMs) return;
+    this.#nextLookMs = nowMs + CHECK_INTERVAL_MS;
+    const covered = new Set(this.#wal.coveredSegments());
+    if (covered.size === 0) return;
+    const segments = this.#wal.segments().filter((segment) => covered.has(segment.id));
+    let retainedBytes = 0;
+    for (const segment of segments) retainedBytes += segment.dataBytes;
+    for (const segment of segments) {
+      if (this.#releaseFromLogs(segment, retainedBytes)) this.#reclaimOrCompact(segment, nowMs);
+      retainedBytes -= segment.dataBytes;
+    }
+  }
+
+  /**
+   * Removes the segment's entries from every group's log if all groups allow it, given the bytes retained from it on.
+   */
+  #releaseFromLogs(segment: SegmentInfo, retainedBytes: number): boolean {
+    let isReleasable = true;
+    for (const [group, last] of segment.lastIndexes) {
+      const engine = this.#groups.get(group);
+      if (engine?.mayRelease(last, retainedBytes) !== true) isReleasable = false;
+    }
+    if (!isReleasable) return false;
+    for (const [group, last] of segment.lastIndexes) this.#groups.get(group)?.release(last);
+    return true;
+  }
+
+  #reclaimOrCompact(segment: SegmentInfo, nowMs: number): void {
+    let bodyEntries = 0;
+    let liveBytes = 0;
+    for (const engine of this.#groups.values()) {
+      const uses = engine.usesOf(segment.id);
+      if (uses === undefined) return;
+      bodyEntries += uses.bodyEntries;
+      liveBytes += uses.liveBytes;
+    }
+    if (bodyEntries === 0) this.#reclaim(segment.id);
+    else if (liveBytes * 2 < segment.dataBytes && this.#isStable(segment, liveBytes, nowMs)) {
+      for (const engine of this.#groups.values()) {
+        if ((engine.usesOf(segment.id)?.bodyEntries ?? 0) > 0) engine.compact(segment.id);
+      }
+    }
+  }
+
+  /** Whether a sparse segment's live data is stable. On a full disk there is no time to observe it. */
+  #isStable(segment: SegmentInfo, liveBytes: number, nowMs: number): boolean {
+    if (this.#observationMs === 0 || this.#wal.isFull) return true;
+    const seen = this.#sparse.get(segment.id);
+    if (seen !== undefined && (seen.lasts || nowMs - seen.atMs < this.#observationMs))
+      return seen.lasts;
+    const lost = (seen?.liveBytes ?? Number.POSITIVE_INFINITY) - liveBytes;
+    const lasts = lost <= segment.dataBytes * STABLE_FRACTION;
+    this.#sparse.set(segment.id, { liveBytes, atMs: nowMs, lasts });
+    return lasts;
+  }
+
+  #reclaim(segment: SegmentId): void {
+    this.#sparse.delete(segment);
+    this.#wal.reclaim(segment);
+    for (const engine of this.#groups.values()) engine.forgetSegment(segment);
+  }
+}
