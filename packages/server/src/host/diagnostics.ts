@@ -1,8 +1,8 @@
-/** What goes on inside of a node, for tools that are loaded into its process: Node's diagnostics channels. */
+/** Node diagnostics channels that expose a node's internal events to tools loaded into its process. */
 import { type Channel, channel } from "node:diagnostics_channel";
 
 /**
- * A checkpoint of a group began or ended: `{ group: number, running: boolean }`. The benchmark tells by it which
- * stalls of the event loop fell into a checkpoint.
+ * Publishes `{ group: number, running: boolean }` when a checkpoint starts or ends. The benchmark uses it to attribute
+ * event-loop stalls to checkpoints.
  */
 export const checkpointChannel: Channel = channel("kqueuey:checkpoint");

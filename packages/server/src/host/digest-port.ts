@@ -1,8 +1,8 @@
-/** Digests as a port: native code of the host does them. */
+/** The port for message digests, which the host computes natively. */
 export interface Digests {
   /**
-   * MD5 (RFC 1321) of `bytes` in lower-case hex. What SQS's clients check bodies and attributes with; proves
-   * nothing.
+   * Returns the MD5 (RFC 1321) of `bytes` in lower-case hex. SQS clients use it as a checksum of bodies and attributes.
+   * It provides no security.
    */
   md5(bytes: Uint8Array): string;
 }

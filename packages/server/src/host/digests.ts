@@ -1,16 +1,17 @@
+/** The `Digests` port implemented with `node:crypto`. */
 import { hash } from "node:crypto";
 import type { Digests } from "./digest-port.ts";
 import { md5Hex } from "./md5.ts";
 
 /**
- * Digests by `node:crypto`, in one call each: no hash object is made, and a text costs half of a buffer. MD5 in plain
- * code where the host refuses it.
+ * Uses one-shot hashing with string output, which avoids a hash object and costs half as much as a buffer. Falls back
+ * to a JavaScript MD5 if the host disables it.
  */
 export const nodeDigests: Digests = {
   md5: hostHasMd5() ? (bytes) => hash("md5", bytes, "hex") : md5Hex,
 };
 
-/** A host in FIPS mode does not. */
+/** MD5 is unavailable on a host in FIPS mode. */
 function hostHasMd5(): boolean {
   try {
     hash("md5", "", "hex");

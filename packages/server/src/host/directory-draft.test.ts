@@ -1,3 +1,4 @@
+/** Tests building a data directory through a staging folder. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

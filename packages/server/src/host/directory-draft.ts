@@ -1,7 +1,8 @@
 /**
- * A data directory while it is being made. Its files come into a folder inside, and to their places once all are there,
- * the identity last. Until then the folder `groups` stands there without one, which every program refuses to start on:
- * a node that began empty could vote away what the others were given.
+ * Builds a data directory atomically, for restore and salvage. The files are written to a staging folder inside it and
+ * moved into place once all are complete, with the identity file last. Until then the directory has a `groups` folder
+ * but no identity, which no version starts on. This matters because a node that started empty could help to elect a
+ * leader that lacks the restored data.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -11,19 +12,20 @@ import { syncFolder } from "./small-files.ts";
 const DRAFT = "restoring";
 const GUARD = "groups";
 const IDENTITY = "node.meta";
-/** A disk of its own has this folder from the start. */
+/** The folder that a freshly formatted file system contains. */
 export const LOST_AND_FOUND = "lost+found";
-/** Locks, held or being taken. */
+/** Matches lock files, both held and being acquired. */
 const LOCKS = /^(lock|draft)-/;
 
+/** A data directory under construction. Call `finish` or `abandon` to complete it. */
 export class DirectoryDraft {
   readonly #directory: string;
-  /** Where the files are to be written. */
+  /** The staging folder into which the files are written. */
   readonly path: string;
 
   /**
-   * Makes the directory if need be. Throws CONFIG_INVALID when there is anything in it but what a stopped draft left;
-   * `why` says what it has to be empty for.
+   * Creates the directory if needed. Throws CONFIG_INVALID if it contains anything except the remains of an interrupted
+   * attempt. `why` explains in that error why it must be empty.
    */
   constructor(directory: string, why: string) {
     this.#directory = directory;
@@ -35,7 +37,7 @@ export class DirectoryDraft {
     fs.mkdirSync(this.path, { mode: 0o750 });
   }
 
-  /** Nothing is open there any more: the directory is what the draft was. */
+  /** Moves the staged files into place. All of them must be closed. */
   finish(): void {
     const names = fs.readdirSync(this.path).filter((name) => name !== GUARD && name !== IDENTITY);
     for (const name of names) this.#move(name);
@@ -47,9 +49,9 @@ export class DirectoryDraft {
     fs.rmSync(this.path, { recursive: true });
   }
 
-  /** Leaves the directory empty. */
+  /** Removes everything that was staged and leaves the directory empty. */
   abandon(): void {
-    // The guard goes last.
+    // The guard folder is removed last, so a crash never leaves a directory that a node would start on.
     for (const name of namesIn(this.#directory).filter((each) => each !== GUARD))
       this.#remove(name);
     this.#remove(GUARD);

@@ -1,3 +1,4 @@
+/** Tests the data directory lock with live, dead, remote and copied holders. */
 import { type ChildProcess, spawn } from "node:child_process";
 import fs from "node:fs";
 import os from "node:os";
@@ -17,14 +18,14 @@ afterEach(() => {
   fs.rmSync(root, { recursive: true, force: true });
 });
 
-/** A file as another holder would leave it. */
+/** Writes a lock file as another holder would. */
 function leaveLock(content: string): string {
   const file = path.join(root, "lock-other");
   fs.writeFileSync(file, content);
   return file;
 }
 
-/** A process that only waits. */
+/** Spawns an idle process. */
 function sleeper(): ChildProcess {
   const child = spawn(process.execPath, ["-e", "setTimeout(() => {}, 60000)"], { stdio: "ignore" });
   children.push(child);
@@ -150,7 +151,7 @@ describe("a data directory", () => {
   });
 });
 
-/** What a lock taken now would say. */
+/** Returns the content of a lock file that this process would write. */
 async function lockOf(directory: string): Promise<Record<string, unknown>> {
   const release = await lockDirectory(directory);
   const name = fs.readdirSync(directory)[0] ?? "";

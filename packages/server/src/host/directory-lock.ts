@@ -1,12 +1,12 @@
 /**
- * One process per data directory. Node has no `flock`, so every process first announces itself by a file
- * of its own and then looks for others: of two, the later one sees the earlier. Who meets a living one
- * withdraws. Nobody ever removes a living one's file, so there is no moment in which two hold the lock.
+ * Ensures that only one process uses a data directory. Node has no `flock`, so each process first creates its own lock
+ * file and then checks for others. Of any two, the later one sees the earlier one, and a process that finds a live
+ * holder withdraws. The file of a live holder is never removed, so two processes never hold the lock at once.
  *
- * A process that is gone (also by `kill -9`) is recognised by its id together with its start time, so that a
- * reused id does not count. Process ids of another container mean nothing here: such a holder counts as alive
- * while it refreshes its file, whatever time its host's clock shows. A holder whose file is gone (someone cleared the
- * directory) is told. A file that came with a copy of the directory says so: it names the place that it was made for.
+ * A dead holder (including after `kill -9`) is detected by its process id together with its start time, so a reused id
+ * does not count. Process ids from another container are meaningless here, so such a holder counts as alive while it
+ * keeps touching its file, whatever its clock shows. A holder is notified if its file disappears. A lock file records
+ * the directory that it was created for, so one that came with a copied directory is recognised.
  */
 import { randomInt, randomUUID } from "node:crypto";
 import fs from "node:fs/promises";
@@ -14,32 +14,32 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KQueueyError } from "@kqueuey/contract";
 
-/** What the lock file says of its holder. */
+/** The JSON content of a lock file. */
 interface Holder {
   readonly pid: number;
-  /** Start of the process in clock ticks since boot; "" where the host does not tell. */
+  /** The process's start time in clock ticks since boot, or "" if the platform does not expose it. */
   readonly started: string;
-  /** Which process ids these are: boot and container; "" where the host does not tell. */
+  /** The boot id and PID namespace to which `pid` belongs, or "" if the platform does not expose them. */
   readonly space: string;
-  /** Device and number of the directory that is locked; older programs don't say. */
+  /** The device and inode of the locked directory. Older versions omit it. */
   readonly place?: string;
-  /** Differs for every lock that is taken. */
+  /** Unique for each acquisition of the lock. */
   readonly id: string;
 }
 
 const LOCK_PREFIX = "lock-";
 const REFRESH_MS = 1_000;
-/** A holder of another container that did not refresh its file for this long is gone. */
+/** A holder in another container is considered dead if it does not touch its file for this long. */
 const SILENT_MS = 4_000;
 const LOOK_EVERY_MS = 500;
-/** Two that start at once both withdraw, and try again at different times. */
+/** Two processes that start simultaneously both withdraw, and retry after a random backoff. */
 const TRIES_MAX = 4;
 const BACKOFF_MS = 50;
 
 /**
- * Makes the directory if needed and locks it for this process. Gives the function that unlocks it.
- * Rejects with CONFIG_INVALID when another process uses it, or it can't be used at all.
- * `onLost` is called once if the lock's file was removed by someone: stop at once.
+ * Creates the directory if needed, locks it for this process and returns the function that unlocks it. Rejects with
+ * CONFIG_INVALID if another process holds it or it is unusable. `onLost` is called once if the lock file is removed,
+ * and the caller must then stop immediately.
  */
 export async function lockDirectory(
   directory: string,
@@ -57,7 +57,7 @@ export async function lockDirectory(
   }
 }
 
-/** The process that uses the directory now, if one does. Changes nothing. */
+/** Returns the id of the process that holds the lock, if any. It modifies nothing. */
 export async function findUser(directory: string): Promise<number | undefined> {
   for (const name of await fs.readdir(directory)) {
     if (!name.startsWith(LOCK_PREFIX)) continue;
@@ -68,17 +68,17 @@ export async function findUser(directory: string): Promise<number | undefined> {
   return undefined;
 }
 
-/** Gives the path of the lock's file. */
+/** Returns the path of the lock file. */
 async function acquire(directory: string, holder: Holder): Promise<string> {
   const lock = path.join(directory, `${LOCK_PREFIX}${holder.id}`);
   const draft = path.join(directory, `draft-${holder.id}`);
   for (let tries = 1; ; tries++) {
-    // Renamed when it is whole, so that nobody reads half of it and takes it for worthless.
+    // Write and then rename, so that no other process reads a partial file and deletes it as torn.
     try {
       await fs.writeFile(draft, JSON.stringify(holder), { mode: 0o640 });
       await fs.rename(draft, lock);
     } catch (error) {
-      // On a full disk every start would leave another one.
+      // On a full disk, every start would otherwise leave another temporary file behind.
       await fs.rm(draft, { force: true });
       throw error;
     }
@@ -91,7 +91,7 @@ async function acquire(directory: string, holder: Holder): Promise<string> {
   }
 }
 
-/** Another living holder, if there is one; files of dead ones are removed. */
+/** Returns another live holder, if there is one, and removes the files of dead holders. */
 async function findOther(directory: string, self: Holder): Promise<Holder | undefined> {
   let living: Holder | undefined;
   for (const name of await fs.readdir(directory)) {
@@ -107,7 +107,7 @@ async function findOther(directory: string, self: Holder): Promise<Holder | unde
   return living;
 }
 
-/** Refreshes the file while the lock is held, and gives the function that ends that. */
+/** Touches the lock file periodically, and returns the function that releases the lock. */
 function hold(lock: string, onLost?: () => void): () => Promise<void> {
   let held = true;
   const refresh = async (): Promise<void> => {
@@ -115,7 +115,7 @@ function hold(lock: string, onLost?: () => void): () => Promise<void> {
     try {
       await fs.utimes(lock, now, now);
     } catch (error) {
-      // Any other failure (a sick disk) is no loss of the lock; the next refresh tells.
+      // Other failures, such as I/O errors, do not mean that the lock is lost. The next refresh checks again.
       if (!held || !hasCode(error, "ENOENT")) return;
       held = false;
       clearInterval(timer);
@@ -132,7 +132,7 @@ function hold(lock: string, onLost?: () => void): () => Promise<void> {
   };
 }
 
-/** undefined: the file does not say who holds it (torn by a crash of the host). */
+/** Returns undefined if the file cannot be parsed, for example because a host crash tore it. */
 async function readHolder(file: string): Promise<Holder | "missing" | undefined> {
   let text = "";
   try {
@@ -162,19 +162,19 @@ async function alive(lock: string, found: Holder): Promise<boolean> {
   return await refreshes(lock);
 }
 
-/** Whether the very process that took the lock still runs. */
+/** Returns whether the process that took the lock is still running. */
 async function runs(found: Holder): Promise<boolean> {
   try {
     process.kill(found.pid, 0);
   } catch (error) {
-    // EPERM: it runs, as someone else.
+    // EPERM means that the process exists but belongs to another user.
     if (!hasCode(error, "EPERM")) return false;
   }
   const started = await startOf(found.pid);
   return started === found.started;
 }
 
-/** Watches the file for a while; also a machine's earlier boot ends up here, and is silent. */
+/** Watches whether the file is still being touched. A lock from an earlier boot is also checked here, and is not. */
 async function refreshes(lock: string): Promise<boolean> {
   const before = await changedMs(lock);
   for (let waitedMs = 0; waitedMs < SILENT_MS; waitedMs += LOOK_EVERY_MS) {
@@ -185,7 +185,10 @@ async function refreshes(lock: string): Promise<boolean> {
   return false;
 }
 
-/** Undefined when it is gone. Opened, since a network file system may know only then what another host did. */
+/**
+ * Returns the modification time, or undefined if the file is gone. The file is opened because a network file system may
+ * only then revalidate its cached attributes.
+ */
 async function changedMs(lock: string): Promise<number | undefined> {
   try {
     await using file = await fs.open(lock);
@@ -203,13 +206,13 @@ async function describeSelf(directory: string): Promise<Holder> {
   return { pid, started, space, place: `${dev}:${ino}`, id: randomUUID() };
 }
 
-/** Field 22 of /proc/<pid>/stat; the name in field 2 may hold spaces and parentheses. */
+/** Returns the start time, field 22 of /proc/<pid>/stat. The name in field 2 may contain spaces and parentheses. */
 async function startOf(pid: number): Promise<string> {
   try {
     const stat = await fs.readFile(`/proc/${pid}/stat`, "utf8");
     const afterName = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     const state = afterName[0];
-    // A zombie holds nothing any more.
+    // A zombie process no longer holds the lock.
     return state === "Z" ? "ended" : (afterName[19] ?? "");
   } catch {
     return "";
@@ -228,7 +231,7 @@ async function processSpace(): Promise<string> {
   }
 }
 
-/** The lock came with a copy of the directory that its holder uses. */
+/** Returns whether the lock file was copied from another directory that its holder is using. */
 function isCopied(other: Holder, self: Holder): boolean {
   const { place, space } = other;
   return place !== undefined && space === self.space && place !== self.place;

@@ -1,3 +1,4 @@
+/** Runs the `Disk` contract tests against the real file system, and tests request ordering and error mapping. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -82,7 +83,7 @@ describe("Node's disk", () => {
   });
 
   test("a disk without room is no-space", async () => {
-    // /dev/full refuses every byte; a link to it stands in for a file on a full disk.
+    // Every write to /dev/full fails with ENOSPC, so a link to it simulates a file on a full disk.
     if (!fs.existsSync("/dev/full")) return;
     fs.symlinkSync("/dev/full", path.join(root, "full"));
     const disk = new NodeDisk(root);

@@ -1,9 +1,10 @@
 /**
- * The Disk port over `node:fs`, callbacks all the way: no promise between a write and its completion.
+ * The `Disk` port implemented with `node:fs`. It uses only callbacks, so no promise adds latency between a write and
+ * its completion.
  *
- * Requests run on libuv's threads. Those on files opened as `urgent` (the log) start at once; all
- * others share a part of the threads, so that however much is read, checkpointed or filled with zeroes, a
- * sync of the log never waits for a thread.
+ * Requests run on libuv's thread pool. Requests on files opened as `urgent` (the write-ahead log) start immediately.
+ * All others share a subset of the threads, so a WAL fsync never waits for a thread, however much is being read,
+ * checkpointed or preallocated.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -24,8 +25,8 @@ import { FreeSpace } from "./free-space.ts";
 import { threadPoolSize } from "./thread-pool.ts";
 
 /**
- * Zeroes of `allocate` are written and synced in pieces of this size. A sync of all would hold up others, and so would
- * a long write: a kernel without preemption copies it in one go (4 MiB were seen to keep a core for 7 ms).
+ * `allocate` writes and syncs zeroes in steps of this size. One large sync would delay other writes, and so would one
+ * large write, which a kernel without preemption copies in one go (4 MiB were seen to occupy a core for 7 ms).
  */
 const FILL_BYTES = 512 * 1024;
 const FILL_CHUNK = new Uint8Array(256 * 1024);
@@ -34,11 +35,12 @@ interface OpenFile {
   readonly fd: number;
   readonly path: string;
   readonly options: OpenOptions;
-  /** Requests under way; a close waits for them, or they would meet another file under the same number. */
+  /** In-flight requests. A close waits for them, because the descriptor could otherwise be reused for another file. */
   requests: number;
   closing: (() => void) | undefined;
 }
 
+/** The real disk of one data directory. */
 export class NodeDisk implements Disk {
   readonly #root: string;
   readonly #open = new Map<FileHandle, OpenFile>();
@@ -49,9 +51,9 @@ export class NodeDisk implements Disk {
   #handles = 0;
 
   /**
-   * `root` is the data directory, which exists. `backgroundMax`: requests at a time that are not the log's. `spare`: what
-   * files are opened with when the process has no descriptors left. `onLogSync` is told how long each write of the log
-   * took until it was on the disk.
+   * `root` is the data directory, which must exist. `backgroundMax` limits the concurrent requests that are not for the
+   * WAL. `spare` supplies descriptors when the process has run out. `onLogSync` receives the time that each WAL write
+   * took to become durable.
    */
   constructor(
     root: string,
@@ -151,7 +153,7 @@ export class NodeDisk implements Disk {
     this.#onFile(file, done, (answer) => {
       fs.fstat(file.fd, (error, stats) => {
         if (error !== null) answer(failure(error));
-        // It only shortens: a longer file would have a hole, which is no promise of space.
+        // Never extend the file, because that would create a hole with no disk space reserved.
         else if (stats.size <= bytes) answer(DONE);
         else fs.ftruncate(file.fd, bytes, answerNothing(answer));
       });
@@ -265,7 +267,7 @@ export class NodeDisk implements Disk {
   }
 }
 
-/** Lets a bounded number of tasks run at a time, the others in order after them. */
+/** A semaphore that runs a bounded number of tasks at once and queues the rest in order. */
 class Gate {
   readonly #max: number;
   #running = 0;
@@ -296,7 +298,7 @@ const DONE: DiskResult<undefined> = { ok: true, value: undefined };
 
 function flagsOf(options: OpenOptions): number {
   const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DSYNC } = fs.constants;
-  // Without O_DSYNC (Windows) a synchronous file would be one in name only.
+  // Without O_DSYNC (Windows), writes to a `dsync` file would silently not be durable.
   assert(options.dsync !== true || O_DSYNC !== undefined, "this host has no O_DSYNC");
   const dsync = options.dsync === true ? O_DSYNC : 0;
   switch (options.mode) {
@@ -313,7 +315,7 @@ function failure<T>(error: NodeJS.ErrnoException): DiskResult<T> {
   return { ok: false, error: { code: codeOf(error), message: error.message } };
 }
 
-/** The host's codes that mean something to the store; every other one is `io`. */
+/** The errno codes that the store distinguishes. All others map to `io`. */
 const CODES: ReadonlyMap<string, DiskError["code"]> = new Map([
   ["ENOENT", "not-found"],
   ["EEXIST", "exists"],
@@ -332,7 +334,7 @@ function answerNothing(answer: DiskDone<undefined>): (error: NodeJS.ErrnoExcepti
   return (error) => answer(error === null ? DONE : failure(error));
 }
 
-/** Writes every byte: the host may take fewer than asked for, for example when the disk fills up. */
+/** Writes all bytes, continuing after a short write, which can happen when the disk fills up. */
 function writeAll(
   fd: number,
   what: { readonly position: number; readonly chunks: readonly Uint8Array[] },
@@ -385,7 +387,7 @@ function readAll(
   });
 }
 
-/** Zeroes, piece by piece, each on the disk before the next, with the length that it gave the file. */
+/** Writes zeroes in steps. Each step, and the new file length, is synced before the next one starts. */
 function fillWithZeroes(fd: number, range: ByteRange, answer: DiskDone<undefined>): void {
   const { from, to } = range;
   if (from >= to) {
@@ -409,7 +411,7 @@ function fillWithZeroes(fd: number, range: ByteRange, answer: DiskDone<undefined
   });
 }
 
-/** Lengths of the files, one after another: a listing takes one thread, not all. */
+/** Stats the files sequentially, so that a listing occupies only one thread of the pool. */
 function statAll(
   folder: string,
   state: { readonly names: readonly fs.Dirent[]; readonly at: number; found: DirectoryEntry[] },
@@ -428,7 +430,7 @@ function statAll(
     return;
   }
   fs.stat(path.join(folder, name), (error, stats) => {
-    // A file that went since the listing is simply not there.
+    // Skip a file that was deleted since the listing.
     if (error !== null && error.code !== "ENOENT") {
       answer(failure(error));
       return;
@@ -438,12 +440,15 @@ function statAll(
   });
 }
 
-/** With its parents. Node's own `recursive` says ENOENT of a disk that is full, which would end the node. */
+/**
+ * Creates a directory and its parents. Node's `recursive` option reports ENOENT on a full disk, which would be fatal to
+ * the node.
+ */
 function makeFolder(full: string, done: fs.NoParamCallback): void {
   const mode = 0o750;
   fs.mkdir(full, { mode }, (error) => {
     const parent = path.dirname(full);
-    // That tells a folder from a file.
+    // The recursive call succeeds for an existing directory and fails for a file.
     if (error?.code === "EEXIST") fs.mkdir(full, { mode, recursive: true }, done);
     else if (error?.code !== "ENOENT" || parent === full) done(error);
     else {

@@ -1,10 +1,11 @@
+/** Tests the computation of free space from block counts and the fragment size. */
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { FreeSpace, type FreeSpacePorts } from "./free-space.ts";
 
 type Space = Omit<Parameters<Parameters<FreeSpacePorts["statfs"]>[1]>[1], "blocks">;
 
-/** What is free on a disk that answers `space`, asked twice, and how often the program was asked. */
+/** Reads the free space twice from a stub that reports `space`, and counts the calls to `stat`. */
 function read(space: Space, fragmentBytes: number | undefined) {
   let asked = 0;
   const free: number[] = [];
@@ -27,7 +28,7 @@ test("free space is counted in fragments, not in what the disk likes to be writt
   });
   expect(read(shared, 4_096)).toEqual({ free: [4_096_000, 4_096_000], asked: 1 });
   expect(read({ frsize: 4_096, ...shared }, 1)).toEqual({ free: [4_096_000, 4_096_000], asked: 0 });
-  // Without a better word than that, it counts.
+  // If the fragment size is unknown, the preferred I/O size is used.
   expect(read(shared, undefined).free).toEqual([1_048_576_000, 1_048_576_000]);
 });
 

@@ -1,16 +1,17 @@
 /**
- * How much a file system has left for us. It counts in fragments (statvfs(3)); Node 20 names only the size in which it
- * likes to be written, which is the same on most disks, but up to 256 times as much on FUSE, virtiofs and the like.
+ * Reads the free space of a file system. Block counts are in units of the fragment size (statvfs(3)), but Node 20
+ * exposes only the preferred I/O size. The two are equal on most disks, but the latter is up to 256 times larger on
+ * FUSE, virtiofs and similar file systems.
  */
 import { execFile } from "node:child_process";
 import fs from "node:fs";
 
-/** Fragments of this size or less: what is liked to be written is one. */
+/** A preferred I/O size up to this value is assumed to equal the fragment size. */
 const USUAL_BYTES = 4_096;
-/** A host may be too busy to say the size of a fragment; one that has no such program never does. */
+/** How often `stat` is tried. It may fail temporarily on a busy host, or permanently if it is not installed. */
 const QUESTIONS_MAX = 5;
 
-/** What of `statfs` matters here. Later versions of Node have the last one. */
+/** The relevant fields of `statfs`. Only newer versions of Node provide `frsize`. */
 interface Space {
   readonly bavail: number;
   readonly blocks: number;
@@ -18,23 +19,24 @@ interface Space {
   readonly frsize?: number;
 }
 
-/** The host's ways to find out. */
+/** The system calls that `FreeSpace` uses. */
 export interface FreeSpacePorts {
   readonly statfs: (
     path: string,
     done: (error: NodeJS.ErrnoException | null, space: Space) => void,
   ) => void;
-  /** The size of a fragment as the program `stat` says it; undefined without such a program. */
+  /** Gets the fragment size from the `stat` program. Yields undefined if that fails. */
   readonly askFragment: (path: string, done: (bytes: number | undefined) => void) => void;
 }
 
-/** `allBytes`: how much the file system has at all. */
+/** `allBytes` is the total size of the file system. */
 type Done = (error: NodeJS.ErrnoException | null, bytes: number, allBytes: number) => void;
 
+/** Reports the free and total bytes of the file system that contains a path. */
 export class FreeSpace {
   readonly #path: string;
   readonly #ports: FreeSpacePorts;
-  /** Of a file system that does not change while we run. */
+  /** Cached, because the fragment size does not change while the node runs. */
   #fragmentBytes: number | undefined;
   #questions = 0;
 
@@ -43,7 +45,7 @@ export class FreeSpace {
     this.#ports = ports;
   }
 
-  /** Bytes that a user without privileges may still take. */
+  /** Reads the number of bytes available to an unprivileged user. */
   read(done: Done): void {
     this.#ports.statfs(this.#path, (error, space) => {
       if (error !== null) {
@@ -65,7 +67,7 @@ export class FreeSpace {
       try {
         this.#ports.askFragment(this.#path, learn);
       } catch {
-        // A host without memory for another process, or that allows none, says so at once.
+        // Spawning throws synchronously if the host is out of memory or forbids child processes.
         learn(undefined);
       }
     });

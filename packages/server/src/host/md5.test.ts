@@ -1,3 +1,4 @@
+/** Tests the JavaScript MD5 against RFC 1321 and against `node:crypto`. */
 import { hash } from "node:crypto";
 import { expect, test } from "vitest";
 import { md5Hex } from "./md5.ts";

@@ -1,9 +1,9 @@
 /**
- * MD5 in plain code (RFC 1321): on a host in FIPS mode OpenSSL refuses it, and SQS's clients check every body with it.
- * It protects nothing; it is a checksum that both sides happen to know.
+ * MD5 (RFC 1321) in JavaScript. OpenSSL disables MD5 on a host in FIPS mode, but SQS clients verify every body with it.
+ * It serves only as a checksum and has no security purpose.
  */
 
-/** Rotations of the four rounds, four each in turn (section 3.4). */
+/** The shift amounts of the 64 steps: each of the four rounds cycles through four values (section 3.4). */
 const ROTATIONS = [
   [7, 12, 17, 22],
   [5, 9, 14, 20],
@@ -31,7 +31,9 @@ export function md5Hex(bytes: Uint8Array): string {
   return Buffer.from(digest.buffer).toString("hex");
 }
 
-/** What is left over, a one bit, zeroes, and the length in bits (sections 3.1 and 3.2). */
+/**
+ * Builds the final blocks: the remaining bytes, a one bit, zero padding and the length in bits (sections 3.1 and 3.2).
+ */
 function lastBlocks(rest: Uint8Array, length: number): DataView {
   const blocks = rest.length + 9 > BLOCK_BYTES ? 2 : 1;
   const padded = new Uint8Array(blocks * BLOCK_BYTES);

@@ -1,16 +1,17 @@
-/** How much memory the process may have. */
+/** The memory limits of this process. */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 
 export interface MemoryLimits {
-  /** The container's limit, or what the machine has. */
+  /** The container's limit, or the machine's total memory. */
   readonly processBytes: number;
-  /** What V8 lets the program's objects take; bodies of messages are outside of it. */
+  /** The V8 heap limit. Message bodies are stored outside the heap. */
   readonly heapBytes: number;
 }
 
+/** Reads the current limits. */
 export function memoryLimits(): MemoryLimits {
-  // 0, or more than there is, where nothing limits the process.
+  // Without a limit, this is 0 or more than the machine has.
   const constrained = process.constrainedMemory();
   const processBytes = Math.min(totalmem(), constrained > 0 ? constrained : Infinity);
   return { processBytes, heapBytes: getHeapStatistics().heap_size_limit };

@@ -1,3 +1,4 @@
+/** Tests the operating system's random source. */
 import { expect, test } from "vitest";
 import { nodeRandom, randomBytes } from "./random.ts";
 

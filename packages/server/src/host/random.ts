@@ -1,11 +1,12 @@
-/** Randomness from the operating system: good for secrets, and for everything else. */
+/** The `Random` port backed by the operating system's secure random source, so it is also suitable for secrets. */
 import { randomFillSync } from "node:crypto";
 import type { Random } from "@kqueuey/base";
 
-/** Drawn ahead, so that one number does not cost one call of the kernel. */
+/** Filled in batches, to avoid a system call per number. */
 const drawn = new Uint32Array(1_024);
 let used: number = drawn.length;
 
+/** The random source of this process. */
 export const nodeRandom: Random = {
   nextU32: () => {
     if (used === drawn.length) {
@@ -13,14 +14,14 @@ export const nodeRandom: Random = {
       used = 0;
     }
     const value = drawn[used] ?? 0;
-    // Whoever reads this memory later learns nothing about numbers that were given out.
+    // Erase the value, so that a later memory disclosure does not reveal numbers that were already used.
     drawn[used] = 0;
     used += 1;
     return value;
   },
 };
 
-/** `count` random bytes with memory of their own. */
+/** Returns `count` random bytes in a buffer of their own. */
 export function randomBytes(count: number): Uint8Array {
   return randomFillSync(new Uint8Array(count));
 }

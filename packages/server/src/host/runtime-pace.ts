@@ -1,29 +1,32 @@
 /**
- * The pace of V8's collector and compiler for a process that is a node and nothing else.
+ * Tunes V8's garbage collector and compiler for a process that only runs a node.
  *
- * A node's own heap is small (some 20 MiB) while frames and entries pass through memory outside of it at the rate of
- * the traffic. By default every few MiB of that make the collector mark the whole heap: with bodies of 1 KiB
- * several times a second, up to a third of the processor time. Letting the sum grow to five times the heap first
- * takes most of it away; beyond 64 MiB outside of the heap the collector comes anyway.
+ * Heap growth: a node's heap is small (about 20 MiB), while frames and entries pass through off-heap memory at the rate
+ * of the traffic. By default, every few MiB of that trigger a full mark of the heap. With 1 KiB bodies, this happens
+ * several times a second and takes up to a third of the CPU time. Letting the total grow to five times the heap removes
+ * most of that cost. Beyond 64 MiB of off-heap memory, the collector runs anyway.
  *
- * And a node runs the same few hundred functions for as long as it lives, but with traffic in batches it calls each of
- * them seldom: by default some are still being compiled after 25 s of full load. A smaller budget has them compiled
- * sooner. They are small, too, and one call passes through many: by default V8 joins some of them only. Twice the
- * room for that takes a tenth off the time of the thread that they run in.
+ * Compilation: a node runs the same few hundred functions for its whole life, but with batched traffic each is called
+ * rarely, so by default some are still unoptimised after 25 s of full load. A smaller interrupt budget optimises them
+ * sooner. The functions are small and call chains are deep, and by default V8 inlines only some of them. Doubling the
+ * inlining budget cuts the main thread's CPU time by a tenth.
  *
- * Nor shall V8 decide by itself that what some line of code makes is long-lived. It does so when nearly all of it
- * survived one collection, as in a second when all calls wait for the disk, and takes it back late: until then the
- * messages of every call are garbage that only full collections find, with all that they refer to.
+ * Pretenuring is disabled. V8 treats an allocation site as long-lived when nearly all its objects survive one
+ * collection, as happens in a second when all calls wait for the disk, and is slow to revert that. Until it does, the
+ * messages of every call, and everything they reference, are freed only by full collections.
  */
 import { setFlagsFromString } from "node:v8";
 
 const HEAP_GROWING_PERCENT = 400;
-/** V8's own is 67,584 bytes of bytecode. Far smaller ones compile functions before it is known how they are used. */
+/**
+ * V8's default is 67,584 bytes of bytecode. A much smaller budget optimises functions before there is enough type
+ * feedback.
+ */
 const INTERRUPT_BUDGET = 20_000;
-/** Bytes of bytecode that may be joined to one function; V8's own are 920. */
+/** The maximum bytes of bytecode inlined into one function. V8's default is 920. */
 const INLINED_MAX = 1_840;
 
-/** Sets it for this process, from now on. */
+/** Applies the V8 flags to this process. */
 export function paceRuntime(): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
   setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);

@@ -1,3 +1,4 @@
+/** Tests the copy-on-write disk. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

@@ -1,6 +1,6 @@
 /**
- * A data directory that can be opened and written to while its files stay as they are: what is written is kept in
- * memory, in blocks. For looking at the disk of a node that does not run, so reads are synchronous.
+ * A copy-on-write `Disk` over a data directory: writes are kept in memory, in blocks, and the real files are never
+ * modified. It is used to inspect the directory of a stopped node, so synchronous reads are acceptable.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -19,6 +19,7 @@ import {
 
 const BLOCK_BYTES = 64 * 1_024;
 
+/** Reads from the real directory and keeps all changes in memory. */
 export class ShadowDisk implements Disk {
   readonly #root: string;
   readonly #files = new Map<string, ShadowFile>();
@@ -163,7 +164,7 @@ export class ShadowDisk implements Disk {
     later(done, () => (this.#directories.has(name) ? DONE : failure("not-found", name)));
   }
 
-  /** The name itself and all below it. */
+  /** Returns the path itself and all paths below it. */
   #within(name: string): readonly string[] {
     const all = [...this.#files.keys(), ...this.#directories];
     return all.filter((each) => each === name || each.startsWith(`${name}/`));
@@ -198,7 +199,7 @@ export class ShadowDisk implements Disk {
 class ShadowFile {
   length = 0;
   readonly #real: string | undefined;
-  /** Bytes at the file's beginning that are still those of the disk, but for the blocks. */
+  /** The length of the prefix that is still read from the real file, except where `#blocks` overrides it. */
   #realBytes = 0;
   readonly #blocks = new Map<number, Uint8Array>();
 
@@ -230,7 +231,7 @@ class ShadowFile {
     }
   }
 
-  /** Zeroes take memory only where something else was. */
+  /** Zeroes a range. Only the part that overwrites existing data takes memory. */
   clear({ from, to }: ByteRange): void {
     const written = Math.min(to, this.length);
     this.length = Math.max(this.length, to);
@@ -276,7 +277,7 @@ function nextBlock(position: number): number {
   return (Math.floor(position / BLOCK_BYTES) + 1) * BLOCK_BYTES;
 }
 
-/** Completions come after the request, and what the disk refuses is told, not thrown. */
+/** Runs an operation asynchronously, as the `Disk` contract requires, and reports exceptions as `io` errors. */
 function later<T>(done: DiskDone<T>, carryOut: () => DiskResult<T>): void {
   setImmediate(() => {
     let result: DiskResult<T>;

@@ -1,3 +1,4 @@
+/** Tests that small files are written and removed durably. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -9,7 +10,7 @@ test.runIf(process.platform === "linux")(
   () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-small-"));
     const { fsyncSync } = fs;
-    /** What the folder had in it whenever the disk was told to keep its names. */
+    /** The directory's entries at each fsync of the directory. */
     const kept: (readonly string[])[] = [];
     vi.spyOn(fs, "fsyncSync").mockImplementation((file) => {
       if (fs.readlinkSync(`/proc/self/fd/${file}`) === folder) kept.push(fs.readdirSync(folder));

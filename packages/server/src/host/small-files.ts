@@ -1,13 +1,13 @@
-/** Small files of a node's directory beside the engine's: written whole or not at all. */
+/** Atomic, durable reads and writes of the small metadata files that the server keeps next to the engine's files. */
 import fs from "node:fs";
 import { dirname } from "node:path";
 
-/** Undefined when there is none. */
+/** Returns the file's content, or undefined if it does not exist. */
 export function readSmallFile(path: string): string | undefined {
   return fs.existsSync(path) ? fs.readFileSync(path, "utf8") : undefined;
 }
 
-/** Makes its directory, too. It is on the disk when this returns. */
+/** Replaces the file atomically, creating its directory if needed. The file is durable when this returns. */
 export function writeSmallFile(path: string, text: string): void {
   fs.mkdirSync(dirname(path), { recursive: true });
   const draft = `${path}.tmp`;
@@ -16,13 +16,15 @@ export function writeSmallFile(path: string, text: string): void {
   syncFolder(dirname(path));
 }
 
-/** It does not come back after a loss of power. */
+/** Removes the file durably, so that it does not reappear after a power loss. */
 export function removeSmallFile(path: string): void {
   fs.rmSync(path, { force: true });
   syncFolder(dirname(path));
 }
 
-/** Names in a folder survive a loss of power. Windows does so by itself, and has no way to ask for it. */
+/**
+ * Fsyncs a directory, so that its entries survive a power loss. Windows does this implicitly and has no call for it.
+ */
 export function syncFolder(folder: string): void {
   if (process.platform === "win32") return;
   const file = fs.openSync(folder, "r");

@@ -1,9 +1,14 @@
-/** Standard output as the log needs it: what its reader does not take is refused, and nothing waits. */
+/**
+ * Non-blocking writes to standard output for the logger. If the reader falls behind, a write fails instead of blocking.
+ */
 import fs from "node:fs";
 import { isatty } from "node:tty";
 import type { WriteSome } from "../observe/log-output.ts";
 
-/** Standard output, so that no thread waits for its reader either: the process could not end then. */
+/**
+ * Returns a writer for standard output that never blocks a thread, because a blocked thread would prevent the process
+ * from exiting.
+ */
 export function writeToStandardOutput(): WriteSome {
   const fd = outputWithoutWaiting();
   return (bytes, done) => fs.write(fd, bytes, 0, bytes.length, null, done);
@@ -11,10 +16,10 @@ export function writeToStandardOutput(): WriteSome {
 
 function outputWithoutWaiting(): number {
   const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = fs.constants;
-  // Node sets pipes and sockets to answer at once when it opens its stream for them.
+  // Node makes pipes and sockets non-blocking when it creates `process.stdout`.
   if (!isatty(process.stdout.fd)) return process.stdout.fd;
   try {
-    // A terminal is shared with the shell, which wants to wait for it: this is an opening of our own.
+    // A terminal is shared with the shell, which expects blocking I/O, so open a separate descriptor for it.
     return fs.openSync(`/proc/self/fd/${process.stdout.fd}`, O_WRONLY | O_NONBLOCK | O_NOCTTY);
   } catch {
     return process.stdout.fd;

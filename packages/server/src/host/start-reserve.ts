@@ -1,7 +1,7 @@
 /**
- * Room for the next start. A node that is started on a full disk has small files to write before it can serve
- * anything, and unless it starts nobody can drain its queues. So each run leaves up to a mebibyte behind, which the
- * next one gives up if it finds no room. Earlier versions ignore the file.
+ * Reserves disk space for the next start. A node that starts on a full disk must write some small files before it can
+ * serve, and its queues cannot be drained until it has started. Each run therefore leaves a ballast file of up to 1
+ * MiB, which the next start deletes if the disk is full. Older versions ignore the file.
  */
 import fs from "node:fs/promises";
 import path from "node:path";
@@ -9,10 +9,11 @@ import { FreeSpace } from "./free-space.ts";
 
 const NAME = "start-reserve";
 const BYTES_MAX = 1_048_576;
-/** A start writes less than this. */
+/** A start writes less than this many bytes. */
 const BYTES_MIN = 131_072;
 const RETRY_MS = 10_000;
 
+/** Creates and releases the ballast file. */
 export class StartReserve {
   readonly #directory: string;
   #isBusy = false;
@@ -22,25 +23,25 @@ export class StartReserve {
     this.#directory = directory;
   }
 
-  /** Before anything is written: gives the reserve up if there is no other room. True if it did. */
+  /** Deletes the ballast file if the disk is full, and returns true in that case. Call it before the first write. */
   async makeRoom(): Promise<boolean> {
     const freeBytes = await new Promise<number | undefined>((resolve) => {
       new FreeSpace(this.#directory).read((error, bytes) =>
         resolve(error === null ? bytes : undefined),
       );
     });
-    // A directory that can't be asked is not there yet, or the next step says what is wrong with it.
+    // If `statfs` fails, the directory does not exist yet, or the next startup step reports the problem.
     if (freeBytes === undefined || freeBytes >= BYTES_MAX) return false;
     await fs.rm(this.#file, { force: true });
     return true;
   }
 
-  /** Makes it, as large as there is room, unless it is here. To be called now and then. */
+  /** Creates the ballast file if it is missing, as large as the free space allows. Call it periodically. */
   async keep(nowMs: number): Promise<void> {
     if (this.#isBusy || nowMs < this.#nextTryMs) return;
     this.#isBusy = true;
     this.#nextTryMs = nowMs + RETRY_MS;
-    // Another start on this directory, which the lock then refused, may have given it up.
+    // A second process, which then failed to get the directory lock, may have deleted the file.
     if (!(await this.#isHere())) await this.#make();
     this.#isBusy = false;
   }
@@ -59,7 +60,7 @@ export class StartReserve {
   async #make(): Promise<void> {
     for (let bytes = BYTES_MAX; bytes >= BYTES_MIN; bytes /= 2) {
       try {
-        // On the disk at once: some file systems find out only then that there is no room.
+        // Flush immediately, because some file systems report ENOSPC only then.
         await fs.writeFile(this.#file, new Uint8Array(bytes), { mode: 0o640, flush: true });
         return;
       } catch {

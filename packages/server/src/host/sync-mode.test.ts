@@ -1,3 +1,4 @@
+/** Tests the choice between O_DSYNC and fdatasync. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -7,8 +8,8 @@ import { NodeDisk } from "./disk.ts";
 import { measureSyncMode, type SyncMeasurement } from "./sync-mode.ts";
 
 /**
- * A disk whose requests take the given virtual ms; `dsync` is what the log's first way takes for a write. What comes
- * with the first `busy` writes takes ten times as long.
+ * Measures a simulated disk whose requests take the given virtual ms. `dsync` is the time of an O_DSYNC write. During
+ * the first `busy` writes, every request takes ten times as long.
  */
 function measureOn(requestMs: {
   readonly write: number;

@@ -1,16 +1,18 @@
 /**
- * Which way of making a write durable is faster here, and how long it takes: measured on the data
- * directory's own disk before the log is opened.
+ * Measures whether O_DSYNC or `fdatasync` makes writes durable faster, on the data directory's own disk and before the
+ * write-ahead log is opened.
  */
 import { assert } from "@kqueuey/base";
 import type { Disk, DiskDone, DiskError, DiskResult, FileHandle, SyncMode } from "@kqueuey/storage";
 
+/** The chosen sync mode and the measured latencies. */
 export interface SyncMeasurement {
   readonly mode: SyncMode;
-  /** Per way, in ms: the median and the slowest of the rounds. A way that is not measured is absent. */
+  /** The median and maximum latency of each measured mode, in ms. */
   readonly rounds: Readonly<Partial<Record<SyncMode, { medianMs: number; slowestMs: number }>>>;
 }
 
+/** The disk to measure and the clock to measure it with. */
 export interface SyncMeasuringPorts {
   readonly disk: Disk;
   /** Monotonic ms with fractions. */
@@ -20,13 +22,16 @@ export interface SyncMeasuringPorts {
 const SCRATCH_NAME = "sync-measurement";
 const ROUNDS = 40;
 const BLOCK = new Uint8Array(4096);
-/** `fdatasync` is taken when it needs less than this part of what O_DSYNC needs: a wrong choice costs a tenth of the rate. */
+/**
+ * `fdatasync` is chosen only if it takes less than this fraction of O_DSYNC's time. A wrong choice costs 10 % of
+ * throughput.
+ */
 const CLEARLY_FASTER = 0.7;
 
 /**
- * Writes `ROUNDS` blocks in each way and takes the faster one; that of O_DSYNC, which is one request and not two,
- * unless the other is clearly faster. Only Linux makes O_DSYNC writes durable down to
- * the disk; elsewhere it is `fdatasync` (Node flushes fully there).
+ * Writes `ROUNDS` blocks in each mode and picks one. O_DSYNC, which needs one request instead of two, is preferred
+ * unless `fdatasync` is clearly faster. Only on Linux are O_DSYNC writes fully durable, so other platforms always use
+ * `fdatasync`, for which Node does a full flush.
  */
 export function measureSyncMode(
   ports: SyncMeasuringPorts,
@@ -95,7 +100,7 @@ function measureAll(
   open(0);
 }
 
-/** The ways take turns: what else the disk does meanwhile would else be taken for the slowness of one of them. */
+/** Alternates between the modes, so that unrelated disk activity is not attributed to one of them. */
 function measureRounds(
   { disk, monotonicMs }: SyncMeasuringPorts,
   ways: readonly Way[],
@@ -132,7 +137,7 @@ function choose(measured: readonly Way[]): SyncMeasurement {
   return { mode: isLeft ? second.mode : first.mode, rounds };
 }
 
-/** What each round took as a part of the other way's, which came just before it: on the same disk in the same mood. */
+/** Returns each round's time relative to the other mode's adjacent round, which ran under the same disk conditions. */
 function partsOf(way: Way, other: Way): number[] {
   return way.rounds.map((ms, at) => ms / (other.rounds[at] ?? ms));
 }

@@ -1,3 +1,4 @@
+/** Tests the per-thread CPU time and its fallback. */
 import { expect, test } from "vitest";
 import { threadTime } from "./thread-time.ts";
 

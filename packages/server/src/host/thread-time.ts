@@ -1,19 +1,18 @@
 /**
- * Processor time of one thread alone, the one that asks: what a turn of the event loop worked, whatever
- * other threads of the process and other processes did meanwhile. Linux tells it; elsewhere it is the
- * whole process's.
+ * Measures the CPU time of the calling thread, which shows how much work an event-loop iteration did regardless of
+ * other threads and processes. Only Linux provides it. Other platforms report the CPU time of the whole process.
  */
 import { openSync, readSync } from "node:fs";
 
 const FILE = "/proc/thread-self/schedstat";
 
-/** Gives the time so far, in ms. It costs two microseconds. */
+/** Returns a function that reads the accumulated CPU time in ms. Each call takes about two microseconds. */
 export function threadTime(file: string = FILE): () => number {
   const fd = tryOpen(file);
   const text = Buffer.alloc(64);
   return () => {
     if (fd !== undefined) {
-      // "run wait slices", the first two in ns; of the thread that opened the file.
+      // The format is "run wait slices", the first two in ns, for the thread that opened the file.
       const length = readSync(fd, text, 0, text.length, 0);
       const run = Number.parseInt(text.toString("latin1", 0, length), 10);
       if (Number.isFinite(run)) return run / 1e6;

@@ -1,3 +1,4 @@
+/** Tests the cleanup of member records after a restore. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

@@ -1,6 +1,6 @@
 /**
- * A copy has the settings of the cluster that it was made of, and what they say of its nodes is nothing to those of the
- * new one: who was drained, removed or invited. Each node that was restored sees to it that they go.
+ * Cleans up after a restore. A backup contains the settings of its source cluster, but the records of drained, removed
+ * and invited nodes do not apply to the new cluster. Every restored node deletes them on its first start.
  */
 import { join } from "node:path";
 import { REMOVED } from "@kqueuey/replica";
@@ -14,24 +14,25 @@ const MARK = "restored";
 const AGAIN_MS = 1_000;
 const LOOK_EVERY_MS = 10;
 
-/** Of a directory that is whole now. */
+/** Marks a fully restored directory as needing the cleanup. */
 export function markRestored(directory: string): void {
   writeSmallFile(join(directory, MARK), "");
 }
 
-/** Tries until a leader took it, or the node stops. */
+/** Deletes the old cluster's member records, retrying until a leader accepts the deletions or the node stops. */
 export async function forgetOldNodes(parts: {
   readonly directory: string;
   readonly settings: ClusterSettings;
   readonly logger: Logger;
-  /** The state was read: its settings are there. */
+  /** Returns true once the state, including the settings, has been loaded from disk. */
   isLoaded(): boolean;
   isStopping(): boolean;
 }): Promise<void> {
   const { directory, logger, settings } = parts;
   const path = join(directory, MARK);
   if (readSmallFile(path) === undefined) return;
-  // Those of the copy, so at once: a node that starts late soon hears what was said of the new nodes, which stays.
+  // List the records as soon as they are loaded. A node that starts late soon receives records about the new nodes,
+  // which must be kept.
   while (!parts.isLoaded()) {
     if (parts.isStopping()) return;
     await pause(LOOK_EVERY_MS);

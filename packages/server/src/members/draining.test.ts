@@ -1,8 +1,9 @@
+/** Tests that drained nodes give up leadership. */
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { DRAINED, Draining } from "./draining.ts";
 
-/** Who leads after each of some seconds, in which every node looks once. */
+/** Drains the given nodes and returns the leader after each of ten seconds, with one check per node and second. */
 async function leadersWhile(...drained: readonly number[]): Promise<readonly number[]> {
   const cluster = new MemoryCluster({ nodes: 3 });
   const nodes = cluster.nodes.map(({ id, engine, settings }) => {

@@ -1,11 +1,15 @@
-/** A node that an operator drains leads nobody, and tells load balancers to send clients elsewhere. */
+/**
+ * Enforces an operator's drain on this node: a drained node gives up leadership and fails its readiness check, so that
+ * load balancers route clients elsewhere.
+ */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
-/** Settings of this name and a node's id: it is drained. */
+/** The prefix of the settings that mark a node id as drained. */
 export const DRAINED = "drained/";
 
+/** Watches this node's drain setting. */
 export class Draining {
   readonly #nodeId: number;
   readonly #engine: Pick<NodeEngine, "inTurn" | "replica">;
@@ -29,8 +33,8 @@ export class Draining {
   }
 
   /**
-   * Gives leadership to a node that is not drained: another drained one would give it back. It leads on while none
-   * takes it. To be called now and then.
+   * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained, since a
+   * drained one would transfer it back. The node stays leader while there is no such voter. Call it periodically.
    */
   look(): void {
     if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;

@@ -1,3 +1,4 @@
+/** Tests creating, redeeming and expiring invitations. */
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
 import { Invitations } from "./invitations.ts";
@@ -29,7 +30,7 @@ test("a directory that asks again before it was answered gets the same place, an
   const { invitations, settings } = make();
   const token = await invitations.make({ node: 4, endsMs: HOUR_MS });
   const { put } = settings;
-  // The cluster takes its time: all three look before the first has it.
+  // Delay writes, so that all three attempts read the invitation before the first one updates it.
   settings.put = async (...change) => {
     await Promise.resolve();
     return put(...change);

@@ -1,6 +1,6 @@
 /**
- * Who may join: an invitation is a setting of the cluster, so that every node knows it and it is taken once, whoever
- * leads meanwhile. Its secret is not in it, only a digest.
+ * Invitations authorize new nodes to join. Each is a replicated setting, so every node knows it and it can be redeemed
+ * only once, even across leader changes. Only a digest of its secret is stored.
  */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
@@ -8,20 +8,21 @@ import * as z from "zod";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { decodeToken, encodeToken } from "./token.ts";
 
-/** Settings of this name and an id of their own. */
+/** The prefix of the settings that hold invitations, followed by the invitation id. */
 export const INVITATIONS = "invitations/";
 const SECRET_BYTES = 24;
-/** Those that ended so long ago are forgotten; until then whoever comes late is told why not. */
+/** Invitations are deleted this long after they expire. Until then, a late node gets a specific error. */
 const FORGET_AFTER_MS = 7 * 86_400_000;
 
+/** An invitation as it is stored, in JSON. */
 export interface Invitation {
   readonly digest: string;
   /** The id that the new node gets. */
   readonly node: number;
-  /** The node whose place it takes. */
+  /** The node that the new one replaces. */
   readonly replaces?: number | undefined;
   readonly endsMs: number;
-  /** Names the directory that took it. */
+  /** The id of the data directory that redeemed the invitation. */
   readonly takenBy?: string | undefined;
 }
 
@@ -33,12 +34,14 @@ const schema: z.ZodType<Invitation> = z.object({
   takenBy: z.string().optional(),
 });
 
+/** Dependencies of `Invitations`. */
 export interface InvitationsPorts {
   readonly clusterId: string;
   readonly settings: ClusterSettings;
   wallMs(): number;
 }
 
+/** Creates and redeems invitations. */
 export class Invitations {
   readonly #ports: InvitationsPorts;
 
@@ -46,12 +49,12 @@ export class Invitations {
     this.#ports = ports;
   }
 
-  /** Ids that were promised to somebody. */
+  /** The node ids that invitations have reserved. */
   get promisedIds(): readonly number[] {
     return this.#all().map(([, { node }]) => node);
   }
 
-  /** Makes an invitation; gives the token that is shown once. */
+  /** Creates an invitation and returns its token, which cannot be retrieved again. */
   async make(invitation: Pick<Invitation, "node" | "replaces" | "endsMs">): Promise<string> {
     const { clusterId, settings } = this.#ports;
     await this.#forgetOld();
@@ -62,7 +65,10 @@ export class Invitations {
     return encodeToken({ clusterId, id, secret });
   }
 
-  /** Takes it for the directory `takenBy`, which may ask again. Throws when it is not to be had. */
+  /**
+   * Redeems an invitation for the data directory `takenBy`. The same directory may retry. Throws if the token is
+   * invalid, expired or already used.
+   */
   async take(token: string, takenBy: string): Promise<Invitation> {
     const { clusterId, settings, wallMs } = this.#ports;
     const { clusterId: meant, id, secret } = decodeToken(token);
@@ -83,7 +89,7 @@ export class Invitations {
     if (wallMs() > invitation.endsMs) throw refused("the invitation has run out");
     const taken = { ...invitation, takenBy };
     if (await settings.put(INVITATIONS + id, JSON.stringify(taken), { from: text })) return taken;
-    // Taken a moment ago, perhaps by the same directory, which had no answer and asked again.
+    // It was redeemed concurrently, possibly by the same directory retrying after a lost response.
     return this.take(token, takenBy);
   }
 

@@ -1,3 +1,4 @@
+/** Tests the retries of a joining node against a stubbed `fetch`. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

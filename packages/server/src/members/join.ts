@@ -1,6 +1,7 @@
 /**
- * Before a node starts that joins a running cluster: asks it for a place. The answer stays in the directory, as
- * `joined.json`: from then on the directory says which node of which cluster it is, and the flags mean nothing.
+ * The joining node's side of joining a running cluster: before it starts, it presents its token and receives its node
+ * id and the member list. The response is stored in the data directory as `joined.json`. From then on that file
+ * determines the node's identity, and the join flags are ignored.
  */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -12,17 +13,17 @@ import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Welcome } from "./members.ts";
 
 const FILE = "joined.json";
-/** A cluster between two leaders answers a moment later. */
+/** How long to keep retrying, for example while the cluster elects a leader. */
 const ASK_MS_MAX = 30_000;
 const ASK_AGAIN_MS = 300;
 
 interface Joined {
-  /** Names the directory: whoever asks again is the same. */
+  /** A random id of this data directory, by which the cluster recognises a retry. */
   readonly directory: string;
-  /** Where the node listened when it joined, for clients and for other nodes. */
+  /** The client and peer addresses on which the node listened when it joined. */
   readonly clientListen?: string | undefined;
   readonly peerListen?: string | undefined;
-  /** Absent until the cluster said yes. */
+  /** The cluster's response. Undefined until the join has been accepted. */
   readonly welcome?: Welcome | undefined;
 }
 
@@ -38,7 +39,10 @@ const kept: z.ZodType<Joined> = z.object({
   welcome: welcomes.optional(),
 });
 
-/** Who a directory belongs to that joined a cluster, and where that node listened; undefined for any other. */
+/**
+ * Returns the node id and listen addresses stored in a directory that joined a cluster, or undefined for any other
+ * directory.
+ */
 export function readPlace(
   directory: string,
 ):
@@ -52,13 +56,16 @@ export function readPlace(
   return { nodeId: welcome.nodeId, clientListen, peerListen };
 }
 
-/** The configuration of a node that joins or joined; undefined for one that does neither. */
+/**
+ * Joins the cluster if necessary and returns the resulting configuration. Returns undefined if the node neither joins
+ * now nor joined earlier.
+ */
 export async function joinCluster(config: ServerConfig): Promise<ServerConfig | undefined> {
   const path = join(config.storageDirectory, FILE);
   const known = read(path);
   if (known?.welcome !== undefined) return placeOf(config, known.welcome);
   if (config.join === undefined) return undefined;
-  // It belongs to a cluster already.
+  // The directory already belongs to a cluster.
   if (readSmallFile(join(config.storageDirectory, "node.meta")) !== undefined) return undefined;
   const { token } = config;
   if (token === undefined)
@@ -112,11 +119,11 @@ async function ask(
     if (answer.kind === "welcome") return answer.welcome;
     if (answer.kind === "refused") throw notTaken(url, answer.why);
     asked.add(url);
-    // The leader answers, and others say where it is; it may be gone when it is asked.
+    // Only the leader admits nodes, and the others redirect to it. It may be down by the time it is contacted.
     const { leader, why } = answer;
     toAsk = leader === undefined ? urls : [leader, ...urls];
     if (performance.now() > untilMs) {
-      // One that never answers takes all the time: whoever was not asked yet is asked all the same.
+      // One unresponsive address can use up the whole timeout, so the addresses not yet tried still get one attempt.
       toAsk = toAsk.filter((each) => !asked.has(each));
       if (toAsk.length === 0) throw notTaken(url, why);
       at = -1;
@@ -129,7 +136,7 @@ function notTaken(url: string, why: string): KQueueyError {
   return new KQueueyError("UNAVAILABLE", `${url} does not take this node in: ${why}`);
 }
 
-/** Another node leads, or the cluster or a proxy before it has no time or no answer now. */
+/** Retryable statuses: another node is the leader, or the cluster or a proxy is overloaded or unavailable. */
 const PASSING: ReadonlySet<number> = new Set([421, 429, 502, 503, 504]);
 
 type Answer =
@@ -167,7 +174,7 @@ const complaints: z.ZodType<{
   readonly leader?: string | undefined;
 }> = z.object({ message: z.string().optional(), leader: z.string().optional() });
 
-/** Undefined when there is no such file. */
+/** Returns undefined if the file does not exist. */
 function read(path: string): Joined | undefined {
   const text = readSmallFile(path);
   if (text === undefined) return undefined;

@@ -1,3 +1,4 @@
+/** Tests membership changes, including retries and a change lost in a failover. */
 import { must, nodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { CATALOGUE } from "../broker/queue-directory.ts";
@@ -26,7 +27,7 @@ test("a change that was lost with its leader is not called made", async () => {
   const { engine } = new MemoryCluster({ nodes: 3 }).leader;
   const { raft } = must(engine.replica(CATALOGUE), "a replica");
   const { lastIndex: index, term } = raft.status();
-  // The leader took it, and its successor's log has another entry in its place.
+  // The leader accepts the change, but its successor's log overwrites the entry.
   raft.changeMembership = () => ({ ok: true, index, term, joint: false });
   const changes = new MemberChanges(engine);
   for (const change of [

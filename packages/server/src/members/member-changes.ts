@@ -1,4 +1,4 @@
-/** Changes of the members, asked of this node's raft and waited for until they are decided. */
+/** Proposes membership changes and leadership transfers to the local Raft instance and waits for their outcome. */
 import type { NodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { MembershipChange, MembershipChangeResult, RaftStatus } from "@kqueuey/raft";
@@ -6,10 +6,11 @@ import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
 const LOOK_EVERY_MS = 10;
-/** Another change or an election may be under way. */
+/** How long to wait, since another change or an election may be in progress. */
 const WAIT_MS_MAX = 10_000;
 const PASSING: ReadonlySet<string> = new Set(["in-progress", "not-ready", "transferring"]);
 
+/** A promise-based interface to Raft membership changes on the leader. */
 export class MemberChanges {
   readonly #engine: Pick<NodeEngine, "inTurn" | "replica">;
 
@@ -17,7 +18,7 @@ export class MemberChanges {
     this.#engine = engine;
   }
 
-  /** Raft's view of the group; throws UNAVAILABLE while the node is starting. */
+  /** Returns the Raft status of the group. Throws UNAVAILABLE while the node is starting. */
   status(): RaftStatus {
     const status = this.#engine.replica(CATALOGUE)?.raft.status();
     if (status !== undefined) return status;
@@ -25,8 +26,8 @@ export class MemberChanges {
   }
 
   /**
-   * Makes the change as the leader; done when it is committed and no joint membership is left. Who had no answer asks
-   * again, perhaps while it is being made.
+   * Makes a membership change as the leader. Resolves when it is committed and the joint configuration has ended. It is
+   * idempotent, because a caller that got no response may retry while the change is in progress.
    */
   async make(change: MembershipChange): Promise<void> {
     const untilMs = performance.now() + WAIT_MS_MAX;
@@ -45,7 +46,7 @@ export class MemberChanges {
       const next = "see kqueuey cluster nodes, and try again if it was not made";
       throw new KQueueyError("OUTCOME_UNKNOWN", `the change is not decided yet: ${next}`);
     }
-    // A leader that was replaced before others had the change decides nothing: its successor's log takes its place.
+    // If the leader was deposed before it replicated the change, its successor's log has overwritten the entry.
     if (isMade()) return;
     const why = "another node began to lead, and does not know of the change";
     throw new KQueueyError("UNAVAILABLE", `${why}: try again`);
@@ -56,7 +57,7 @@ export class MemberChanges {
     return isMember === (kind !== "remove");
   }
 
-  /** Hands leadership to a voter; rejects when it does not take it. */
+  /** Transfers leadership to a voter. Rejects if that node does not become leader in time. */
   async transfer(to: NodeId): Promise<void> {
     await this.#inTurn((raft) => raft.transferLeadership(to));
     if (await this.#until(() => this.status().leader === to)) return;
@@ -64,7 +65,7 @@ export class MemberChanges {
     throw new KQueueyError("UNAVAILABLE", `${why}; see kqueuey cluster nodes`);
   }
 
-  /** Waits until `isSo`, some seconds at most. */
+  /** Waits until `condition` holds. Returns false after `WAIT_MS_MAX`. */
   async #until(isSo: () => boolean): Promise<boolean> {
     const untilMs = performance.now() + WAIT_MS_MAX;
     while (!isSo()) {

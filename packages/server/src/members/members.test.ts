@@ -1,3 +1,4 @@
+/** Tests the membership operations, mainly under concurrent and repeated requests. */
 import { monotonic, nodeId } from "@kqueuey/base";
 import { REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
@@ -51,7 +52,7 @@ test("the others are not left to nodes that are drained", async () => {
   expect(members.planRemoval(3).votersAfter).toBe(2);
 });
 
-/** Three nodes, and what a fourth one asks with that is invited to take the place of one. */
+/** Returns a three-node cluster and the join request of a fourth node that is invited to replace one of them. */
 async function inviteFourth() {
   const cluster = new MemoryCluster({ nodes: 4 });
   const { engine, settings } = cluster.leader;
@@ -99,7 +100,7 @@ test("of two newcomers that come at once with one address, one is taken in", asy
     const token = await invitations.make({ node: id, endsMs: cluster.nowMs() + 60_000 });
     asked.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
   }
-  // Until the leader has forgotten both.
+  // Wait until the leader has dropped both removed nodes.
   cluster.advance(5_000);
   const members = membersOf(cluster);
   expect(await Promise.allSettled(asked.map((each) => members.join(each)))).toMatchObject([

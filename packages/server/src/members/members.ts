@@ -1,4 +1,7 @@
-/** What operators do with the nodes of a cluster while it runs: see them, add, replace, remove, drain them. */
+/**
+ * The operator's membership operations on a running cluster: list, invite, replace, remove and drain nodes, transfer
+ * leadership, and raise the feature level.
+ */
 import { ByteWriter, type MonotonicMs, type NodeId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { encodeRaiseLevel, LEVEL_MAX, NO_REQUEST_ID } from "@kqueuey/queue";
@@ -12,7 +15,7 @@ import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { forgetZone, zoneOf, zoneRisk } from "./zones.ts";
 
-/** A node as its leader sees it. */
+/** A member as the leader sees it. */
 export interface MemberView {
   readonly id: number;
   readonly role: "leader" | "voter" | "learner" | "joining" | "leaving";
@@ -20,40 +23,40 @@ export interface MemberView {
   readonly clientUrl: string;
   readonly healthy: boolean;
   readonly drained: boolean;
-  /** "" where the node has none. */
+  /** Empty if the node has no zone. */
   readonly zone: string;
-  /** Entries that the leader has and this node has not. */
+  /** The number of Raft log entries by which this node lags the leader. */
   readonly behind: number;
 }
 
-/** What all nodes' programs can, and do: see docs/internals/levels.md. */
+/** The cluster's feature level and whether it can be raised. See docs/internals/levels.md. */
 export interface LevelView {
-  /** What programs may write now. */
+  /** The level whose formats nodes may currently write. */
   readonly level: number;
-  /** The next one, when every member's program reads it. */
+  /** The next level, if every member supports it. */
   readonly next: number | undefined;
-  /** Members that hold the next level up: older programs, and nodes that don't answer. */
+  /** The members that block the upgrade because they run an older version or are unreachable. */
   readonly missing: readonly number[];
 }
 
-/** What a change comes to, for people. */
+/** The effect of a membership change, as shown to the operator. */
 export interface Plan {
   readonly does: string;
   readonly votersAfter: number;
   /** How many nodes may fail afterwards without an interruption. */
   readonly mayFailAfter: number;
-  /** What the zones of those that are left have to be told of. */
+  /** A warning if the remaining voters would not survive the loss of one zone. */
   readonly risk: string | undefined;
 }
 
-/** What a node says that joins. */
+/** The request of a joining node. */
 interface Newcomer {
   readonly token: string;
   readonly directory: string;
   readonly peerAddress: string;
 }
 
-/** What a node is told that joins. */
+/** The response to a joining node. */
 export interface Welcome {
   readonly clusterId: string;
   readonly nodeId: number;
@@ -63,6 +66,7 @@ export interface Welcome {
   }[];
 }
 
+/** Dependencies of `Members`. */
 export interface MembersPorts {
   readonly clusterId: string;
   readonly engine: NodeEngine;
@@ -71,17 +75,21 @@ export interface MembersPorts {
   wallMs(): number;
 }
 
+/** Implements the membership operations. Changes must be made on the leader. */
 export class Members {
   readonly #ports: MembersPorts;
   readonly #changes: MemberChanges;
   readonly #invitations: Invitations;
-  /** The last id that was promised here: the cluster hears of its invitation a moment later. */
+  /** The last node id reserved here. The invitation that records it is replicated a moment later. */
   #promisedId = 0;
-  /** Of several at once each would count on the others' nodes. */
+  /** Serialises drains, because concurrent ones would each rely on the other's node to keep serving. */
   readonly #drains = new OneByOne();
-  /** Of several at once each would find its address free. */
+  /** Serialises joins, because concurrent ones would each find the same address unused. */
   readonly #joins = new OneByOne();
-  /** Where newcomers said here that they are: the engine lists a new member a moment after it is one. */
+  /**
+   * The addresses of nodes that joined through this leader. The engine lists a new member only shortly after the
+   * change.
+   */
   readonly #introduced = new Map<NodeId, string>();
 
   constructor(ports: MembersPorts) {
@@ -115,7 +123,7 @@ export class Members {
     });
   }
 
-  /** That the cluster would not outlive the loss of one zone; undefined when it would. */
+  /** Returns a warning if the cluster would not survive the loss of one zone. */
   risk(without?: number): string | undefined {
     const { settings } = this.#ports;
     const voters = this.#voters().filter((id) => id !== without);
@@ -132,7 +140,10 @@ export class Members {
     return { level, next: missing.length === 0 ? LEVEL_MAX : undefined, missing };
   }
 
-  /** Lets all programs write what this one's level has. Going back to older ones ends with it. */
+  /**
+   * Raises the feature level to the highest that this version supports. After that, a rollback to older versions is
+   * impossible.
+   */
   async upgrade(): Promise<LevelView> {
     const { level, missing } = this.level();
     if (level < LEVEL_MAX) {
@@ -149,7 +160,7 @@ export class Members {
     return this.level();
   }
 
-  /** An invitation for a new node, or for one that takes another's place. */
+  /** Creates an invitation for an additional node or for a replacement. */
   async invite(asked: {
     readonly lastsMs: number;
     readonly replaces?: number | undefined;
@@ -162,7 +173,7 @@ export class Members {
     return { token, nodeId: node, endsMs };
   }
 
-  /** Takes a node in that shows a token. It may ask again when the answer was lost. */
+  /** Admits a node that presents a valid token. The node may retry if the response was lost. */
   join(newcomer: Newcomer): Promise<Welcome> {
     return this.#joins.run(() => this.#join(newcomer));
   }
@@ -202,7 +213,7 @@ export class Members {
     return found?.id;
   }
 
-  /** What the removal of a node comes to. Throws when it can't be. */
+  /** Describes the effect of removing a node. Throws if the removal is unsafe. */
   planRemoval(id: number): Plan {
     if (!this.#isRemoved(id)) this.#know(id);
     const voters = this.#voters().filter((voter) => voter !== id).length;
@@ -222,7 +233,7 @@ export class Members {
 
   async remove(id: number): Promise<Plan> {
     const plan = this.planRemoval(id);
-    // A leader that removed itself could not say so any more: whoever asks again is told what became of it.
+    // A leader that removes itself cannot respond, so a retry must succeed for a node that is already removed.
     if (!this.#isRemoved(id)) {
       await this.#changeWithout(id, [{ kind: "remove", id: nodeId(id) }]);
     }
@@ -230,7 +241,7 @@ export class Members {
     return plan;
   }
 
-  /** Has another node lead. */
+  /** Transfers leadership to the given node. */
   async transfer(id: number): Promise<void> {
     this.#know(id);
     if (this.#ports.settings.get(DRAINED + id) !== undefined) {
@@ -240,7 +251,7 @@ export class Members {
     await this.#changes.transfer(nodeId(id));
   }
 
-  /** Keeps clients and leadership away from a node, or lets them come again. */
+  /** Drains a node, which keeps clients and leadership away from it, or undoes the drain. */
   drain(id: number, isDrained: boolean): Promise<void> {
     return this.#drains.run(() => this.#drain(id, isDrained));
   }
@@ -259,14 +270,14 @@ export class Members {
     await settings.put(DRAINED + id, "yes");
   }
 
-  /** Nodes that clients are sent to. */
+  /** The nodes to which clients are routed. */
   #serving(): readonly MemberView[] {
     return this.list().filter(
       ({ healthy, drained, role }) => healthy && !drained && role !== "leaving",
     );
   }
 
-  /** What was said of a node that is gone. A leader may be lost before that, and whoever asks again has it done. */
+  /** Deletes the drain and zone settings of a removed node. If the leader fails first, the caller's retry does it. */
   async #forget(id: number): Promise<void> {
     const { settings } = this.#ports;
     await settings.delete(DRAINED + id);
@@ -281,7 +292,10 @@ export class Members {
     else await this.#changeWithout(replaces, [{ kind: "remove", id: nodeId(replaces) }, add]);
   }
 
-  /** The word that a node is removed comes first: whoever reads the log so far must not take it for a stranger. */
+  /**
+   * Applies a change that removes `id`. The removal marker is written first, so a node that has applied the change
+   * never treats the removed node as merely unknown.
+   */
   async #changeWithout(id: number, change: MembershipChange): Promise<void> {
     const { settings } = this.#ports;
     await settings.put(REMOVED + id, "yes");
@@ -289,7 +303,7 @@ export class Members {
       await this.#changes.make(change);
     } catch (error) {
       const isUndecided = KQueueyError.is(error) && error.code === "OUTCOME_UNKNOWN";
-      // It may have gone by somebody else's change.
+      // A concurrent change may have removed the node, in which case the marker stays.
       if (!isUndecided && !this.#isRemoved(id)) await settings.delete(REMOVED + id);
       throw error;
     }
@@ -313,7 +327,7 @@ export class Members {
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
-  /** Above every id that anybody ever had or was promised. */
+  /** Reserves a node id higher than any that was ever used or reserved. */
   #nextId(): number {
     const { engine, settings } = this.#ports;
     const removed = settings.list(REMOVED).map(({ name }) => Number(name.slice(REMOVED.length)));
@@ -324,7 +338,7 @@ export class Members {
   }
 }
 
-/** Runs each task when the one before it has ended, however that did. */
+/** Runs tasks one at a time, in order, whether or not the previous one failed. */
 class OneByOne {
   #last: Promise<unknown> = Promise.resolve();
 

@@ -1,3 +1,4 @@
+/** Tests reporting and parsing node information. */
 import { expect, test, vi } from "vitest";
 import { readAbout, SelfPortrait } from "./node-info.ts";
 

@@ -1,30 +1,32 @@
 /**
- * What people want to know of a node beside its part in the cluster. Nodes tell it to each other, so that one of them
- * can show all: as a text that the engine passes on unread, and in which later versions may say more.
+ * A node's version, disk usage and certificate expiry. Nodes exchange this information, so any node can show it for the
+ * whole cluster. It travels as JSON that the engine forwards without parsing, and later versions may add fields.
  */
 import { nodeClock } from "../host/clock.ts";
 import { FreeSpace } from "../host/free-space.ts";
 
+/** The information that a node reports about itself. */
 export interface NodeAbout {
-  /** Of its program. */
+  /** The program version. */
   readonly version?: string | undefined;
-  /** Of the disk that has its data. */
+  /** The free bytes of the disk that holds the data directory. `diskBytes` is its total size. */
   readonly diskFreeBytes?: number | undefined;
   readonly diskBytes?: number | undefined;
-  /** When the first of its certificates is over, wall clock. */
+  /** The wall-clock time at which the node's first certificate expires. */
   readonly certificateEndsAtMs?: number | undefined;
 }
 
-/** Disks fill slowly; who wants it by the second reads the metrics. */
+/** Disks fill slowly. The metrics endpoint gives up-to-date values. */
 const LOOK_EVERY_MS = 10_000;
 
+/** Serialises this node's information, with a cached disk reading. */
 export class SelfPortrait {
   readonly #known: () => NodeAbout;
   readonly #space: FreeSpace;
   #disk: NodeAbout = {};
   #nextLookMs = 0;
 
-  /** `known`: what the node knows without asking its disk. */
+  /** `known` supplies the fields that need no disk access. */
   constructor(directory: string, known: () => NodeAbout) {
     this.#known = known;
     this.#space = new FreeSpace(directory);
@@ -45,7 +47,7 @@ export class SelfPortrait {
   }
 }
 
-/** Of a node's text, what this program understands. */
+/** Parses a node's report, ignoring unknown and invalid fields. */
 export function readAbout(text: string): NodeAbout {
   const said = parse(text);
   const { version } = said;

@@ -1,3 +1,4 @@
+/** Tests the marker file of a removed node. */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";

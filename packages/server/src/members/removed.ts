@@ -1,20 +1,23 @@
-/** A node that was removed from its cluster writes it down, so that its next start ends at once. */
+/** A marker file that records that this node was removed from its cluster, so that its next start fails immediately. */
 import { join } from "node:path";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 
 const MARK = "removed";
 
+/** The reason given when a removed node stops or fails to start. */
 export const REMOVED_TEXT =
   "it was removed from the cluster; its directory is of no use any more, and its id is given to nobody again";
 
+/** Writes the marker. Failures are ignored. */
 export function markRemoved(directory: string): void {
   try {
     writeSmallFile(join(directory, MARK), "");
   } catch {
-    // A full disk, say: the node ends all the same, and its next start hears it from the others again.
+    // For example, the disk is full. The node stops anyway, and its peers tell it again on its next start.
   }
 }
 
+/** Returns whether the directory has the marker. */
 export function isMarkedRemoved(directory: string): boolean {
   return readSmallFile(join(directory, MARK)) !== undefined;
 }

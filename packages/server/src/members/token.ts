@@ -1,20 +1,22 @@
-/** What `kqueuey cluster invite` gives a person to carry to the new machine: one word, good for one node. */
+/** The encoding of the join token that `kqueuey cluster invite` prints: a single word that admits one node. */
 import { KQueueyError } from "@kqueuey/contract";
 
 const MARK = "kqj_";
 
+/** The content of a join token. */
 export interface Token {
   readonly clusterId: string;
-  /** Names the invitation. */
+  /** The invitation id. */
   readonly id: string;
   readonly secret: string;
 }
 
+/** Encodes a token as a prefix followed by base64url JSON. */
 export function encodeToken({ clusterId, id, secret }: Token): string {
   return MARK + Buffer.from(JSON.stringify([clusterId, id, secret])).toString("base64url");
 }
 
-/** Throws INVALID_ARGUMENT for what is no token; line ends and blanks around it are nobody's mistake. */
+/** Decodes a token, ignoring surrounding whitespace. Throws INVALID_ARGUMENT if it is malformed. */
 export function decodeToken(text: string): Token {
   const word = text.trim();
   const parts = word.startsWith(MARK) ? parse(word.slice(MARK.length)) : undefined;
