@@ -15,39 +15,39 @@ afterEach(() => {
   fs.rmSync(root, { recursive: true, force: true });
 });
 
-function fill(draft: DirectoryDraft): void {
-  fs.mkdirSync(path.join(draft.path, "groups", "00000"), { recursive: true });
-  fs.mkdirSync(path.join(draft.path, "wal"));
-  fs.writeFileSync(path.join(draft.path, "node.meta"), "identity");
+function fill(staged: DirectoryDraft): void {
+  fs.mkdirSync(path.join(staged.path, "groups", "00000"), { recursive: true });
+  fs.mkdirSync(path.join(staged.path, "wal"));
+  fs.writeFileSync(path.join(staged.path, "node.meta"), "identity");
 }
 
-test("a draft has data and no identity until it is whole", () => {
+test("a staged directory has no identity file until it is finished", () => {
   fs.mkdirSync(path.join(root, "lost+found"));
-  const draft = new DirectoryDraft(root, "it is made anew");
-  fill(draft);
+  const staged = new DirectoryDraft(root, "a test needs it empty");
+  fill(staged);
   expect(fs.readdirSync(root)).toEqual(["groups", "lost+found", "restoring"]);
-  draft.finish();
+  staged.finish();
   expect(fs.readdirSync(root)).toEqual(["groups", "lost+found", "node.meta", "wal"]);
   expect(fs.readdirSync(path.join(root, "groups"))).toEqual(["00000"]);
 });
 
-test("a draft that was stopped anywhere is begun anew, and everything else is left alone", () => {
-  fill(new DirectoryDraft(root, "it is made anew"));
+test("an interrupted attempt is discarded and restarted, but a complete directory is left untouched", () => {
+  fill(new DirectoryDraft(root, "a test needs it empty"));
   fs.renameSync(path.join(root, "restoring", "wal"), path.join(root, "wal"));
-  const again = new DirectoryDraft(root, "it is made anew");
+  const again = new DirectoryDraft(root, "a test needs it empty");
   expect(fs.readdirSync(root)).toEqual(["groups", "restoring"]);
   fill(again);
   again.finish();
-  expect(() => new DirectoryDraft(root, "it is made anew")).toThrow(
-    "is not empty: it is made anew",
+  expect(() => new DirectoryDraft(root, "a test needs it empty")).toThrow(
+    "is not empty: a test needs it empty",
   );
   expect(fs.readdirSync(root)).toEqual(["groups", "node.meta", "wal"]);
 });
 
-test("a lock that was being taken when the host went down is no data", () => {
+test("a lock file left half-acquired by a crash does not count as data", () => {
   fs.writeFileSync(path.join(root, "draft-0b5c"), "");
-  const draft = new DirectoryDraft(root, "it is made anew");
-  fill(draft);
-  draft.finish();
+  const staged = new DirectoryDraft(root, "a test needs it empty");
+  fill(staged);
+  staged.finish();
   expect(fs.readdirSync(root)).toEqual(["draft-0b5c", "groups", "node.meta", "wal"]);
 });

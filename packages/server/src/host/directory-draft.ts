@@ -9,7 +9,7 @@ import path from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
 import { syncFolder } from "./small-files.ts";
 
-const DRAFT = "restoring";
+const STAGING_FOLDER = "restoring";
 const GUARD = "groups";
 const IDENTITY = "node.meta";
 /** The folder that a freshly formatted file system contains. */
@@ -29,7 +29,7 @@ export class DirectoryDraft {
    */
   constructor(directory: string, why: string) {
     this.#directory = directory;
-    this.path = path.join(directory, DRAFT);
+    this.path = path.join(directory, STAGING_FOLDER);
     checkEmpty(directory, why);
     this.abandon();
     fs.mkdirSync(path.join(directory, GUARD), { mode: 0o750 });
@@ -69,10 +69,10 @@ export class DirectoryDraft {
 function checkEmpty(directory: string, why: string): void {
   fs.mkdirSync(directory, { recursive: true, mode: 0o750 });
   const names = namesIn(directory);
-  const isDraft = names.includes(DRAFT) && !names.includes(IDENTITY);
+  const isStaged = names.includes(STAGING_FOLDER) && !names.includes(IDENTITY);
   const guard = path.join(directory, GUARD);
   const isGuard = names.every((name) => name === GUARD);
-  if (isDraft || (isGuard && (names.length === 0 || fs.readdirSync(guard).length === 0))) return;
+  if (isStaged || (isGuard && (names.length === 0 || fs.readdirSync(guard).length === 0))) return;
   throw new KQueueyError("CONFIG_INVALID", `${directory} is not empty: ${why}`);
 }
 

@@ -45,8 +45,8 @@ function startOf(pid: number | undefined): string {
 
 const onLinux = test.runIf(process.platform === "linux");
 
-describe("a data directory", () => {
-  test("is made and locked, and free again after the release", async () => {
+describe("lockDirectory", () => {
+  test("a directory is created, locked, and can be locked again after release", async () => {
     const directory = path.join(root, "deep", "data");
     const release = await lockDirectory(directory);
     expect(fs.readdirSync(directory)).toHaveLength(1);
@@ -55,14 +55,14 @@ describe("a data directory", () => {
     await (await lockDirectory(directory))();
   });
 
-  test("that has no room for the lock is refused, and nothing is left in it", async () => {
+  test("locking fails on a full disk and leaves no files behind", async () => {
     const full = vi.spyOn(fs.promises, "rename").mockRejectedValueOnce(new Error("ENOSPC"));
     await expect(lockDirectory(root)).rejects.toMatchObject({ code: "CONFIG_INVALID" });
     expect(fs.readdirSync(root)).toEqual([]);
     full.mockRestore();
   });
 
-  test("in use is refused by name, and nothing is changed", async () => {
+  test("locking a directory in use fails with the holder's process id and changes nothing", async () => {
     const release = await lockDirectory(root);
     const before = fs.readdirSync(root);
     await expect(lockDirectory(root)).rejects.toMatchObject({
@@ -73,17 +73,17 @@ describe("a data directory", () => {
     await release();
   });
 
-  test("is never locked by two of many who try at once", async () => {
+  test("at most one of many concurrent attempts gets the lock", async () => {
     leaveLock("torn by a cra");
-    const tries = await Promise.allSettled(Array.from({ length: 8 }, () => lockDirectory(root)));
-    const locked = tries.filter((result) => result.status === "fulfilled");
+    const attempts = await Promise.allSettled(Array.from({ length: 8 }, () => lockDirectory(root)));
+    const locked = attempts.filter((result) => result.status === "fulfilled");
     expect(locked.length).toBeLessThanOrEqual(1);
     expect(fs.readdirSync(root)).toHaveLength(locked.length);
     for (const { value: release } of locked) await release();
     await (await lockDirectory(root))();
   });
 
-  onLinux("of a killed process is free", async () => {
+  onLinux("the lock of a killed process can be taken over", async () => {
     const child = sleeper();
     const holder = { ...(await lockOf(root)), pid: child.pid, started: startOf(child.pid) };
     leaveLock(JSON.stringify(holder));
@@ -92,34 +92,37 @@ describe("a data directory", () => {
     await (await lockDirectory(root))();
   });
 
-  onLinux("is free when the holder's process id belongs to another process now", async () => {
+  onLinux("a lock can be taken over if its process id was reused by another process", async () => {
     const holder = { ...(await lockOf(root)), pid: process.pid, started: "1" };
     leaveLock(JSON.stringify(holder));
     await (await lockDirectory(root))();
   });
 
-  onLinux("locked from an earlier boot or a container that is gone is free", async () => {
+  onLinux("a lock from an earlier boot or a stopped container can be taken over", async () => {
     leaveLock(JSON.stringify({ ...(await lockOf(root)), space: "another boot pid:[1]" }));
     await (await lockDirectory(root))();
   });
 
-  onLinux("is in use by another host whose clock is an hour behind", async () => {
-    const holder = { ...(await lockOf(root)), space: "another host pid:[1]", pid: 7 };
-    const file = leaveLock(JSON.stringify(holder));
-    let behind = Date.now() - 3_600_000;
-    const refreshing = setInterval(() => {
-      behind += 100;
-      fs.utimesSync(file, new Date(behind), new Date(behind));
-    }, 100);
-    try {
-      await expect(lockDirectory(root)).rejects.toThrow("in use by process 7");
-    } finally {
-      clearInterval(refreshing);
-    }
-  });
+  onLinux(
+    "a lock refreshed by another host is respected even if that host's clock is an hour behind",
+    async () => {
+      const holder = { ...(await lockOf(root)), space: "another host pid:[1]", pid: 7 };
+      const file = leaveLock(JSON.stringify(holder));
+      let behind = Date.now() - 3_600_000;
+      const refreshing = setInterval(() => {
+        behind += 100;
+        fs.utimesSync(file, new Date(behind), new Date(behind));
+      }, 100);
+      try {
+        await expect(lockDirectory(root)).rejects.toThrow("in use by process 7");
+      } finally {
+        clearInterval(refreshing);
+      }
+    },
+  );
 
   onLinux(
-    "that is a copy of one in use is refused as that, and free without its file",
+    "a copy of a directory in use is rejected as a copy until its lock file is deleted",
     async () => {
       const original = path.join(root, "original");
       const copy = path.join(root, "copy");
@@ -136,7 +139,7 @@ describe("a data directory", () => {
     },
   );
 
-  test("whose lock was removed by someone tells the holder", async () => {
+  test("the holder is notified when its lock file is removed", async () => {
     await new Promise<void>((resolve, reject) => {
       lockDirectory(root, resolve).then(() => {
         for (const name of fs.readdirSync(root)) fs.rmSync(path.join(root, name));
@@ -144,7 +147,7 @@ describe("a data directory", () => {
     });
   });
 
-  test("that is no directory is refused with the reason", async () => {
+  test("locking a path that is not a directory fails with CONFIG_INVALID", async () => {
     const file = path.join(root, "file");
     fs.writeFileSync(file, "");
     await expect(lockDirectory(file)).rejects.toMatchObject({ code: "CONFIG_INVALID" });

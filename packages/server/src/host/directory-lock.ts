@@ -30,10 +30,10 @@ interface Holder {
 const LOCK_PREFIX = "lock-";
 const REFRESH_MS = 1_000;
 /** A holder in another container is considered dead if it does not touch its file for this long. */
-const SILENT_MS = 4_000;
-const LOOK_EVERY_MS = 500;
+const STALE_AFTER_MS = 4_000;
+const POLL_INTERVAL_MS = 500;
 /** Two processes that start simultaneously both withdraw, and retry after a random backoff. */
-const TRIES_MAX = 4;
+const ATTEMPTS_MAX = 4;
 const BACKOFF_MS = 50;
 
 /**
@@ -52,7 +52,7 @@ export async function lockDirectory(
   } catch (error) {
     if (KQueueyError.is(error)) throw error;
     const text = error instanceof Error ? error.message : String(error);
-    const message = `the data directory ${directory} can't be used: ${text}`;
+    const message = `the data directory ${directory} cannot be used: ${text}`;
     throw new KQueueyError("CONFIG_INVALID", message, { cause: error });
   }
 }
@@ -63,7 +63,8 @@ export async function findUser(directory: string): Promise<number | undefined> {
     if (!name.startsWith(LOCK_PREFIX)) continue;
     const file = path.join(directory, name);
     const found = await readHolder(file);
-    if (found !== "missing" && found !== undefined && (await alive(file, found))) return found.pid;
+    if (found !== "missing" && found !== undefined && (await isAlive(file, found)))
+      return found.pid;
   }
   return undefined;
 }
@@ -72,7 +73,7 @@ export async function findUser(directory: string): Promise<number | undefined> {
 async function acquire(directory: string, holder: Holder): Promise<string> {
   const lock = path.join(directory, `${LOCK_PREFIX}${holder.id}`);
   const draft = path.join(directory, `draft-${holder.id}`);
-  for (let tries = 1; ; tries++) {
+  for (let attempt = 1; ; attempt++) {
     // Write and then rename, so that no other process reads a partial file and deletes it as torn.
     try {
       await fs.writeFile(draft, JSON.stringify(holder), { mode: 0o640 });
@@ -85,26 +86,26 @@ async function acquire(directory: string, holder: Holder): Promise<string> {
     const other = await findOther(directory, holder);
     if (other === undefined) return lock;
     await fs.rm(lock, { force: true });
-    if (tries === TRIES_MAX || isCopied(other, holder))
+    if (attempt === ATTEMPTS_MAX || isCopied(other, holder))
       throw inUse(directory, { other, self: holder });
-    await sleep(randomInt(BACKOFF_MS * tries, BACKOFF_MS * tries * 4));
+    await sleep(randomInt(BACKOFF_MS * attempt, BACKOFF_MS * attempt * 4));
   }
 }
 
 /** Returns another live holder, if there is one, and removes the files of dead holders. */
 async function findOther(directory: string, self: Holder): Promise<Holder | undefined> {
-  let living: Holder | undefined;
+  let live: Holder | undefined;
   for (const name of await fs.readdir(directory)) {
     if (!name.startsWith(LOCK_PREFIX) || name === `${LOCK_PREFIX}${self.id}`) continue;
     const file = path.join(directory, name);
     const found = await readHolder(file);
     if (found === "missing") continue;
     if (found === undefined) await fs.rm(file, { force: true });
-    else if (living !== undefined) continue;
-    else if (await alive(file, found)) living = found;
+    else if (live !== undefined) continue;
+    else if (await isAlive(file, found)) live = found;
     else await fs.rm(file, { force: true });
   }
-  return living;
+  return live;
 }
 
 /** Touches the lock file periodically, and returns the function that releases the lock. */
@@ -156,14 +157,14 @@ function isHolder(value: unknown): value is Holder {
   return typeof pid === "number" && Number.isInteger(pid) && pid > 0 && texts;
 }
 
-async function alive(lock: string, found: Holder): Promise<boolean> {
-  const space = await processSpace();
-  if (found.space === space) return await runs(found);
-  return await refreshes(lock);
+async function isAlive(lock: string, found: Holder): Promise<boolean> {
+  const space = await pidNamespace();
+  if (found.space === space) return await isRunning(found);
+  return await isRefreshed(lock);
 }
 
 /** Returns whether the process that took the lock is still running. */
-async function runs(found: Holder): Promise<boolean> {
+async function isRunning(found: Holder): Promise<boolean> {
   try {
     process.kill(found.pid, 0);
   } catch (error) {
@@ -175,10 +176,10 @@ async function runs(found: Holder): Promise<boolean> {
 }
 
 /** Watches whether the file is still being touched. A lock from an earlier boot is also checked here, and is not. */
-async function refreshes(lock: string): Promise<boolean> {
+async function isRefreshed(lock: string): Promise<boolean> {
   const before = await changedMs(lock);
-  for (let waitedMs = 0; waitedMs < SILENT_MS; waitedMs += LOOK_EVERY_MS) {
-    await sleep(LOOK_EVERY_MS);
+  for (let waitedMs = 0; waitedMs < STALE_AFTER_MS; waitedMs += POLL_INTERVAL_MS) {
+    await sleep(POLL_INTERVAL_MS);
     const now = await changedMs(lock);
     if (now !== before) return now !== undefined;
   }
@@ -201,7 +202,7 @@ async function changedMs(lock: string): Promise<number | undefined> {
 
 async function describeSelf(directory: string): Promise<Holder> {
   const { pid } = process;
-  const [started, space] = await Promise.all([startOf(pid), processSpace()]);
+  const [started, space] = await Promise.all([startOf(pid), pidNamespace()]);
   const { dev, ino } = await fs.stat(directory, { bigint: true });
   return { pid, started, space, place: `${dev}:${ino}`, id: randomUUID() };
 }
@@ -219,7 +220,7 @@ async function startOf(pid: number): Promise<string> {
   }
 }
 
-async function processSpace(): Promise<string> {
+async function pidNamespace(): Promise<string> {
   try {
     const [boot, space] = await Promise.all([
       fs.readFile("/proc/sys/kernel/random/boot_id", "utf8"),
@@ -243,7 +244,7 @@ function inUse(
 ): KQueueyError {
   const { pid, id } = other;
   const message = isCopied(other, self)
-    ? `the data directory ${directory} is a copy of the one that process ${pid} uses, and a node runs once: stop that process first, or delete ${LOCK_PREFIX}${id} in the copy if it is to be a cluster of its own`
+    ? `the data directory ${directory} is a copy of the one that process ${pid} is using, and a node must not run twice: stop that process first, or delete ${LOCK_PREFIX}${id} in the copy to run it as a separate cluster`
     : `the data directory ${directory} is in use by process ${pid}`;
   return new KQueueyError("CONFIG_INVALID", message, { details: { directory } });
 }

@@ -17,19 +17,19 @@ afterEach(() => {
   fs.rmSync(root, { recursive: true, force: true });
 });
 
-function asked<T>(request: (done: DiskDone<T>) => void): Promise<DiskResult<T>> {
+function resultOf<T>(request: (done: DiskDone<T>) => void): Promise<DiskResult<T>> {
   return new Promise((resolve) => {
     request(resolve);
   });
 }
 
 async function value<T>(request: (done: DiskDone<T>) => void): Promise<T> {
-  const result = await asked(request);
+  const result = await resultOf(request);
   if (!result.ok) throw new Error(result.error.message);
   return result.value;
 }
 
-describe("Node's disk keeps the Disk contract", () => {
+describe("NodeDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
       const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -38,8 +38,8 @@ describe("Node's disk keeps the Disk contract", () => {
   }
 });
 
-describe("Node's disk", () => {
-  test("answers what was asked before a close, then closes", async () => {
+describe("NodeDisk", () => {
+  test("close waits for the requests issued before it", async () => {
     const disk = new NodeDisk(root, 1);
     const file = await value<FileHandle>((done) => disk.open("a", { mode: "create" }, done));
     const order: string[] = [];
@@ -53,7 +53,7 @@ describe("Node's disk", () => {
     expect(order).toEqual(["write", "sync", "closed"]);
   });
 
-  test("lets the log pass while everything else waits in line", async () => {
+  test("a WAL write overtakes queued background requests", async () => {
     const disk = new NodeDisk(root, 1);
     const log = await value<FileHandle>((done) =>
       disk.open("log", { mode: "create", dsync: true, urgent: true }, done),
@@ -71,24 +71,26 @@ describe("Node's disk", () => {
     expect(order).toEqual(["logged", "filled"]);
   });
 
-  test("says in its own words why a request failed", async () => {
+  test("ENOTDIR and ENOTEMPTY are reported as the code exists", async () => {
     fs.writeFileSync(path.join(root, "file"), "");
     fs.mkdirSync(path.join(root, "full", "inner"), { recursive: true });
     const disk = new NodeDisk(root);
-    const inFile = await asked((done) => disk.open("file/a", { mode: "create" }, done));
+    const inFile = await resultOf((done) => disk.open("file/a", { mode: "create" }, done));
     expect(inFile).toMatchObject({ ok: false, error: { code: "exists" } });
     fs.mkdirSync(path.join(root, "other"));
-    const onto = await asked<undefined>((done) => disk.rename("other", "full", done));
+    const onto = await resultOf<undefined>((done) => disk.rename("other", "full", done));
     expect(onto).toMatchObject({ ok: false, error: { code: "exists" } });
   });
 
-  test("a disk without room is no-space", async () => {
+  test("a write to a full disk fails with no-space", async () => {
     // Every write to /dev/full fails with ENOSPC, so a link to it simulates a file on a full disk.
     if (!fs.existsSync("/dev/full")) return;
     fs.symlinkSync("/dev/full", path.join(root, "full"));
     const disk = new NodeDisk(root);
     const file = await value<FileHandle>((done) => disk.open("full", { mode: "write" }, done));
-    const written = await asked<undefined>((done) => disk.write(file, 0, [Uint8Array.of(1)], done));
+    const written = await resultOf<undefined>((done) =>
+      disk.write(file, 0, [Uint8Array.of(1)], done),
+    );
     expect(written).toMatchObject({ ok: false, error: { code: "no-space" } });
     await value<undefined>((done) => disk.close(file, done));
   });

@@ -44,7 +44,7 @@ interface OpenFile {
 export class NodeDisk implements Disk {
   readonly #root: string;
   readonly #open = new Map<FileHandle, OpenFile>();
-  readonly #gate: Gate;
+  readonly #semaphore: Semaphore;
   readonly #freeSpace: FreeSpace;
   readonly #spare: SpareDescriptors;
   readonly #onLogSync: (ms: number) => void;
@@ -65,41 +65,41 @@ export class NodeDisk implements Disk {
     this.#spare = spare;
     this.#root = path.resolve(root);
     this.#freeSpace = new FreeSpace(this.#root);
-    this.#gate = new Gate(backgroundMax);
+    this.#semaphore = new Semaphore(backgroundMax);
   }
 
   open(name: string, options: OpenOptions, done: DiskDone<FileHandle>): void {
     const full = this.#file(name);
-    this.#background(done, (answer) => {
+    this.#background(done, (complete) => {
       const open = (opened: (error: NodeJS.ErrnoException | null, fd: number) => void): void =>
         fs.open(full, flagsOf(options), 0o640, opened);
       this.#spare.open(open, (error, fd) => {
         if (error !== null) {
-          answer(failure(error));
+          complete(failure(error));
           return;
         }
         this.#handles += 1;
         const handle = this.#handles as FileHandle;
         this.#open.set(handle, { fd, path: name, options, requests: 0, closing: undefined });
-        answer({ ok: true, value: handle });
+        complete({ ok: true, value: handle });
       });
     });
   }
 
   close(handle: FileHandle, done: DiskDone<undefined>): void {
-    const file = this.#need(handle);
+    const file = this.#openFile(handle);
     this.#open.delete(handle);
     const close = (): void => {
-      this.#background(done, (answer) => fs.close(file.fd, answerNothing(answer)));
+      this.#background(done, (complete) => fs.close(file.fd, completeVoid(complete)));
     };
     if (file.requests === 0) close();
     else file.closing = close;
   }
 
   allocate(handle: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
-    const file = this.#needWritable(handle);
-    assert(range.from >= 0 && range.from <= range.to, "a range has a beginning and an end");
-    this.#onFile(file, done, (answer) => fillWithZeroes(file.fd, range, answer));
+    const file = this.#writableFile(handle);
+    assert(range.from >= 0 && range.from <= range.to, "invalid byte range");
+    this.#onFile(file, done, (complete) => fillWithZeroes(file.fd, range, complete));
   }
 
   write(
@@ -108,16 +108,16 @@ export class NodeDisk implements Disk {
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void {
-    const file = this.#needWritable(handle);
-    assert(position >= 0, "a write needs a position");
+    const file = this.#writableFile(handle);
+    assert(position >= 0, "the write position must not be negative");
     const timed = file.options.dsync === true ? this.#timed(file, done) : done;
-    this.#onFile(file, timed, (answer) => writeAll(file.fd, { position, chunks }, answer));
+    this.#onFile(file, timed, (complete) => writeAll(file.fd, { position, chunks }, complete));
   }
 
   sync(handle: FileHandle, done: DiskDone<undefined>): void {
-    const file = this.#need(handle);
+    const file = this.#openFile(handle);
     const timed = file.options.dsync === true ? done : this.#timed(file, done);
-    this.#onFile(file, timed, (answer) => fs.fdatasync(file.fd, answerNothing(answer)));
+    this.#onFile(file, timed, (complete) => fs.fdatasync(file.fd, completeVoid(complete)));
   }
 
   #timed(file: OpenFile, done: DiskDone<undefined>): DiskDone<undefined> {
@@ -130,32 +130,32 @@ export class NodeDisk implements Disk {
   }
 
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
-    const file = this.#need(handle);
-    assert(position >= 0 && length >= 0, "a read needs a position and a length");
-    this.#onFile(file, done, (answer) => {
+    const file = this.#openFile(handle);
+    assert(position >= 0 && length >= 0, "the read position and length must not be negative");
+    this.#onFile(file, done, (complete) => {
       const memory = Buffer.allocUnsafeSlow(length);
-      readAll(file.fd, { position, into: new Uint8Array(memory.buffer), filled: 0 }, answer);
+      readAll(file.fd, { position, into: new Uint8Array(memory.buffer), filled: 0 }, complete);
     });
   }
 
   size(handle: FileHandle, done: DiskDone<number>): void {
-    const file = this.#need(handle);
-    this.#onFile(file, done, (answer) => {
+    const file = this.#openFile(handle);
+    this.#onFile(file, done, (complete) => {
       fs.fstat(file.fd, (error, stats) => {
-        answer(error === null ? { ok: true, value: stats.size } : failure(error));
+        complete(error === null ? { ok: true, value: stats.size } : failure(error));
       });
     });
   }
 
   truncate(handle: FileHandle, bytes: number, done: DiskDone<undefined>): void {
-    const file = this.#needWritable(handle);
-    assert(bytes >= 0, "a file has no negative length");
-    this.#onFile(file, done, (answer) => {
+    const file = this.#writableFile(handle);
+    assert(bytes >= 0, "a file length must not be negative");
+    this.#onFile(file, done, (complete) => {
       fs.fstat(file.fd, (error, stats) => {
-        if (error !== null) answer(failure(error));
+        if (error !== null) complete(failure(error));
         // Never extend the file, because that would create a hole with no disk space reserved.
-        else if (stats.size <= bytes) answer(DONE);
-        else fs.ftruncate(file.fd, bytes, answerNothing(answer));
+        else if (stats.size <= bytes) complete(DONE);
+        else fs.ftruncate(file.fd, bytes, completeVoid(complete));
       });
     });
   }
@@ -163,62 +163,62 @@ export class NodeDisk implements Disk {
   rename(from: string, to: string, done: DiskDone<undefined>): void {
     const source = this.#file(from);
     const target = this.#file(to);
-    this.#background(done, (answer) => fs.rename(source, target, answerNothing(answer)));
+    this.#background(done, (complete) => fs.rename(source, target, completeVoid(complete)));
   }
 
   remove(name: string, done: DiskDone<undefined>): void {
     const full = this.#file(name);
-    this.#background(done, (answer) => {
+    this.#background(done, (complete) => {
       this.#spare.open<unknown>(
         (removed) => fs.rm(full, { recursive: true, force: true }, (error) => removed(error, 0)),
-        answerNothing(answer),
+        completeVoid(complete),
       );
     });
   }
 
   makeDirectory(name: string, done: DiskDone<undefined>): void {
     const full = this.#directory(name);
-    this.#background(done, (answer) => {
-      makeFolder(full, answerNothing(answer));
+    this.#background(done, (complete) => {
+      makeFolder(full, completeVoid(complete));
     });
   }
 
   list(name: string, done: DiskDone<readonly DirectoryEntry[]>): void {
     const full = this.#directory(name);
-    this.#background(done, (answer) => {
+    this.#background(done, (complete) => {
       const read = (
         done: (error: NodeJS.ErrnoException | null, found: fs.Dirent[]) => void,
       ): void => fs.readdir(full, { withFileTypes: true }, done);
       this.#spare.open(read, (error, entries) => {
         if (error === null) {
           const names = entries.filter((entry) => entry.isFile() || entry.isDirectory());
-          statAll(full, { names, at: 0, found: [] }, answer);
-        } else if (error.code === "ENOENT") answer({ ok: true, value: [] });
-        else answer(failure(error));
+          statAll(full, { names, at: 0, found: [] }, complete);
+        } else if (error.code === "ENOENT") complete({ ok: true, value: [] });
+        else complete(failure(error));
       });
     });
   }
 
   freeBytes(done: DiskDone<number>): void {
-    this.#background(done, (answer) => {
+    this.#background(done, (complete) => {
       this.#freeSpace.read((error, value) => {
-        answer(error === null ? { ok: true, value } : failure(error));
+        complete(error === null ? { ok: true, value } : failure(error));
       });
     });
   }
 
   syncDirectory(name: string, done: DiskDone<undefined>): void {
     const full = this.#directory(name);
-    this.#background(done, (answer) => {
+    this.#background(done, (complete) => {
       const open = (opened: (error: NodeJS.ErrnoException | null, fd: number) => void): void =>
         fs.open(full, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY, opened);
       this.#spare.open(open, (error, fd) => {
         if (error !== null) {
-          answer(failure(error));
+          complete(failure(error));
           return;
         }
         fs.fsync(fd, (syncError) => {
-          fs.close(fd, () => answer(syncError === null ? DONE : failure(syncError)));
+          fs.close(fd, () => complete(syncError === null ? DONE : failure(syncError)));
         });
       });
     });
@@ -234,19 +234,19 @@ export class NodeDisk implements Disk {
     return path.join(this.#root, name);
   }
 
-  #need(handle: FileHandle): OpenFile {
+  #openFile(handle: FileHandle): OpenFile {
     const file = this.#open.get(handle);
     assert(file !== undefined, "the file is not open");
     return file;
   }
 
-  #needWritable(handle: FileHandle): OpenFile {
-    const file = this.#need(handle);
+  #writableFile(handle: FileHandle): OpenFile {
+    const file = this.#openFile(handle);
     assert(file.options.mode !== "read", "the file is open for reading only");
     return file;
   }
 
-  #onFile<T>(file: OpenFile, done: DiskDone<T>, run: (answer: DiskDone<T>) => void): void {
+  #onFile<T>(file: OpenFile, done: DiskDone<T>, run: (complete: DiskDone<T>) => void): void {
     file.requests += 1;
     const finished: DiskDone<T> = (result) => {
       file.requests -= 1;
@@ -257,8 +257,8 @@ export class NodeDisk implements Disk {
     else this.#background(finished, run);
   }
 
-  #background<T>(done: DiskDone<T>, run: (answer: DiskDone<T>) => void): void {
-    this.#gate.enter((leave) => {
+  #background<T>(done: DiskDone<T>, run: (complete: DiskDone<T>) => void): void {
+    this.#semaphore.enter((leave) => {
       run((result) => {
         leave();
         done(result);
@@ -268,13 +268,13 @@ export class NodeDisk implements Disk {
 }
 
 /** A semaphore that runs a bounded number of tasks at once and queues the rest in order. */
-class Gate {
+class Semaphore {
   readonly #max: number;
   #running = 0;
   readonly #waiting: ((leave: () => void) => void)[] = [];
 
   constructor(max: number) {
-    assert(max >= 1, "a gate lets at least one through");
+    assert(max >= 1, "the concurrency limit must be at least 1");
     this.#max = max;
   }
 
@@ -330,29 +330,31 @@ function codeOf(error: NodeJS.ErrnoException): DiskError["code"] {
   return CODES.get(error.code ?? "") ?? "io";
 }
 
-function answerNothing(answer: DiskDone<undefined>): (error: NodeJS.ErrnoException | null) => void {
-  return (error) => answer(error === null ? DONE : failure(error));
+function completeVoid(
+  complete: DiskDone<undefined>,
+): (error: NodeJS.ErrnoException | null) => void {
+  return (error) => complete(error === null ? DONE : failure(error));
 }
 
 /** Writes all bytes, continuing after a short write, which can happen when the disk fills up. */
 function writeAll(
   fd: number,
   what: { readonly position: number; readonly chunks: readonly Uint8Array[] },
-  answer: DiskDone<undefined>,
+  complete: DiskDone<undefined>,
 ): void {
   const chunks = what.chunks.filter((chunk) => chunk.length > 0);
   if (chunks.length === 0) {
-    setImmediate(answer, DONE);
+    setImmediate(complete, DONE);
     return;
   }
   fs.writev(fd, chunks, what.position, (error, written) => {
     if (error !== null) {
-      answer(failure(error));
+      complete(failure(error));
       return;
     }
     const rest = dropBytes(chunks, written);
-    if (rest.length === 0) answer(DONE);
-    else writeAll(fd, { position: what.position + written, chunks: rest }, answer);
+    if (rest.length === 0) complete(DONE);
+    else writeAll(fd, { position: what.position + written, chunks: rest }, complete);
   });
 }
 
@@ -372,26 +374,26 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 function readAll(
   fd: number,
   what: { readonly position: number; readonly into: Uint8Array; readonly filled: number },
-  answer: DiskDone<Uint8Array>,
+  complete: DiskDone<Uint8Array>,
 ): void {
   const { position, into, filled } = what;
   if (into.length === 0) {
-    setImmediate(answer, { ok: true, value: into });
+    setImmediate(complete, { ok: true, value: into });
     return;
   }
   fs.read(fd, into, filled, into.length - filled, position + filled, (error, count) => {
-    if (error !== null) answer(failure(error));
-    else if (count === 0) answer({ ok: true, value: into.subarray(0, filled) });
-    else if (filled + count === into.length) answer({ ok: true, value: into });
-    else readAll(fd, { position, into, filled: filled + count }, answer);
+    if (error !== null) complete(failure(error));
+    else if (count === 0) complete({ ok: true, value: into.subarray(0, filled) });
+    else if (filled + count === into.length) complete({ ok: true, value: into });
+    else readAll(fd, { position, into, filled: filled + count }, complete);
   });
 }
 
 /** Writes zeroes in steps. Each step, and the new file length, is synced before the next one starts. */
-function fillWithZeroes(fd: number, range: ByteRange, answer: DiskDone<undefined>): void {
+function fillWithZeroes(fd: number, range: ByteRange, complete: DiskDone<undefined>): void {
   const { from, to } = range;
   if (from >= to) {
-    answer(DONE);
+    complete(DONE);
     return;
   }
   const length = Math.min(FILL_BYTES, to - from);
@@ -401,12 +403,12 @@ function fillWithZeroes(fd: number, range: ByteRange, answer: DiskDone<undefined
   }
   writeAll(fd, { position: from, chunks }, (written) => {
     if (!written.ok) {
-      answer(written);
+      complete(written);
       return;
     }
     fs.fdatasync(fd, (error) => {
-      if (error === null) fillWithZeroes(fd, { from: from + length, to }, answer);
-      else answer(failure(error));
+      if (error === null) fillWithZeroes(fd, { from: from + length, to }, complete);
+      else complete(failure(error));
     });
   });
 }
@@ -415,28 +417,28 @@ function fillWithZeroes(fd: number, range: ByteRange, answer: DiskDone<undefined
 function statAll(
   folder: string,
   state: { readonly names: readonly fs.Dirent[]; readonly at: number; found: DirectoryEntry[] },
-  answer: DiskDone<readonly DirectoryEntry[]>,
+  complete: DiskDone<readonly DirectoryEntry[]>,
 ): void {
   const { names, at, found } = state;
   const next = names[at];
   if (next === undefined) {
-    answer({ ok: true, value: found.sort((a, b) => (a.name < b.name ? -1 : 1)) });
+    complete({ ok: true, value: found.sort((a, b) => (a.name < b.name ? -1 : 1)) });
     return;
   }
   const { name } = next;
   if (next.isDirectory()) {
     found.push({ name, kind: "directory", bytes: 0 });
-    statAll(folder, { names, at: at + 1, found }, answer);
+    statAll(folder, { names, at: at + 1, found }, complete);
     return;
   }
   fs.stat(path.join(folder, name), (error, stats) => {
     // Skip a file that was deleted since the listing.
     if (error !== null && error.code !== "ENOENT") {
-      answer(failure(error));
+      complete(failure(error));
       return;
     }
     if (error === null) found.push({ name, kind: "file", bytes: stats.size });
-    statAll(folder, { names, at: at + 1, found }, answer);
+    statAll(folder, { names, at: at + 1, found }, complete);
   });
 }
 

@@ -20,7 +20,7 @@ function read(space: Space, fragmentBytes: number | undefined) {
   return { free, asked };
 }
 
-test("free space is counted in fragments, not in what the disk likes to be written in", () => {
+test("free space is computed from the fragment size, not the preferred I/O size", () => {
   const shared = { bavail: 1_000, bsize: 1_048_576 };
   expect(read({ bavail: 1_000, bsize: 4_096 }, 512)).toEqual({
     free: [4_096_000, 4_096_000],
@@ -32,15 +32,15 @@ test("free space is counted in fragments, not in what the disk likes to be writt
   expect(read(shared, undefined).free).toEqual([1_048_576_000, 1_048_576_000]);
 });
 
-test("a host that was too busy to say the size of a fragment is asked again, some times", () => {
-  const answers = [undefined, undefined, 4_096];
+test("a failed query of the fragment size is retried a limited number of times", () => {
+  const results = [undefined, undefined, 4_096];
   const free: number[] = [];
   const read = (askFragment: FreeSpacePorts["askFragment"], times: number): void => {
     const space = { bavail: 1_000, blocks: 5_000, bsize: 1_048_576 };
     const disk = new FreeSpace("/data", { statfs: (_, done) => done(null, space), askFragment });
     for (let i = 0; i < times; i++) disk.read((_, bytes) => free.push(bytes));
   };
-  read((_, done) => done(answers.shift()), 4);
+  read((_, done) => done(results.shift()), 4);
   expect(free).toEqual([1_048_576_000, 1_048_576_000, 4_096_000, 4_096_000]);
   let asked = 0;
   read((_, done) => {
@@ -50,7 +50,7 @@ test("a host that was too busy to say the size of a fragment is asked again, som
   expect(asked).toBeLessThan(10);
 });
 
-test("a host that lets no other program run does not end the node", () => {
+test("free space is still reported if the host cannot spawn a process", () => {
   const free: number[] = [];
   const disk = new FreeSpace("/data", {
     statfs: (_, done) => done(null, { bavail: 1_000, blocks: 5_000, bsize: 65_536 }),
@@ -62,15 +62,18 @@ test("a host that lets no other program run does not end the node", () => {
   expect(free).toEqual([65_536_000]);
 });
 
-test.runIf(process.platform === "linux")("this host agrees with its own program", async () => {
-  const bytes = await new Promise<number>((resolve, reject) => {
-    new FreeSpace("/").read((error, free) => (error === null ? resolve(free) : reject(error)));
-  });
-  const [free = 0, fragment = 0] = execFileSync("stat", ["-f", "-c", "%a %S", "/"], {
-    encoding: "utf8",
-  })
-    .split(" ")
-    .map(Number);
-  expect(bytes).toBeGreaterThan(free * fragment * 0.5);
-  expect(bytes).toBeLessThan(free * fragment * 2);
-});
+test.runIf(process.platform === "linux")(
+  "the free space of the real file system agrees with the stat program",
+  async () => {
+    const bytes = await new Promise<number>((resolve, reject) => {
+      new FreeSpace("/").read((error, free) => (error === null ? resolve(free) : reject(error)));
+    });
+    const [free = 0, fragment = 0] = execFileSync("stat", ["-f", "-c", "%a %S", "/"], {
+      encoding: "utf8",
+    })
+      .split(" ")
+      .map(Number);
+    expect(bytes).toBeGreaterThan(free * fragment * 0.5);
+    expect(bytes).toBeLessThan(free * fragment * 2);
+  },
+);

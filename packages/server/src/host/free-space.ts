@@ -7,9 +7,9 @@ import { execFile } from "node:child_process";
 import fs from "node:fs";
 
 /** A preferred I/O size up to this value is assumed to equal the fragment size. */
-const USUAL_BYTES = 4_096;
+const USUAL_BLOCK_BYTES = 4_096;
 /** How often `stat` is tried. It may fail temporarily on a busy host, or permanently if it is not installed. */
-const QUESTIONS_MAX = 5;
+const STAT_ATTEMPTS_MAX = 5;
 
 /** The relevant fields of `statfs`. Only newer versions of Node provide `frsize`. */
 interface Space {
@@ -38,7 +38,7 @@ export class FreeSpace {
   readonly #ports: FreeSpacePorts;
   /** Cached, because the fragment size does not change while the node runs. */
   #fragmentBytes: number | undefined;
-  #questions = 0;
+  #statAttempts = 0;
 
   constructor(path: string, ports: FreeSpacePorts = HOST) {
     this.#path = path;
@@ -52,23 +52,24 @@ export class FreeSpace {
         done(error, 0, 0);
         return;
       }
-      const tell = (size: number): void => done(null, space.bavail * size, space.blocks * size);
+      const report = (size: number): void => done(null, space.bavail * size, space.blocks * size);
       const known = this.#fragmentBytes ?? space.frsize;
-      if (known !== undefined || space.bsize <= USUAL_BYTES) {
-        tell(known ?? space.bsize);
+      if (known !== undefined || space.bsize <= USUAL_BLOCK_BYTES) {
+        report(known ?? space.bsize);
         return;
       }
-      const learn = (bytes: number | undefined): void => {
-        this.#questions += 1;
+      const onFragmentSize = (bytes: number | undefined): void => {
+        this.#statAttempts += 1;
         const size = bytes ?? space.bsize;
-        if (bytes !== undefined || this.#questions >= QUESTIONS_MAX) this.#fragmentBytes = size;
-        tell(size);
+        if (bytes !== undefined || this.#statAttempts >= STAT_ATTEMPTS_MAX)
+          this.#fragmentBytes = size;
+        report(size);
       };
       try {
-        this.#ports.askFragment(this.#path, learn);
+        this.#ports.askFragment(this.#path, onFragmentSize);
       } catch {
         // Spawning throws synchronously if the host is out of memory or forbids child processes.
-        learn(undefined);
+        onFragmentSize(undefined);
       }
     });
   }

@@ -17,11 +17,11 @@ const VECTORS: readonly (readonly [string, string])[] = [
   ["1234567890".repeat(8), "57edf4a22be3c955ac49da2e2107b67a"],
 ];
 
-test("MD5 in plain code answers what the RFC says", () => {
+test("md5Hex matches the test vectors of RFC 1321", () => {
   for (const [text, digest] of VECTORS) expect(md5Hex(Buffer.from(text))).toBe(digest);
 });
 
-test("and what the host's does, at every length around its blocks and in the middle of a buffer", () => {
+test("md5Hex matches node:crypto at every length around a block boundary and at unaligned offsets", () => {
   const memory = Uint8Array.from({ length: 1_000 }, (_, i) => (i * 197 + 31) & 0xff);
   for (let length = 0; length < 200; length++) {
     const bytes = memory.subarray(length, 2 * length);

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { nodeRandom, randomBytes } from "./random.ts";
 
-test("numbers are drawn over the whole range, across refills", () => {
+test("random numbers cover the 32-bit range across buffer refills", () => {
   const drawn = Array.from({ length: 5_000 }, () => nodeRandom.nextU32());
   expect(new Set(drawn).size).toBeGreaterThan(4_990);
   expect(drawn.every((value) => Number.isInteger(value) && value >= 0 && value < 2 ** 32)).toBe(
@@ -11,7 +11,7 @@ test("numbers are drawn over the whole range, across refills", () => {
   expect(Math.max(...drawn)).toBeGreaterThan(2 ** 31);
 });
 
-test("random bytes have memory of their own", () => {
+test("randomBytes returns a buffer that is not shared", () => {
   const bytes = randomBytes(32);
   expect(bytes).toHaveLength(32);
   expect(bytes.buffer.byteLength).toBe(32);

@@ -25,7 +25,7 @@ async function value<T>(request: (done: DiskDone<T>) => void): Promise<T> {
   return result.value;
 }
 
-describe("a shadow keeps the Disk contract", () => {
+describe("OverlayDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
       const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -34,7 +34,7 @@ describe("a shadow keeps the Disk contract", () => {
   }
 });
 
-test("what is written, cut, renamed and removed is so in the shadow alone", async () => {
+test("writes, truncations, renames and removals do not modify the real directory", async () => {
   const before = Buffer.alloc(200_000, "a");
   fs.mkdirSync(path.join(root, "log"));
   fs.writeFileSync(path.join(root, "log", "one"), before);

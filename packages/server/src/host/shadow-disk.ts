@@ -22,9 +22,9 @@ const BLOCK_BYTES = 64 * 1_024;
 /** Reads from the real directory and keeps all changes in memory. */
 export class ShadowDisk implements Disk {
   readonly #root: string;
-  readonly #files = new Map<string, ShadowFile>();
+  readonly #files = new Map<string, OverlayFile>();
   readonly #directories = new Set<string>([""]);
-  readonly #open = new Map<FileHandle, ShadowFile>();
+  readonly #open = new Map<FileHandle, OverlayFile>();
   #handles = 0;
 
   constructor(root: string) {
@@ -33,7 +33,7 @@ export class ShadowDisk implements Disk {
       const real = path.join(entry.parentPath, entry.name);
       const name = path.relative(root, real).split(path.sep).join("/");
       if (entry.isDirectory()) this.#directories.add(name);
-      else if (entry.isFile()) this.#files.set(name, new ShadowFile(real));
+      else if (entry.isFile()) this.#files.set(name, new OverlayFile(real));
     }
   }
 
@@ -44,7 +44,7 @@ export class ShadowDisk implements Disk {
       if (mode === "create") {
         if (file !== undefined || this.#directories.has(name)) return failure("exists", name);
         if (!this.#directories.has(parentOf(name))) return failure("not-found", name);
-        file = new ShadowFile(undefined);
+        file = new OverlayFile(undefined);
         this.#files.set(name, file);
       }
       if (file === undefined) return failure("not-found", name);
@@ -56,13 +56,13 @@ export class ShadowDisk implements Disk {
   }
 
   close(handle: FileHandle, done: DiskDone<undefined>): void {
-    this.#need(handle);
+    this.#openFile(handle);
     this.#open.delete(handle);
     later(done, () => DONE);
   }
 
   allocate(handle: FileHandle, range: ByteRange, done: DiskDone<undefined>): void {
-    const file = this.#need(handle);
+    const file = this.#openFile(handle);
     later(done, () => {
       file.clear(range);
       return DONE;
@@ -75,8 +75,8 @@ export class ShadowDisk implements Disk {
     chunks: readonly Uint8Array[],
     done: DiskDone<undefined>,
   ): void {
-    const file = this.#need(handle);
-    assert(position >= 0, "a write needs a position");
+    const file = this.#openFile(handle);
+    assert(position >= 0, "the write position must not be negative");
     later(done, () => {
       let at = position;
       for (const chunk of chunks) {
@@ -88,24 +88,24 @@ export class ShadowDisk implements Disk {
   }
 
   sync(handle: FileHandle, done: DiskDone<undefined>): void {
-    this.#need(handle);
+    this.#openFile(handle);
     later(done, () => DONE);
   }
 
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
-    const file = this.#need(handle);
-    assert(position >= 0 && length >= 0, "a read needs a position and a length");
+    const file = this.#openFile(handle);
+    assert(position >= 0 && length >= 0, "the read position and length must not be negative");
     later(done, () => ({ ok: true, value: file.read(position, length) }));
   }
 
   size(handle: FileHandle, done: DiskDone<number>): void {
-    const file = this.#need(handle);
+    const file = this.#openFile(handle);
     later(done, () => ({ ok: true, value: file.length }));
   }
 
   truncate(handle: FileHandle, bytes: number, done: DiskDone<undefined>): void {
-    const file = this.#need(handle);
-    assert(bytes >= 0, "a file has no negative length");
+    const file = this.#openFile(handle);
+    assert(bytes >= 0, "a file length must not be negative");
     later(done, () => {
       file.truncate(bytes);
       return DONE;
@@ -125,7 +125,7 @@ export class ShadowDisk implements Disk {
         const renamed = to + name.slice(from.length);
         if (file === undefined) this.#directories.add(renamed);
         else this.#files.set(renamed, file);
-        this.#forget(name);
+        this.#delete(name);
       }
       return DONE;
     });
@@ -134,7 +134,7 @@ export class ShadowDisk implements Disk {
   remove(name: string, done: DiskDone<undefined>): void {
     assertDiskPath(name, "file");
     later(done, () => {
-      for (const each of this.#within(name)) this.#forget(each);
+      for (const each of this.#within(name)) this.#delete(each);
       return DONE;
     });
   }
@@ -170,12 +170,12 @@ export class ShadowDisk implements Disk {
     return all.filter((each) => each === name || each.startsWith(`${name}/`));
   }
 
-  #forget(name: string): void {
+  #delete(name: string): void {
     this.#files.delete(name);
     this.#directories.delete(name);
   }
 
-  #need(handle: FileHandle): ShadowFile {
+  #openFile(handle: FileHandle): OverlayFile {
     const file = this.#open.get(handle);
     assert(file !== undefined, `a file of ${this.#root} is not open`);
     return file;
@@ -196,7 +196,7 @@ export class ShadowDisk implements Disk {
   }
 }
 
-class ShadowFile {
+class OverlayFile {
   length = 0;
   readonly #real: string | undefined;
   /** The length of the prefix that is still read from the real file, except where `#blocks` overrides it. */
@@ -226,7 +226,7 @@ class ShadowFile {
     this.length = Math.max(this.length, position + bytes.length);
     for (let at = 0; at < bytes.length; at = nextBlock(position + at) - position) {
       const from = (position + at) % BLOCK_BYTES;
-      const block = this.#own(position + at - from);
+      const block = this.#copyOnWrite(position + at - from);
       block.set(bytes.subarray(at, at + BLOCK_BYTES - from), from);
     }
   }
@@ -251,7 +251,7 @@ class ShadowFile {
     this.length = bytes;
   }
 
-  #own(start: number): Uint8Array {
+  #copyOnWrite(start: number): Uint8Array {
     const number = start / BLOCK_BYTES;
     const known = this.#blocks.get(number);
     if (known !== undefined) return known;
@@ -278,11 +278,11 @@ function nextBlock(position: number): number {
 }
 
 /** Runs an operation asynchronously, as the `Disk` contract requires, and reports exceptions as `io` errors. */
-function later<T>(done: DiskDone<T>, carryOut: () => DiskResult<T>): void {
+function later<T>(done: DiskDone<T>, operation: () => DiskResult<T>): void {
   setImmediate(() => {
     let result: DiskResult<T>;
     try {
-      result = carryOut();
+      result = operation();
     } catch (error) {
       result = failure("io", error instanceof Error ? error.message : String(error));
     }

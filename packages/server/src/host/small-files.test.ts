@@ -6,14 +6,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { removeSmallFile, writeSmallFile } from "./small-files.ts";
 
 test.runIf(process.platform === "linux")(
-  "a small file is there after a loss of power, and one that was removed is not",
+  "writing and removing a small file both fsync its directory",
   () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-small-"));
     const { fsyncSync } = fs;
     /** The directory's entries at each fsync of the directory. */
-    const kept: (readonly string[])[] = [];
+    const synced: (readonly string[])[] = [];
     vi.spyOn(fs, "fsyncSync").mockImplementation((file) => {
-      if (fs.readlinkSync(`/proc/self/fd/${file}`) === folder) kept.push(fs.readdirSync(folder));
+      if (fs.readlinkSync(`/proc/self/fd/${file}`) === folder) synced.push(fs.readdirSync(folder));
       fsyncSync(file);
     });
     onTestFinished(() => {
@@ -22,8 +22,8 @@ test.runIf(process.platform === "linux")(
     });
     const file = path.join(folder, "joined.json");
     writeSmallFile(file, "{}");
-    expect(kept.at(-1)).toEqual(["joined.json"]);
+    expect(synced.at(-1)).toEqual(["joined.json"]);
     removeSmallFile(file);
-    expect(kept.at(-1)).toEqual([]);
+    expect(synced.at(-1)).toEqual([]);
   },
 );

@@ -10,11 +10,11 @@ import type { WriteSome } from "../observe/log-output.ts";
  * from exiting.
  */
 export function writeToStandardOutput(): WriteSome {
-  const fd = outputWithoutWaiting();
+  const fd = openNonBlockingOutput();
   return (bytes, done) => fs.write(fd, bytes, 0, bytes.length, null, done);
 }
 
-function outputWithoutWaiting(): number {
+function openNonBlockingOutput(): number {
   const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = fs.constants;
   // Node makes pipes and sockets non-blocking when it creates `process.stdout`.
   if (!isatty(process.stdout.fd)) return process.stdout.fd;

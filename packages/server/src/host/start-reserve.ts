@@ -17,7 +17,7 @@ const RETRY_MS = 10_000;
 export class StartReserve {
   readonly #directory: string;
   #isBusy = false;
-  #nextTryMs = 0;
+  #nextAttemptMs = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -38,11 +38,11 @@ export class StartReserve {
 
   /** Creates the ballast file if it is missing, as large as the free space allows. Call it periodically. */
   async keep(nowMs: number): Promise<void> {
-    if (this.#isBusy || nowMs < this.#nextTryMs) return;
+    if (this.#isBusy || nowMs < this.#nextAttemptMs) return;
     this.#isBusy = true;
-    this.#nextTryMs = nowMs + RETRY_MS;
+    this.#nextAttemptMs = nowMs + RETRY_MS;
     // A second process, which then failed to get the directory lock, may have deleted the file.
-    if (!(await this.#isHere())) await this.#make();
+    if (!(await this.#exists())) await this.#make();
     this.#isBusy = false;
   }
 
@@ -50,7 +50,7 @@ export class StartReserve {
     return path.join(this.#directory, NAME);
   }
 
-  async #isHere(): Promise<boolean> {
+  async #exists(): Promise<boolean> {
     return await fs.stat(this.#file).then(
       ({ size }) => size >= BYTES_MIN,
       () => false,

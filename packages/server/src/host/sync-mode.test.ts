@@ -24,8 +24,8 @@ function measureOn(requestMs: {
   disk.fault = (request) => {
     if (request === "write") {
       writes += 1;
-      const isFirstWay = writes % 2 === 1;
-      nowMs += slowness() * (isFirstWay ? (requestMs.dsync ?? requestMs.write) : requestMs.write);
+      const isDsync = writes % 2 === 1;
+      nowMs += slowness() * (isDsync ? (requestMs.dsync ?? requestMs.write) : requestMs.write);
     }
     if (request === "sync") nowMs += slowness() * requestMs.sync;
     return undefined;
@@ -39,26 +39,26 @@ function measureOn(requestMs: {
   return measured;
 }
 
-test("takes the faster way and tells the median of both", () => {
+test("the faster sync mode is chosen and both latencies are reported", () => {
   const measured = measureOn({ write: 3, sync: 2 });
   expect(measured.mode).toBe("dsync");
   expect(measured.rounds.dsync).toEqual({ medianMs: 3, slowestMs: 3 });
   expect(measured.rounds.fdatasync).toEqual({ medianMs: 5, slowestMs: 5 });
 });
 
-test("O_DSYNC, which is one request, is left only for what is clearly faster", () => {
+test("O_DSYNC is preferred unless fdatasync is clearly faster", () => {
   expect(measureOn({ dsync: 5, write: 2, sync: 2 }).mode).toBe("dsync");
   expect(measureOn({ dsync: 6, write: 2, sync: 2 }).mode).toBe("fdatasync");
 });
 
-test("what else the disk does for a while is held against neither way", () => {
+test("a burst of unrelated disk activity does not change the choice", () => {
   for (let busy = 0; busy <= 80; busy++) {
     expect(measureOn({ dsync: 3, write: 2, sync: 2, busy }).mode).toBe("dsync");
     expect(measureOn({ dsync: 9, write: 2, sync: 2, busy }).mode).toBe("fdatasync");
   }
 });
 
-test("a disk that refuses is an error, and nothing is left behind", () => {
+test("a write failure is reported and the scratch file is removed", () => {
   const disk = new MemoryDisk();
   let code = "";
   disk.fault = (request) => (request === "write" ? { code: "io", message: "sick" } : undefined);
@@ -70,7 +70,7 @@ test("a disk that refuses is an error, and nothing is left behind", () => {
   expect(() => disk.contents("sync-measurement")).toThrow("no file");
 });
 
-test("measures a real disk", async () => {
+test("a real disk can be measured without leaving files behind", async () => {
   const root = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-sync-"));
   try {
     const disk = new NodeDisk(root);

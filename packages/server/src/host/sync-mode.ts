@@ -55,7 +55,7 @@ export function measureSyncMode(
       });
     });
   });
-  const finish: DiskDone<readonly Way[]> = (measured) => {
+  const finish: DiskDone<readonly ModeSamples[]> = (measured) => {
     if (!measured.ok) return fail(measured.error);
     disk.remove(SCRATCH_NAME, (removed) => {
       if (removed.ok) done({ ok: true, value: choose(measured.value) });
@@ -64,7 +64,7 @@ export function measureSyncMode(
   };
 }
 
-interface Way {
+interface ModeSamples {
   readonly mode: SyncMode;
   readonly file: FileHandle;
   readonly rounds: number[];
@@ -73,18 +73,18 @@ interface Way {
 function measureAll(
   ports: SyncMeasuringPorts,
   modes: readonly SyncMode[],
-  done: DiskDone<readonly Way[]>,
+  done: DiskDone<readonly ModeSamples[]>,
 ): void {
-  const ways: Way[] = [];
-  const close = (result: DiskResult<readonly Way[]>): void => {
-    const way = ways.pop();
-    if (way === undefined) done(result);
-    else ports.disk.close(way.file, () => close(result));
+  const samples: ModeSamples[] = [];
+  const close = (result: DiskResult<readonly ModeSamples[]>): void => {
+    const sample = samples.pop();
+    if (sample === undefined) done(result);
+    else ports.disk.close(sample.file, () => close(result));
   };
   const open = (at: number): void => {
     const mode = modes[at];
     if (mode === undefined) {
-      const all = [...ways];
+      const all = [...samples];
       measureRounds(ports, all, (measured) =>
         close(measured.ok ? { ok: true, value: all } : measured),
       );
@@ -93,7 +93,7 @@ function measureAll(
     const options = { mode: "write", dsync: mode === "dsync", urgent: true } as const;
     ports.disk.open(SCRATCH_NAME, options, (opened) => {
       if (!opened.ok) return close(opened);
-      ways.push({ mode, file: opened.value, rounds: [] });
+      samples.push({ mode, file: opened.value, rounds: [] });
       open(at + 1);
     });
   };
@@ -103,43 +103,43 @@ function measureAll(
 /** Alternates between the modes, so that unrelated disk activity is not attributed to one of them. */
 function measureRounds(
   { disk, monotonicMs }: SyncMeasuringPorts,
-  ways: readonly Way[],
+  samples: readonly ModeSamples[],
   done: DiskDone<undefined>,
 ): void {
   const round = (at: number): void => {
-    const way = ways[at % ways.length];
-    if (way === undefined || way.rounds.length === ROUNDS) {
+    const sample = samples[at % samples.length];
+    if (sample === undefined || sample.rounds.length === ROUNDS) {
       done({ ok: true, value: undefined });
       return;
     }
     const startMs = monotonicMs();
     const durable: DiskDone<undefined> = (result) => {
       if (!result.ok) return done(result);
-      way.rounds.push(monotonicMs() - startMs);
+      sample.rounds.push(monotonicMs() - startMs);
       round(at + 1);
     };
-    disk.write(way.file, way.rounds.length * BLOCK.length, [BLOCK], (written) => {
-      if (!written.ok || way.mode === "dsync") durable(written);
-      else disk.sync(way.file, durable);
+    disk.write(sample.file, sample.rounds.length * BLOCK.length, [BLOCK], (written) => {
+      if (!written.ok || sample.mode === "dsync") durable(written);
+      else disk.sync(sample.file, durable);
     });
   };
   round(0);
 }
 
-function choose(measured: readonly Way[]): SyncMeasurement {
+function choose(measured: readonly ModeSamples[]): SyncMeasurement {
   const rounds: Partial<Record<SyncMode, { medianMs: number; slowestMs: number }>> = {};
   for (const { mode, rounds: times } of measured) {
     rounds[mode] = { medianMs: medianOf(times), slowestMs: Math.max(...times) };
   }
   const [first, second] = measured;
-  assert(first !== undefined, "something was measured");
-  const isLeft = second !== undefined && medianOf(partsOf(second, first)) < CLEARLY_FASTER;
-  return { mode: isLeft ? second.mode : first.mode, rounds };
+  assert(first !== undefined, "at least one mode was measured");
+  const prefersSecond = second !== undefined && medianOf(ratiosOf(second, first)) < CLEARLY_FASTER;
+  return { mode: prefersSecond ? second.mode : first.mode, rounds };
 }
 
 /** Returns each round's time relative to the other mode's adjacent round, which ran under the same disk conditions. */
-function partsOf(way: Way, other: Way): number[] {
-  return way.rounds.map((ms, at) => ms / (other.rounds[at] ?? ms));
+function ratiosOf(sample: ModeSamples, other: ModeSamples): number[] {
+  return sample.rounds.map((ms, at) => ms / (other.rounds[at] ?? ms));
 }
 
 function medianOf(values: readonly number[]): number {

@@ -3,9 +3,9 @@ import { expect, test } from "vitest";
 import { threadTime } from "./thread-time.ts";
 
 test.each([
-  ["by the kernel's account of the thread", undefined],
-  ["of the process, where there is no such account", "/no/such/file"],
-])("processor time grows with work: %s", (_, file) => {
+  ["the kernel's per-thread statistics", undefined],
+  ["the process-wide fallback", "/no/such/file"],
+])("CPU time increases with work, using %s", (_, file) => {
   const time = threadTime(file);
   const before = time();
   let sum = 0;

@@ -16,11 +16,11 @@ beforeEach(() => {
   markRestored(directory);
 });
 
-test("a restored node forgets what the copy says of nodes, and nothing that was said since", async () => {
+test("a restored node deletes the backup's member records and keeps those written later", async () => {
   const settings = memorySettings();
   for (const name of ["drained/2", "removed/3", "keys/one"]) await settings.put(name, "yes");
   let hasLeader = false;
-  const forgotten = forgetOldNodes({
+  const cleared = forgetOldNodes({
     directory,
     settings: {
       ...settings,
@@ -32,18 +32,18 @@ test("a restored node forgets what the copy says of nodes, and nothing that was 
   });
   await settings.put("drained/1", "yes");
   hasLeader = true;
-  await forgotten;
+  await cleared;
   expect(settings.list("").map(({ name }) => name)).toEqual(["drained/1", "keys/one"]);
   expect(fs.readdirSync(directory)).toEqual([]);
 });
 
-test("a restored node that starts late keeps what it then hears of the new nodes", async () => {
+test("a restored node that starts late keeps the records that it receives about the new nodes", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const settings = memorySettings();
   await settings.put("drained/2", "yes");
   let isLoaded = false;
-  const forgotten = forgetOldNodes({
+  const cleared = forgetOldNodes({
     directory,
     settings,
     logger,
@@ -54,6 +54,6 @@ test("a restored node that starts late keeps what it then hears of the new nodes
   await vi.advanceTimersByTimeAsync(50);
   await settings.put("drained/1", "yes");
   await vi.advanceTimersByTimeAsync(5_000);
-  await forgotten;
+  await cleared;
   expect(settings.list("").map(({ name }) => name)).toEqual(["drained/1"]);
 });

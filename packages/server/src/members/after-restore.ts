@@ -10,17 +10,17 @@ import type { Logger } from "../observe/log.ts";
 import { DRAINED } from "./draining.ts";
 import { INVITATIONS } from "./invitations.ts";
 
-const MARK = "restored";
-const AGAIN_MS = 1_000;
-const LOOK_EVERY_MS = 10;
+const MARKER_FILE = "restored";
+const RETRY_MS = 1_000;
+const POLL_INTERVAL_MS = 10;
 
 /** Marks a fully restored directory as needing the cleanup. */
 export function markRestored(directory: string): void {
-  writeSmallFile(join(directory, MARK), "");
+  writeSmallFile(join(directory, MARKER_FILE), "");
 }
 
 /** Deletes the old cluster's member records, retrying until a leader accepts the deletions or the node stops. */
-export async function forgetOldNodes(parts: {
+export async function forgetOldNodes(deps: {
   readonly directory: string;
   readonly settings: ClusterSettings;
   readonly logger: Logger;
@@ -28,23 +28,23 @@ export async function forgetOldNodes(parts: {
   isLoaded(): boolean;
   isStopping(): boolean;
 }): Promise<void> {
-  const { directory, logger, settings } = parts;
-  const path = join(directory, MARK);
+  const { directory, logger, settings } = deps;
+  const path = join(directory, MARKER_FILE);
   if (readSmallFile(path) === undefined) return;
   // List the records as soon as they are loaded. A node that starts late soon receives records about the new nodes,
   // which must be kept.
-  while (!parts.isLoaded()) {
-    if (parts.isStopping()) return;
-    await pause(LOOK_EVERY_MS);
+  while (!deps.isLoaded()) {
+    if (deps.isStopping()) return;
+    await pause(POLL_INTERVAL_MS);
   }
   const old = [DRAINED, REMOVED, INVITATIONS].flatMap((prefix) => settings.list(prefix));
-  while (readSmallFile(path) !== undefined && !parts.isStopping()) {
+  while (readSmallFile(path) !== undefined && !deps.isStopping()) {
     try {
       for (const { name } of old) await settings.delete(name);
       removeSmallFile(path);
       if (old.length > 0) logger.info("restore.forgot", { settings: old.length });
     } catch {
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
     }
   }
 }

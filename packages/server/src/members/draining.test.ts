@@ -17,7 +17,7 @@ async function leadersWhile(...drained: readonly number[]): Promise<readonly num
   });
 }
 
-test("of several drained nodes none leads for long while another could", async () => {
+test("with two of three nodes drained, leadership moves to the third and stays there", async () => {
   for (const other of [1, 2, 3]) {
     const drained = [1, 2, 3].filter((id) => id !== other);
     const leaders = await leadersWhile(...drained);
@@ -25,7 +25,7 @@ test("of several drained nodes none leads for long while another could", async (
   }
 });
 
-test("a drained node leads on while all others are drained, too", async () => {
+test("the leader keeps its role if all nodes are drained", async () => {
   const leaders = await leadersWhile(1, 2, 3);
   expect(new Set(leaders).size).toBe(1);
 });

@@ -17,19 +17,19 @@ export class Draining {
 
   constructor(
     nodeId: number,
-    parts: {
+    deps: {
       readonly engine: Pick<NodeEngine, "inTurn" | "replica">;
       readonly settings: ClusterSettings;
     },
   ) {
     this.#nodeId = nodeId;
-    this.#engine = parts.engine;
-    this.#settings = parts.settings;
-    parts.settings.onChange(() => this.look());
+    this.#engine = deps.engine;
+    this.#settings = deps.settings;
+    deps.settings.onChange(() => this.look());
   }
 
   get isDrained(): boolean {
-    return this.#has(this.#nodeId);
+    return this.#isNodeDrained(this.#nodeId);
   }
 
   /**
@@ -40,15 +40,15 @@ export class Draining {
     if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
     this.#engine.inTurn(() => {
       const raft = this.#engine.replica(CATALOGUE)?.raft;
-      const able = (raft?.status().peers ?? []).filter(
-        ({ id, active, role }) => active && role === "voter" && !this.#has(id),
+      const candidates = (raft?.status().peers ?? []).filter(
+        ({ id, active, role }) => active && role === "voter" && !this.#isNodeDrained(id),
       );
-      const [best] = able.sort((one, other) => other.match - one.match);
+      const [best] = candidates.sort((one, other) => other.match - one.match);
       if (best !== undefined) raft?.transferLeadership(best.id);
     });
   }
 
-  #has(id: number): boolean {
+  #isNodeDrained(id: number): boolean {
     return this.#settings.get(DRAINED + id) !== undefined;
   }
 }

@@ -13,20 +13,20 @@ function make(): {
 } {
   const clock = { ms: 1_000 };
   const settings = memorySettings();
-  const ports = { clusterId: "prod", settings, wallMs: () => clock.ms };
-  return { invitations: new Invitations(ports), clock, settings };
+  const deps = { clusterId: "prod", settings, wallMs: () => clock.ms };
+  return { invitations: new Invitations(deps), clock, settings };
 }
 
-test("an invitation is good for one directory, which may ask again", async () => {
+test("an invitation can be redeemed by one data directory, which may retry", async () => {
   const { invitations } = make();
   const token = await invitations.make({ node: 4, replaces: 2, endsMs: HOUR_MS });
   expect(await invitations.take(` ${token}\r\n`, "a")).toMatchObject({ node: 4, replaces: 2 });
   expect(await invitations.take(token, "a")).toMatchObject({ node: 4 });
-  await expect(invitations.take(token, "b")).rejects.toThrow("was taken already");
+  await expect(invitations.take(token, "b")).rejects.toThrow("was already used");
   expect(invitations.promisedIds).toEqual([4]);
 });
 
-test("a directory that asks again before it was answered gets the same place, and nobody else does", async () => {
+test("concurrent retries from one directory get the same node id, and another directory is denied", async () => {
   const { invitations, settings } = make();
   const token = await invitations.make({ node: 4, endsMs: HOUR_MS });
   const { put } = settings;
@@ -42,22 +42,24 @@ test("a directory that asks again before it was answered gets the same place, an
   expect(other).toMatchObject({ reason: { code: "ACCESS_DENIED" } });
 });
 
-test("what ended, is another cluster's, or was never given lets nobody in", async () => {
+test("an expired, foreign, forged or malformed token is rejected", async () => {
   const { invitations, clock } = make();
   const token = await invitations.make({ node: 4, endsMs: HOUR_MS });
   const { id, secret } = decodeToken(token);
   const forged = encodeToken({ clusterId: "prod", id, secret: `${secret}x` });
-  await expect(invitations.take(forged, "a")).rejects.toThrow("knows no such invitation");
+  await expect(invitations.take(forged, "a")).rejects.toThrow("is unknown to this cluster");
   const elsewhere = encodeToken({ clusterId: "test", id, secret });
   await expect(invitations.take(elsewhere, "a")).rejects.toThrow('is for the cluster "test"');
   for (const text of ["", "kqj_", token.slice(0, -9), "secret"]) {
-    await expect(invitations.take(text, "a")).rejects.toThrow("this is no whole token");
+    await expect(invitations.take(text, "a")).rejects.toThrow(
+      "the join token is incomplete or invalid",
+    );
   }
   clock.ms = HOUR_MS + 1;
-  await expect(invitations.take(token, "a")).rejects.toThrow("has run out");
+  await expect(invitations.take(token, "a")).rejects.toThrow("has expired");
 });
 
-test("invitations that ended long ago are forgotten when another is made", async () => {
+test("long-expired invitations are deleted when a new one is created", async () => {
   const { invitations, clock } = make();
   await invitations.make({ node: 4, endsMs: HOUR_MS });
   clock.ms = 8 * 24 * HOUR_MS;

@@ -12,7 +12,7 @@ import { decodeToken, encodeToken } from "./token.ts";
 export const INVITATIONS = "invitations/";
 const SECRET_BYTES = 24;
 /** Invitations are deleted this long after they expire. Until then, a late node gets a specific error. */
-const FORGET_AFTER_MS = 7 * 86_400_000;
+const RETENTION_MS = 7 * 86_400_000;
 
 /** An invitation as it is stored, in JSON. */
 export interface Invitation {
@@ -43,10 +43,10 @@ export interface InvitationsPorts {
 
 /** Creates and redeems invitations. */
 export class Invitations {
-  readonly #ports: InvitationsPorts;
+  readonly #deps: InvitationsPorts;
 
-  constructor(ports: InvitationsPorts) {
-    this.#ports = ports;
+  constructor(deps: InvitationsPorts) {
+    this.#deps = deps;
   }
 
   /** The node ids that invitations have reserved. */
@@ -56,12 +56,12 @@ export class Invitations {
 
   /** Creates an invitation and returns its token, which cannot be retrieved again. */
   async make(invitation: Pick<Invitation, "node" | "replaces" | "endsMs">): Promise<string> {
-    const { clusterId, settings } = this.#ports;
-    await this.#forgetOld();
+    const { clusterId, settings } = this.#deps;
+    await this.#deleteExpired();
     const id = randomBytes(6).toString("hex");
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
-    const kept = { ...invitation, digest: digestOf(secret) };
-    await settings.put(INVITATIONS + id, JSON.stringify(kept), { from: undefined });
+    const stored = { ...invitation, digest: digestOf(secret) };
+    await settings.put(INVITATIONS + id, JSON.stringify(stored), { from: undefined });
     return encodeToken({ clusterId, id, secret });
   }
 
@@ -70,23 +70,29 @@ export class Invitations {
    * invalid, expired or already used.
    */
   async take(token: string, takenBy: string): Promise<Invitation> {
-    const { clusterId, settings, wallMs } = this.#ports;
-    const { clusterId: meant, id, secret } = decodeToken(token);
-    if (meant !== clusterId) {
-      throw refused(`the token is for the cluster "${meant}", and this is "${clusterId}"`);
+    const { clusterId, settings, wallMs } = this.#deps;
+    const { clusterId: tokenClusterId, id, secret } = decodeToken(token);
+    if (tokenClusterId !== clusterId) {
+      throw denied(
+        `the token is for the cluster "${tokenClusterId}", but this cluster is "${clusterId}"`,
+      );
     }
     const text = settings.get(INVITATIONS + id);
     const invitation = text === undefined ? undefined : read(text);
-    if (text === undefined || invitation === undefined || !isSame(invitation.digest, secret)) {
-      throw refused("the cluster knows no such invitation");
+    if (
+      text === undefined ||
+      invitation === undefined ||
+      !matchesDigest(invitation.digest, secret)
+    ) {
+      throw denied("the invitation is unknown to this cluster");
     }
     if (invitation.takenBy === takenBy) return invitation;
     if (invitation.takenBy !== undefined) {
-      throw refused(
-        `the invitation was taken already, by the machine that became node ${invitation.node}`,
+      throw denied(
+        `the invitation was already used by the machine that became node ${invitation.node}`,
       );
     }
-    if (wallMs() > invitation.endsMs) throw refused("the invitation has run out");
+    if (wallMs() > invitation.endsMs) throw denied("the invitation has expired");
     const taken = { ...invitation, takenBy };
     if (await settings.put(INVITATIONS + id, JSON.stringify(taken), { from: text })) return taken;
     // It was redeemed concurrently, possibly by the same directory retrying after a lost response.
@@ -94,16 +100,16 @@ export class Invitations {
   }
 
   #all(): readonly (readonly [string, Invitation])[] {
-    return this.#ports.settings.list(INVITATIONS).flatMap(({ name, value }) => {
+    return this.#deps.settings.list(INVITATIONS).flatMap(({ name, value }) => {
       const invitation = read(value);
       return invitation === undefined ? [] : [[name, invitation] as const];
     });
   }
 
-  async #forgetOld(): Promise<void> {
-    const untilMs = this.#ports.wallMs() - FORGET_AFTER_MS;
+  async #deleteExpired(): Promise<void> {
+    const untilMs = this.#deps.wallMs() - RETENTION_MS;
     for (const [name, { endsMs }] of this.#all()) {
-      if (endsMs < untilMs) await this.#ports.settings.delete(name);
+      if (endsMs < untilMs) await this.#deps.settings.delete(name);
     }
   }
 }
@@ -120,11 +126,11 @@ function digestOf(secret: string): string {
   return createHash("sha256").update(secret).digest("base64url");
 }
 
-function isSame(digest: string, secret: string): boolean {
+function matchesDigest(digest: string, secret: string): boolean {
   const [one, other] = [Buffer.from(digest), Buffer.from(digestOf(secret))];
   return one.length === other.length && timingSafeEqual(one, other);
 }
 
-function refused(why: string): KQueueyError {
-  return new KQueueyError("ACCESS_DENIED", `${why}: make another with kqueuey cluster invite`);
+function denied(why: string): KQueueyError {
+  return new KQueueyError("ACCESS_DENIED", `${why}: create a new one with kqueuey cluster invite`);
 }

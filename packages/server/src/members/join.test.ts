@@ -16,20 +16,20 @@ function emptyDirectory(): string {
   return directory;
 }
 
-test("a node that joins asks again when the cluster, or a proxy before it, is late", async () => {
+test("a joining node retries after 429, 502 and 504 responses", async () => {
   const flags = {
     join: "http://balancer.example",
     token: "kqj_word",
     storageDirectory: emptyDirectory(),
   };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
-  const answers = [429, 502, 504].map((status) => new Response("<h1>Later</h1>", { status }));
+  const responses = [429, 502, 504].map((status) => new Response("<h1>Later</h1>", { status }));
   const welcome = { clusterId: "orders", nodeId: 4, members: [] };
-  vi.stubGlobal("fetch", async () => answers.shift() ?? Response.json(welcome));
+  vi.stubGlobal("fetch", async () => responses.shift() ?? Response.json(welcome));
   expect(await joinCluster(config)).toMatchObject({ clusterId: "orders", nodeId: 4 });
 });
 
-test("a node joins by another address when the first takes the question and never answers", async () => {
+test("a joining node tries the next address when the first one times out", async () => {
   const storageDirectory = emptyDirectory();
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
@@ -51,10 +51,10 @@ test("a node joins by another address when the first takes the question and neve
   const flags = { join, token: "kqj_word", storageDirectory };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
   expect(await joinCluster(config)).toMatchObject({ clusterId: "orders", nodeId: 4 });
-  const nobody = await joinCluster({
+  const failure = await joinCluster({
     ...config,
     storageDirectory: path.join(storageDirectory, "b"),
     join: ["http://first.example", "http://third.example"],
   }).catch((error: unknown) => error);
-  expect(String(nobody)).toContain("third.example does not take this node in");
+  expect(String(failure)).toContain("could not join the cluster through http://third.example");
 });

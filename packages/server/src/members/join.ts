@@ -14,10 +14,10 @@ import type { Welcome } from "./members.ts";
 
 const FILE = "joined.json";
 /** How long to keep retrying, for example while the cluster elects a leader. */
-const ASK_MS_MAX = 30_000;
-const ASK_AGAIN_MS = 300;
+const JOIN_TIMEOUT_MS = 30_000;
+const RETRY_MS = 300;
 
-interface Joined {
+interface JoinRecord {
   /** A random id of this data directory, by which the cluster recognises a retry. */
   readonly directory: string;
   /** The client and peer addresses on which the node listened when it joined. */
@@ -27,16 +27,16 @@ interface Joined {
   readonly welcome?: Welcome | undefined;
 }
 
-const welcomes: z.ZodType<Welcome> = z.object({
+const welcomeSchema: z.ZodType<Welcome> = z.object({
   clusterId: z.string(),
   nodeId: z.number().int(),
   members: z.array(z.object({ id: z.number().int(), peerAddress: z.string() })),
 });
-const kept: z.ZodType<Joined> = z.object({
+const joinRecordSchema: z.ZodType<JoinRecord> = z.object({
   directory: z.string(),
   clientListen: z.string().optional(),
   peerListen: z.string().optional(),
-  welcome: welcomes.optional(),
+  welcome: welcomeSchema.optional(),
 });
 
 /**
@@ -63,18 +63,18 @@ export function readPlace(
 export async function joinCluster(config: ServerConfig): Promise<ServerConfig | undefined> {
   const path = join(config.storageDirectory, FILE);
   const known = read(path);
-  if (known?.welcome !== undefined) return placeOf(config, known.welcome);
+  if (known?.welcome !== undefined) return configFor(config, known.welcome);
   if (config.join === undefined) return undefined;
   // The directory already belongs to a cluster.
   if (readSmallFile(join(config.storageDirectory, "node.meta")) !== undefined) return undefined;
   const { token } = config;
   if (token === undefined)
-    throw invalid("token must be given with join: kqueuey cluster invite makes one");
+    throw invalid("token is required with join: create one with kqueuey cluster invite");
   const address = config.peerAddress ?? config.peerListen;
   if (isWildcard(address.host)) {
     const listens = formatAddress(config.peerListen);
     throw invalid(
-      `peerAddress must be given when peerListen is ${listens}: where the other nodes reach this one`,
+      `peerAddress is required when peerListen is ${listens}: set it to the address at which the other nodes reach this one`,
     );
   }
   const directory = known?.directory ?? randomBytes(12).toString("hex");
@@ -84,16 +84,16 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     peerListen: formatAddress(config.peerListen),
   };
   write(path, draft);
-  const welcome = await ask(config.join, {
+  const welcome = await requestJoin(config.join, {
     token,
     directory,
     peerAddress: formatAddress(address),
   });
   write(path, { ...draft, welcome });
-  return placeOf(config, welcome);
+  return configFor(config, welcome);
 }
 
-function placeOf(config: ServerConfig, { clusterId, nodeId, members }: Welcome): ServerConfig {
+function configFor(config: ServerConfig, { clusterId, nodeId, members }: Welcome): ServerConfig {
   const own = config.peerAddress ?? config.peerListen;
   const peers = members.flatMap(({ id, peerAddress }): PeerConfig[] => {
     const parsed = parseAddress(peerAddress, 1);
@@ -106,85 +106,85 @@ function placeOf(config: ServerConfig, { clusterId, nodeId, members }: Welcome):
   return { ...config, clusterId, nodeId, peers };
 }
 
-async function ask(
+async function requestJoin(
   urls: readonly string[],
-  newcomer: Readonly<Record<string, string>>,
+  request: Readonly<Record<string, string>>,
 ): Promise<Welcome> {
-  const untilMs = performance.now() + ASK_MS_MAX;
-  const asked = new Set<string>();
-  let toAsk = urls;
+  const untilMs = performance.now() + JOIN_TIMEOUT_MS;
+  const tried = new Set<string>();
+  let candidates = urls;
   for (let at = 0; ; at++) {
-    const url = toAsk[at % toAsk.length] ?? "";
-    const answer = await post(new URL("/join", url), newcomer);
-    if (answer.kind === "welcome") return answer.welcome;
-    if (answer.kind === "refused") throw notTaken(url, answer.why);
-    asked.add(url);
+    const url = candidates[at % candidates.length] ?? "";
+    const result = await post(new URL("/join", url), request);
+    if (result.kind === "welcome") return result.welcome;
+    if (result.kind === "rejected") throw joinFailed(url, result.why);
+    tried.add(url);
     // Only the leader admits nodes, and the others redirect to it. It may be down by the time it is contacted.
-    const { leader, why } = answer;
-    toAsk = leader === undefined ? urls : [leader, ...urls];
+    const { leader, why } = result;
+    candidates = leader === undefined ? urls : [leader, ...urls];
     if (performance.now() > untilMs) {
       // One unresponsive address can use up the whole timeout, so the addresses not yet tried still get one attempt.
-      toAsk = toAsk.filter((each) => !asked.has(each));
-      if (toAsk.length === 0) throw notTaken(url, why);
+      candidates = candidates.filter((each) => !tried.has(each));
+      if (candidates.length === 0) throw joinFailed(url, why);
       at = -1;
-    } else if (leader === undefined) await new Promise((go) => setTimeout(go, ASK_AGAIN_MS));
+    } else if (leader === undefined) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     else at = -1;
   }
 }
 
-function notTaken(url: string, why: string): KQueueyError {
-  return new KQueueyError("UNAVAILABLE", `${url} does not take this node in: ${why}`);
+function joinFailed(url: string, why: string): KQueueyError {
+  return new KQueueyError("UNAVAILABLE", `could not join the cluster through ${url}: ${why}`);
 }
 
 /** Retryable statuses: another node is the leader, or the cluster or a proxy is overloaded or unavailable. */
-const PASSING: ReadonlySet<number> = new Set([421, 429, 502, 503, 504]);
+const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([421, 429, 502, 503, 504]);
 
-type Answer =
+type JoinResult =
   | { readonly kind: "welcome"; readonly welcome: Welcome }
-  | { readonly kind: "refused"; readonly why: string }
-  | { readonly kind: "later"; readonly why: string; readonly leader: string | undefined };
+  | { readonly kind: "rejected"; readonly why: string }
+  | { readonly kind: "retry"; readonly why: string; readonly leader: string | undefined };
 
-async function post(url: URL, newcomer: Readonly<Record<string, string>>): Promise<Answer> {
+async function post(url: URL, request: Readonly<Record<string, string>>): Promise<JoinResult> {
   let status: number;
   let text: string;
   try {
     const headers = { "content-type": "application/json" };
-    const body = JSON.stringify(newcomer);
-    const signal = AbortSignal.timeout(ASK_MS_MAX);
+    const body = JSON.stringify(request);
+    const signal = AbortSignal.timeout(JOIN_TIMEOUT_MS);
     const response = await fetch(url, { method: "POST", headers, body, signal });
     status = response.status;
     text = await response.text();
   } catch (error) {
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-    return { kind: "later", why: `it can't be reached (${String(cause)})`, leader: undefined };
+    return { kind: "retry", why: `it is unreachable (${String(cause)})`, leader: undefined };
   }
-  const said = parse(text);
+  const parsedBody = parse(text);
   if (status === 200) {
-    const welcome = welcomes.safeParse(said);
+    const welcome = welcomeSchema.safeParse(parsedBody);
     if (welcome.success) return { kind: "welcome", welcome: welcome.data };
   }
-  const { message = text.trim(), leader } = complaints.safeParse(said).data ?? {};
-  return PASSING.has(status)
-    ? { kind: "later", why: message, leader }
-    : { kind: "refused", why: message };
+  const { message = text.trim(), leader } = errorSchema.safeParse(parsedBody).data ?? {};
+  return RETRYABLE_STATUSES.has(status)
+    ? { kind: "retry", why: message, leader }
+    : { kind: "rejected", why: message };
 }
 
-const complaints: z.ZodType<{
+const errorSchema: z.ZodType<{
   readonly message?: string | undefined;
   readonly leader?: string | undefined;
 }> = z.object({ message: z.string().optional(), leader: z.string().optional() });
 
 /** Returns undefined if the file does not exist. */
-function read(path: string): Joined | undefined {
+function read(path: string): JoinRecord | undefined {
   const text = readSmallFile(path);
   if (text === undefined) return undefined;
-  const result = kept.safeParse(parse(text));
+  const result = joinRecordSchema.safeParse(parse(text));
   if (result.success) return result.data;
-  throw invalid(`${path} is damaged: empty the directory, and join with a new token`);
+  throw invalid(`${path} is corrupt: empty the directory and join with a new token`);
 }
 
-function write(path: string, joined: Joined): void {
-  writeSmallFile(path, `${JSON.stringify(joined, undefined, 2)}\n`);
+function write(path: string, record: JoinRecord): void {
+  writeSmallFile(path, `${JSON.stringify(record, undefined, 2)}\n`);
 }
 
 function parse(text: string): unknown {

@@ -5,7 +5,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { MemberChanges } from "./member-changes.ts";
 
-test("a change is made when the members are those that it asks for", async () => {
+test("a removal resolves once the membership no longer includes the node", async () => {
   const { leader, follower } = new MemoryCluster({ nodes: 3 });
   const changes = new MemberChanges(leader.engine);
   const removed = nodeId(follower.id);
@@ -14,7 +14,7 @@ test("a change is made when the members are those that it asks for", async () =>
   expect(ids).toEqual([1, 2, 3].filter((id) => id !== removed));
 });
 
-test("a change that is asked for again while it is being made is made once", async () => {
+test("a change requested twice concurrently is applied once", async () => {
   const { leader, follower } = new MemoryCluster({ nodes: 3 });
   const changes = new MemberChanges(leader.engine);
   const removal = [{ kind: "remove", id: nodeId(follower.id) }] as const;
@@ -23,7 +23,7 @@ test("a change that is asked for again while it is being made is made once", asy
   expect([membershipCommitted, membership.members.length]).toEqual([true, 2]);
 });
 
-test("a change that was lost with its leader is not called made", async () => {
+test("a change lost in a leader change fails with UNAVAILABLE", async () => {
   const { engine } = new MemoryCluster({ nodes: 3 }).leader;
   const { raft } = must(engine.replica(CATALOGUE), "a replica");
   const { lastIndex: index, term } = raft.status();

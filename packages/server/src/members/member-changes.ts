@@ -5,10 +5,14 @@ import type { MembershipChange, MembershipChangeResult, RaftStatus } from "@kque
 import type { NodeEngine } from "@kqueuey/replica";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 
-const LOOK_EVERY_MS = 10;
+const POLL_INTERVAL_MS = 10;
 /** How long to wait, since another change or an election may be in progress. */
 const WAIT_MS_MAX = 10_000;
-const PASSING: ReadonlySet<string> = new Set(["in-progress", "not-ready", "transferring"]);
+const RETRYABLE_REASONS: ReadonlySet<string> = new Set([
+  "in-progress",
+  "not-ready",
+  "transferring",
+]);
 
 /** A promise-based interface to Raft membership changes on the leader. */
 export class MemberChanges {
@@ -31,75 +35,83 @@ export class MemberChanges {
    */
   async make(change: MembershipChange): Promise<void> {
     const untilMs = performance.now() + WAIT_MS_MAX;
-    const isMade = (): boolean => change.every((step) => this.#isMade(step));
-    while (!isMade()) {
-      const result = await this.#ask(change);
-      if (result.ok || isMade()) break;
-      if (!PASSING.has(result.reason) || performance.now() >= untilMs) throw refusalOf(result);
+    const isApplied = (): boolean => change.every((step) => this.#isApplied(step));
+    while (!isApplied()) {
+      const result = await this.#propose(change);
+      if (result.ok || isApplied()) break;
+      if (!RETRYABLE_REASONS.has(result.reason) || performance.now() >= untilMs)
+        throw rejectionError(result);
       await pause();
     }
-    const isDecided = (): boolean => {
+    const isCommitted = (): boolean => {
       const { membership, membershipCommitted } = this.status();
       return membershipCommitted && membership.outgoing.length === 0;
     };
-    if (!(await this.#until(isDecided))) {
-      const next = "see kqueuey cluster nodes, and try again if it was not made";
-      throw new KQueueyError("OUTCOME_UNKNOWN", `the change is not decided yet: ${next}`);
+    if (!(await this.#until(isCommitted))) {
+      const next = "check kqueuey cluster nodes, and retry if it was not applied";
+      throw new KQueueyError(
+        "OUTCOME_UNKNOWN",
+        `the membership change is not committed yet: ${next}`,
+      );
     }
     // If the leader was deposed before it replicated the change, its successor's log has overwritten the entry.
-    if (isMade()) return;
-    const why = "another node began to lead, and does not know of the change";
+    if (isApplied()) return;
+    const why = "the leader changed before the membership change was committed";
     throw new KQueueyError("UNAVAILABLE", `${why}: try again`);
   }
 
-  #isMade({ kind, id }: MembershipChange[number]): boolean {
+  #isApplied({ kind, id }: MembershipChange[number]): boolean {
     const isMember = this.status().membership.members.some((member) => member.id === id);
     return isMember === (kind !== "remove");
   }
 
   /** Transfers leadership to a voter. Rejects if that node does not become leader in time. */
   async transfer(to: NodeId): Promise<void> {
-    await this.#inTurn((raft) => raft.transferLeadership(to));
+    await this.#withRaft((raft) => raft.transferLeadership(to));
     if (await this.#until(() => this.status().leader === to)) return;
-    const why = `node ${to} did not take over: it may be down, far behind, or no voter`;
+    const why = `node ${to} did not become leader: it may be down, lagging or not a voter`;
     throw new KQueueyError("UNAVAILABLE", `${why}; see kqueuey cluster nodes`);
   }
 
   /** Waits until `condition` holds. Returns false after `WAIT_MS_MAX`. */
-  async #until(isSo: () => boolean): Promise<boolean> {
+  async #until(condition: () => boolean): Promise<boolean> {
     const untilMs = performance.now() + WAIT_MS_MAX;
-    while (!isSo()) {
+    while (!condition()) {
       if (performance.now() > untilMs) return false;
       await pause();
     }
     return true;
   }
 
-  #ask(change: MembershipChange): Promise<MembershipChangeResult> {
-    return this.#inTurn((raft) => raft.changeMembership(change));
+  #propose(change: MembershipChange): Promise<MembershipChangeResult> {
+    return this.#withRaft((raft) => raft.changeMembership(change));
   }
 
-  #inTurn<T>(ask: (raft: NonNullable<ReturnType<NodeEngine["replica"]>>["raft"]) => T): Promise<T> {
+  #withRaft<T>(
+    action: (raft: NonNullable<ReturnType<NodeEngine["replica"]>>["raft"]) => T,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#engine.inTurn(() => {
         const raft = this.#engine.replica(CATALOGUE)?.raft;
         if (raft === undefined) reject(new KQueueyError("UNAVAILABLE", "this node is starting"));
-        else resolve(ask(raft));
+        else resolve(action(raft));
       });
     });
   }
 }
 
 function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+  return new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
 }
 
-function refusalOf(result: Exclude<MembershipChangeResult, { readonly ok: true }>): KQueueyError {
+function rejectionError(
+  result: Exclude<MembershipChangeResult, { readonly ok: true }>,
+): KQueueyError {
   switch (result.reason) {
     case "unhealthy": {
       const why =
-        "the voters that would be left and answer now are no majority, so the cluster would stop";
-      return new KQueueyError("UNSAFE", `${why}: bring a node back, or add one, first`);
+        "the reachable voters that would remain are not a quorum, so the cluster would become unavailable";
+      return new KQueueyError("UNSAFE", `${why}: first bring a node back or add one`);
     }
     case "invalid":
     case "lagging":

@@ -18,14 +18,14 @@ function membersOf(cluster: MemoryCluster): Members {
   });
 }
 
-test("nodes that are invited at the same time get ids of their own", async () => {
+test("concurrent invitations get distinct node ids", async () => {
   const members = membersOf(new MemoryCluster({ nodes: 3 }));
   const invite = (): Promise<{ readonly nodeId: number }> => members.invite({ lastsMs: 60_000 });
   const invited = await Promise.all([invite(), invite(), invite()]);
   expect([...invited, await invite()].map(({ nodeId }) => nodeId)).toEqual([4, 5, 6, 7]);
 });
 
-test("a node that is removed by two at once is known as removed", async () => {
+test("a node removed by two concurrent requests stays marked as removed", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const members = membersOf(cluster);
   const { id } = cluster.follower;
@@ -33,7 +33,7 @@ test("a node that is removed by two at once is known as removed", async () => {
   expect(cluster.leader.settings.get(REMOVED + id)).toBe("yes");
 });
 
-test("of all nodes that are drained at once, one goes on serving", async () => {
+test("when all nodes are drained concurrently, the last drain is rejected", async () => {
   const cluster = new MemoryCluster({ nodes: 3 });
   const members = membersOf(cluster);
   const drains = await Promise.allSettled([1, 2, 3].map((id) => members.drain(id, true)));
@@ -43,7 +43,7 @@ test("of all nodes that are drained at once, one goes on serving", async () => {
   await members.drain(3, true);
 });
 
-test("the others are not left to nodes that are drained", async () => {
+test("the only undrained node cannot be removed", async () => {
   const members = membersOf(new MemoryCluster({ nodes: 3 }));
   await members.drain(1, true);
   await members.drain(2, true);
@@ -58,53 +58,56 @@ async function inviteFourth() {
   const { engine, settings } = cluster.leader;
   const others = cluster.nodes.filter(({ leads }) => !leads);
   const [newcomer, replaced] = others.map(({ id }) => id);
-  if (newcomer === undefined || replaced === undefined) throw new Error("there are four");
+  if (newcomer === undefined || replaced === undefined)
+    throw new Error("the cluster has four nodes");
   await new MemberChanges(engine).make([{ kind: "remove", id: nodeId(newcomer) }]);
   const endsMs = cluster.nowMs() + 60_000;
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const token = await invitations.make({ node: newcomer, replaces: replaced, endsMs });
-  const asked = { token, directory: "a", peerAddress: "10.0.0.4:9325" };
-  return { cluster, newcomer, replaced, asked };
+  const request = { token, directory: "a", peerAddress: "10.0.0.4:9325" };
+  return { cluster, newcomer, replaced, asked: request };
 }
 
-test("what was said of a node goes when another takes its place, though the first answer was lost", async () => {
-  const { cluster, newcomer, replaced, asked } = await inviteFourth();
+test("replacing a node clears its drain and zone settings, also when the join is retried", async () => {
+  const { cluster, newcomer, replaced, asked: request } = await inviteFourth();
   const { settings } = cluster.leader;
-  const said = [`drained/${replaced}`, `zones/${replaced}`];
+  const settingNames = [`drained/${replaced}`, `zones/${replaced}`];
   const members = membersOf(cluster);
-  for (let tries = 0; tries < 2; tries++) {
-    for (const name of said) await settings.put(name, "yes");
-    expect(await members.join(asked)).toMatchObject({ nodeId: newcomer });
-    expect(said.map((name) => settings.get(name))).toEqual([undefined, undefined]);
+  for (let attempt = 0; attempt < 2; attempt++) {
+    for (const name of settingNames) await settings.put(name, "yes");
+    expect(await members.join(request)).toMatchObject({ nodeId: newcomer });
+    expect(settingNames.map((name) => settings.get(name))).toEqual([undefined, undefined]);
   }
 });
 
-test("a newcomer that was removed before it came is not taken in again", async () => {
-  const { cluster, newcomer, asked } = await inviteFourth();
+test("a node that was removed cannot rejoin with its old invitation", async () => {
+  const { cluster, newcomer, asked: request } = await inviteFourth();
   const members = membersOf(cluster);
-  await members.join(asked);
+  await members.join(request);
   await members.remove(newcomer);
-  await expect(members.join(asked)).rejects.toThrow("removed since");
+  await expect(members.join(request)).rejects.toThrow("has since been removed");
   const { membership } = new MemberChanges(cluster.leader.engine).status();
   expect(membership.members.map(({ id }) => id)).not.toContain(newcomer);
 });
 
-test("of two newcomers that come at once with one address, one is taken in", async () => {
+test("of two concurrent joins with the same peer address, only one is admitted", async () => {
   const cluster = new MemoryCluster({ nodes: 5 });
   const { engine, settings } = cluster.leader;
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
   const newcomers = cluster.nodes.filter(({ leads }) => !leads).slice(0, 2);
-  const asked = [];
+  const request = [];
   for (const { id } of newcomers) {
     await new MemberChanges(engine).make([{ kind: "remove", id: nodeId(id) }]);
     const token = await invitations.make({ node: id, endsMs: cluster.nowMs() + 60_000 });
-    asked.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
+    request.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
   }
   // Wait until the leader has dropped both removed nodes.
   cluster.advance(5_000);
   const members = membersOf(cluster);
-  expect(await Promise.allSettled(asked.map((each) => members.join(each)))).toMatchObject([
+  expect(await Promise.allSettled(request.map((each) => members.join(each)))).toMatchObject([
     { value: { nodeId: newcomers[0]?.id } },
-    { reason: { message: expect.stringContaining("is at 127.0.0.4:9325 already") } },
+    {
+      reason: { message: expect.stringContaining("already uses the peer address 127.0.0.4:9325") },
+    },
   ]);
 });

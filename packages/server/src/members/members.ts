@@ -50,7 +50,7 @@ export interface Plan {
 }
 
 /** The request of a joining node. */
-interface Newcomer {
+interface JoinRequest {
   readonly token: string;
   readonly directory: string;
   readonly peerAddress: string;
@@ -77,25 +77,25 @@ export interface MembersPorts {
 
 /** Implements the membership operations. Changes must be made on the leader. */
 export class Members {
-  readonly #ports: MembersPorts;
+  readonly #deps: MembersPorts;
   readonly #changes: MemberChanges;
   readonly #invitations: Invitations;
   /** The last node id reserved here. The invitation that records it is replicated a moment later. */
-  #promisedId = 0;
+  #reservedId = 0;
   /** Serialises drains, because concurrent ones would each rely on the other's node to keep serving. */
-  readonly #drains = new OneByOne();
+  readonly #drains = new SerialQueue();
   /** Serialises joins, because concurrent ones would each find the same address unused. */
-  readonly #joins = new OneByOne();
+  readonly #joins = new SerialQueue();
   /**
    * The addresses of nodes that joined through this leader. The engine lists a new member only shortly after the
    * change.
    */
   readonly #introduced = new Map<NodeId, string>();
 
-  constructor(ports: MembersPorts) {
-    this.#ports = ports;
-    this.#changes = new MemberChanges(ports.engine);
-    this.#invitations = new Invitations(ports);
+  constructor(deps: MembersPorts) {
+    this.#deps = deps;
+    this.#changes = new MemberChanges(deps.engine);
+    this.#invitations = new Invitations(deps);
   }
 
   get isLeader(): boolean {
@@ -103,7 +103,7 @@ export class Members {
   }
 
   list(): readonly MemberView[] {
-    const { engine, monotonicMs, settings } = this.#ports;
+    const { engine, monotonicMs, settings } = this.#deps;
     const status = this.#changes.status();
     const reports = engine.reports(monotonicMs());
     return engine.members.map(({ id, address }) => {
@@ -125,13 +125,13 @@ export class Members {
 
   /** Returns a warning if the cluster would not survive the loss of one zone. */
   risk(without?: number): string | undefined {
-    const { settings } = this.#ports;
+    const { settings } = this.#deps;
     const voters = this.#voters().filter((id) => id !== without);
     return zoneRisk(voters.map((id) => ({ id, zone: zoneOf(settings, id) })));
   }
 
   level(): LevelView {
-    const { engine } = this.#ports;
+    const { engine } = this.#deps;
     const level = engine.replica(CATALOGUE)?.machine.level ?? 1;
     if (level >= LEVEL_MAX) return { level, next: undefined, missing: [] };
     const { id: self, membership } = this.#changes.status();
@@ -149,61 +149,64 @@ export class Members {
     if (level < LEVEL_MAX) {
       if (missing.length > 0) {
         const names = missing.join(", ");
-        const why = `node ${names} runs an older program, or does not answer`;
-        throw new KQueueyError("UNSAFE", `${why}: update it, start it, or remove it first`);
+        const why = `node ${names} runs an older version or is unreachable`;
+        throw new KQueueyError("UNSAFE", `${why}: upgrade it, start it, or remove it first`);
       }
       const writer = new ByteWriter(32);
       encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
       const request = { kind: "command", command: writer.take(), caller: undefined } as const;
-      await callEngine(this.#ports.engine, CATALOGUE, request);
+      await callEngine(this.#deps.engine, CATALOGUE, request);
     }
     return this.level();
   }
 
   /** Creates an invitation for an additional node or for a replacement. */
-  async invite(asked: {
+  async invite(options: {
     readonly lastsMs: number;
     readonly replaces?: number | undefined;
   }): Promise<{ readonly token: string; readonly nodeId: number; readonly endsMs: number }> {
-    const { replaces } = asked;
-    if (replaces !== undefined) this.#know(replaces);
+    const { replaces } = options;
+    if (replaces !== undefined) this.#requireMember(replaces);
     const node = this.#nextId();
-    const endsMs = this.#ports.wallMs() + asked.lastsMs;
+    const endsMs = this.#deps.wallMs() + options.lastsMs;
     const token = await this.#invitations.make({ node, replaces, endsMs });
     return { token, nodeId: node, endsMs };
   }
 
   /** Admits a node that presents a valid token. The node may retry if the response was lost. */
-  join(newcomer: Newcomer): Promise<Welcome> {
-    return this.#joins.run(() => this.#join(newcomer));
+  join(joinRequest: JoinRequest): Promise<Welcome> {
+    return this.#joins.run(() => this.#join(joinRequest));
   }
 
-  async #join(newcomer: Newcomer): Promise<Welcome> {
-    const { clusterId, engine } = this.#ports;
-    const { directory, peerAddress, token } = newcomer;
-    const taken = this.#whoIsAt(peerAddress);
+  async #join(joinRequest: JoinRequest): Promise<Welcome> {
+    const { clusterId, engine } = this.#deps;
+    const { directory, peerAddress, token } = joinRequest;
+    const taken = this.#memberAt(peerAddress);
     const invitation = await this.#invitations.take(token, directory);
     const id = nodeId(invitation.node);
     if (this.#isRemoved(id)) {
-      const why = `the invitation was for node ${id}, which was removed since`;
-      throw new KQueueyError("ACCESS_DENIED", `${why}: make another with kqueuey cluster invite`);
+      const why = `the invitation was for node ${id}, which has since been removed`;
+      throw new KQueueyError(
+        "ACCESS_DENIED",
+        `${why}: create a new one with kqueuey cluster invite`,
+      );
     }
     if (taken !== undefined && taken !== id && taken !== invitation.replaces) {
-      const why = `node ${taken} is at ${peerAddress} already`;
+      const why = `node ${taken} already uses the peer address ${peerAddress}`;
       throw new KQueueyError("INVALID_ARGUMENT", `${why}: give this one its own --peer-listen`);
     }
     engine.roster.introduce({ id, address: peerAddress });
     this.#introduced.set(id, peerAddress);
     await this.#admit(id, invitation);
-    if (invitation.replaces !== undefined) await this.#forget(invitation.replaces);
+    if (invitation.replaces !== undefined) await this.#clearSettings(invitation.replaces);
     const others = engine.members.filter((each) => each.id !== id);
     const all = [...others, { id, address: peerAddress }];
     const members = all.map((each) => ({ id: each.id, peerAddress: each.address }));
     return { clusterId, nodeId: id, members };
   }
 
-  #whoIsAt(peerAddress: string): NodeId | undefined {
-    const listed = this.#ports.engine.members;
+  #memberAt(peerAddress: string): NodeId | undefined {
+    const listed = this.#deps.engine.members;
     const unlisted = this.#changes
       .status()
       .membership.members.filter(({ id }) => !listed.some((each) => each.id === id));
@@ -215,18 +218,21 @@ export class Members {
 
   /** Describes the effect of removing a node. Throws if the removal is unsafe. */
   planRemoval(id: number): Plan {
-    if (!this.#isRemoved(id)) this.#know(id);
+    if (!this.#isRemoved(id)) this.#requireMember(id);
     const voters = this.#voters().filter((voter) => voter !== id).length;
     if (voters === 0) {
-      throw new KQueueyError("UNSAFE", `node ${id} is the last one that has the data`);
+      throw new KQueueyError(
+        "UNSAFE",
+        `node ${id} is the last voter and holds the only replica of the data`,
+      );
     }
     const others = this.list().filter((each) => each.id !== id);
     const serving = this.#serving();
     if (serving.length === 1 && serving[0]?.id === id && others.some(({ healthy }) => healthy)) {
-      const why = `the other nodes are drained, and none would serve in place of node ${id}`;
-      throw new KQueueyError("UNSAFE", `${why}: end the drain of one first`);
+      const why = `the other nodes are drained, so no node would serve clients without node ${id}`;
+      throw new KQueueyError("UNSAFE", `${why}: undo the drain of one first`);
     }
-    const does = `removes node ${id} for good: its id is given to nobody again`;
+    const does = `removes node ${id} permanently: its id is never reused`;
     const mayFailAfter = Math.floor((voters - 1) / 2);
     return { does, votersAfter: voters, mayFailAfter, risk: this.risk(id) };
   }
@@ -235,18 +241,21 @@ export class Members {
     const plan = this.planRemoval(id);
     // A leader that removes itself cannot respond, so a retry must succeed for a node that is already removed.
     if (!this.#isRemoved(id)) {
-      await this.#changeWithout(id, [{ kind: "remove", id: nodeId(id) }]);
+      await this.#applyRemoval(id, [{ kind: "remove", id: nodeId(id) }]);
     }
-    await this.#forget(id);
+    await this.#clearSettings(id);
     return plan;
   }
 
   /** Transfers leadership to the given node. */
   async transfer(id: number): Promise<void> {
-    this.#know(id);
-    if (this.#ports.settings.get(DRAINED + id) !== undefined) {
-      const why = `node ${id} is drained, and would give it away again`;
-      throw new KQueueyError("UNSAFE", `${why}: kqueuey cluster drain ${id} --undo ends that`);
+    this.#requireMember(id);
+    if (this.#deps.settings.get(DRAINED + id) !== undefined) {
+      const why = `node ${id} is drained and would give up leadership again`;
+      throw new KQueueyError(
+        "UNSAFE",
+        `${why}: undo the drain with kqueuey cluster drain ${id} --undo`,
+      );
     }
     await this.#changes.transfer(nodeId(id));
   }
@@ -257,15 +266,15 @@ export class Members {
   }
 
   async #drain(id: number, isDrained: boolean): Promise<void> {
-    this.#know(id);
-    const { settings } = this.#ports;
+    this.#requireMember(id);
+    const { settings } = this.#deps;
     if (!isDrained) {
       await settings.delete(DRAINED + id);
       return;
     }
     if (this.#serving().every((each) => each.id === id)) {
-      const why = `no other node could serve in place of node ${id}`;
-      throw new KQueueyError("UNSAFE", `${why}: bring one back, or end its drain, first`);
+      const why = `no other node could serve clients while node ${id} is drained`;
+      throw new KQueueyError("UNSAFE", `${why}: first bring another node back or undo its drain`);
     }
     await settings.put(DRAINED + id, "yes");
   }
@@ -278,8 +287,8 @@ export class Members {
   }
 
   /** Deletes the drain and zone settings of a removed node. If the leader fails first, the caller's retry does it. */
-  async #forget(id: number): Promise<void> {
-    const { settings } = this.#ports;
+  async #clearSettings(id: number): Promise<void> {
+    const { settings } = this.#deps;
     await settings.delete(DRAINED + id);
     await forgetZone(settings, id);
   }
@@ -289,15 +298,15 @@ export class Members {
     const isMember = (node: number): boolean => members.some((each) => each.id === node);
     const add = { kind: "add", id } as const;
     if (replaces === undefined || !isMember(replaces)) await this.#changes.make([add]);
-    else await this.#changeWithout(replaces, [{ kind: "remove", id: nodeId(replaces) }, add]);
+    else await this.#applyRemoval(replaces, [{ kind: "remove", id: nodeId(replaces) }, add]);
   }
 
   /**
    * Applies a change that removes `id`. The removal marker is written first, so a node that has applied the change
    * never treats the removed node as merely unknown.
    */
-  async #changeWithout(id: number, change: MembershipChange): Promise<void> {
-    const { settings } = this.#ports;
+  async #applyRemoval(id: number, change: MembershipChange): Promise<void> {
+    const { settings } = this.#deps;
     await settings.put(REMOVED + id, "yes");
     try {
       await this.#changes.make(change);
@@ -317,29 +326,29 @@ export class Members {
   #isRemoved(id: number): boolean {
     const { members } = this.#changes.status().membership;
     const isMember = members.some((member) => member.id === id);
-    return !isMember && this.#ports.settings.get(REMOVED + id) !== undefined;
+    return !isMember && this.#deps.settings.get(REMOVED + id) !== undefined;
   }
 
-  #know(id: number): void {
+  #requireMember(id: number): void {
     const ids = this.#changes.status().membership.members.map((member) => member.id);
     if (ids.some((known) => known === id)) return;
-    const text = `there is no node ${id} in this cluster: it has ${ids.join(", ")}`;
+    const text = `node ${id} is not a member of this cluster; the members are ${ids.join(", ")}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
   /** Reserves a node id higher than any that was ever used or reserved. */
   #nextId(): number {
-    const { engine, settings } = this.#ports;
+    const { engine, settings } = this.#deps;
     const removed = settings.list(REMOVED).map(({ name }) => Number(name.slice(REMOVED.length)));
     const known = engine.members.map(({ id }) => id);
-    const promised = [this.#promisedId, ...this.#invitations.promisedIds];
-    this.#promisedId = Math.max(...known, ...removed, ...promised) + 1;
-    return this.#promisedId;
+    const reserved = [this.#reservedId, ...this.#invitations.promisedIds];
+    this.#reservedId = Math.max(...known, ...removed, ...reserved) + 1;
+    return this.#reservedId;
   }
 }
 
 /** Runs tasks one at a time, in order, whether or not the previous one failed. */
-class OneByOne {
+class SerialQueue {
   #last: Promise<unknown> = Promise.resolve();
 
   run<T>(task: () => Promise<T>): Promise<T> {

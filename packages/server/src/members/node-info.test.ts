@@ -2,16 +2,16 @@
 import { expect, test, vi } from "vitest";
 import { readAbout, SelfPortrait } from "./node-info.ts";
 
-test("a node tells the room on its disk, and others read it", async () => {
-  const portrait = new SelfPortrait("/", () => ({ version: "1.2.3" }));
-  expect(readAbout(portrait.text()).version).toBe("1.2.3");
-  await vi.waitFor(() => expect(readAbout(portrait.text()).diskBytes).toBeGreaterThan(0));
-  const { diskFreeBytes = -1, diskBytes = 0 } = readAbout(portrait.text());
+test("a node's report includes its version and disk space", async () => {
+  const reporter = new SelfPortrait("/", () => ({ version: "1.2.3" }));
+  expect(readAbout(reporter.text()).version).toBe("1.2.3");
+  await vi.waitFor(() => expect(readAbout(reporter.text()).diskBytes).toBeGreaterThan(0));
+  const { diskFreeBytes = -1, diskBytes = 0 } = readAbout(reporter.text());
   expect(diskFreeBytes).toBeGreaterThanOrEqual(0);
   expect(diskFreeBytes).toBeLessThanOrEqual(diskBytes);
 });
 
-test("what makes no sense is as if it had not been said", () => {
+test("malformed reports and invalid fields are ignored", () => {
   const nothing = {
     version: undefined,
     diskFreeBytes: undefined,

@@ -17,14 +17,14 @@ export interface NodeAbout {
 }
 
 /** Disks fill slowly. The metrics endpoint gives up-to-date values. */
-const LOOK_EVERY_MS = 10_000;
+const DISK_REFRESH_MS = 10_000;
 
 /** Serialises this node's information, with a cached disk reading. */
 export class SelfPortrait {
   readonly #known: () => NodeAbout;
   readonly #space: FreeSpace;
   #disk: NodeAbout = {};
-  #nextLookMs = 0;
+  #nextRefreshMs = 0;
 
   /** `known` supplies the fields that need no disk access. */
   constructor(directory: string, known: () => NodeAbout) {
@@ -33,14 +33,14 @@ export class SelfPortrait {
   }
 
   text(): string {
-    this.#lookAtDisk();
+    this.#refreshDisk();
     return JSON.stringify({ ...this.#known(), ...this.#disk });
   }
 
-  #lookAtDisk(): void {
+  #refreshDisk(): void {
     const nowMs = nodeClock.monotonicMs();
-    if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + LOOK_EVERY_MS;
+    if (nowMs < this.#nextRefreshMs) return;
+    this.#nextRefreshMs = nowMs + DISK_REFRESH_MS;
     this.#space.read((error, diskFreeBytes, diskBytes) => {
       this.#disk = error === null ? { diskFreeBytes, diskBytes } : {};
     });
@@ -49,13 +49,13 @@ export class SelfPortrait {
 
 /** Parses a node's report, ignoring unknown and invalid fields. */
 export function readAbout(text: string): NodeAbout {
-  const said = parse(text);
-  const { version } = said;
+  const fields = parse(text);
+  const { version } = fields;
   return {
     version: typeof version === "string" ? version : undefined,
-    diskFreeBytes: numberIn(said, "diskFreeBytes"),
-    diskBytes: numberIn(said, "diskBytes"),
-    certificateEndsAtMs: numberIn(said, "certificateEndsAtMs"),
+    diskFreeBytes: numberIn(fields, "diskFreeBytes"),
+    diskBytes: numberIn(fields, "diskBytes"),
+    certificateEndsAtMs: numberIn(fields, "certificateEndsAtMs"),
   };
 }
 
@@ -68,7 +68,7 @@ function parse(text: string): Readonly<Record<string, unknown>> {
   }
 }
 
-function numberIn(said: Readonly<Record<string, unknown>>, name: string): number | undefined {
-  const value = said[name];
+function numberIn(fields: Readonly<Record<string, unknown>>, name: string): number | undefined {
+  const value = fields[name];
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? value : undefined;
 }

@@ -5,7 +5,7 @@ import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { isMarkedRemoved, markRemoved } from "./removed.ts";
 
-test("a node that was removed can end though its disk takes no word of it", () => {
+test("markRemoved does not throw if the marker cannot be written", () => {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-removed-"));
   onTestFinished(() => fs.rmSync(directory, { recursive: true, force: true }));
   const draft = path.join(directory, "removed.tmp");

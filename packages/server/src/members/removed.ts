@@ -2,16 +2,16 @@
 import { join } from "node:path";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
 
-const MARK = "removed";
+const MARKER_FILE = "removed";
 
 /** The reason given when a removed node stops or fails to start. */
 export const REMOVED_TEXT =
-  "it was removed from the cluster; its directory is of no use any more, and its id is given to nobody again";
+  "it was removed from the cluster; its data directory can no longer be used, and its id is never reused";
 
 /** Writes the marker. Failures are ignored. */
 export function markRemoved(directory: string): void {
   try {
-    writeSmallFile(join(directory, MARK), "");
+    writeSmallFile(join(directory, MARKER_FILE), "");
   } catch {
     // For example, the disk is full. The node stops anyway, and its peers tell it again on its next start.
   }
@@ -19,5 +19,5 @@ export function markRemoved(directory: string): void {
 
 /** Returns whether the directory has the marker. */
 export function isMarkedRemoved(directory: string): boolean {
-  return readSmallFile(join(directory, MARK)) !== undefined;
+  return readSmallFile(join(directory, MARKER_FILE)) !== undefined;
 }

@@ -1,7 +1,7 @@
 /** The encoding of the join token that `kqueuey cluster invite` prints: a single word that admits one node. */
 import { KQueueyError } from "@kqueuey/contract";
 
-const MARK = "kqj_";
+const TOKEN_PREFIX = "kqj_";
 
 /** The content of a join token. */
 export interface Token {
@@ -13,17 +13,17 @@ export interface Token {
 
 /** Encodes a token as a prefix followed by base64url JSON. */
 export function encodeToken({ clusterId, id, secret }: Token): string {
-  return MARK + Buffer.from(JSON.stringify([clusterId, id, secret])).toString("base64url");
+  return TOKEN_PREFIX + Buffer.from(JSON.stringify([clusterId, id, secret])).toString("base64url");
 }
 
 /** Decodes a token, ignoring surrounding whitespace. Throws INVALID_ARGUMENT if it is malformed. */
 export function decodeToken(text: string): Token {
   const word = text.trim();
-  const parts = word.startsWith(MARK) ? parse(word.slice(MARK.length)) : undefined;
+  const parts = word.startsWith(TOKEN_PREFIX) ? parse(word.slice(TOKEN_PREFIX.length)) : undefined;
   const [clusterId, id, secret] = parts ?? [];
   if (clusterId === undefined || id === undefined || secret === undefined) {
-    const right = `it begins with ${MARK}; kqueuey cluster invite makes one`;
-    throw new KQueueyError("INVALID_ARGUMENT", `this is no whole token: ${right}`);
+    const hint = `a token begins with ${TOKEN_PREFIX}; create one with kqueuey cluster invite`;
+    throw new KQueueyError("INVALID_ARGUMENT", `the join token is incomplete or invalid: ${hint}`);
   }
   return { clusterId, id, secret };
 }
