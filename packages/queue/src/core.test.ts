@@ -1,3 +1,4 @@
+/** Tests the bookkeeping in `Core`: body counts, the queue list and wake-ups. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { BodyCounts, Core } from "./core.ts";

@@ -1,4 +1,4 @@
-/** The state of a machine, and what all its operations share. */
+/** The mutable state of a `QueueMachine`, which all of its operations share. */
 import type { GroupId } from "@kqueuey/base";
 import type { MatchVector } from "./commands/entry.ts";
 import type { QueueId } from "./ids.ts";
@@ -12,7 +12,7 @@ import { MoveLedger } from "./remembered/move-tasks.ts";
 import { RequestLedger } from "./remembered/request-ledger.ts";
 import { MARK, type Unit, UnitLedger } from "./remembered/units.ts";
 
-/** Body counts per entry, merged where neighbours are equal: a tombstoned batch is one pair. */
+/** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
 export class BodyCounts {
   #entries: number[] = [];
   #counts: number[] = [];
@@ -36,7 +36,7 @@ export class BodyCounts {
   }
 }
 
-/** Kinds of steps in the running hash. */
+/** The tags that identify each kind of state transition in the chain hash. All replicas must use the same numbers. */
 export const STEP = {
   entry: 1,
   send: 2,
@@ -57,30 +57,31 @@ export const STEP = {
   task: 17,
 } as const;
 
+/** The state of the queues of one Raft group. Fields that are marked "not replicated" may differ between replicas. */
 export class Core {
   readonly group: GroupId;
-  /** Index of the last entry applied or skipped. */
+  /** The index of the last entry that was applied or skipped. */
   appliedIndex = 0;
-  /** Cluster time: the greatest that an entry said. */
+  /** Cluster time: the highest timestamp of any applied entry. */
   now = 0;
-  /** Wall time of the last entry; for people. */
+  /** The wall-clock time of the last entry. It is only used for timestamps that users see. */
   wall = 0;
   secret: Uint8Array | undefined = undefined;
-  /** What programs of this level write, every node reads. */
+  /** The cluster's feature level: every node can read the formats of this level. */
   level = 1;
   matchVector: MatchVector | undefined = undefined;
-  /** The second whose retention was seen to completely. */
+  /** The last cluster second for which retention was fully enforced. */
   retentionSecond = -1;
-  /** No message's retention ends before this second. Not part of the state: a lower bound of it. */
+  /** A lower bound of the second in which the next message outlives its retention period. Not replicated. */
   retentionDue: number = Number.POSITIVE_INFINITY;
-  /** Messages in all queues. */
+  /** The number of messages in all queues. */
   stored = 0;
-  /** Number of the next unit of pages, requests and so on. */
+  /** The number for the next page, request chunk or FIFO chunk unit. */
   nextUnit = 1;
   readonly queues: Map<number, QueueState> = new Map();
-  /** Ids of the queues, ascending. */
+  /** The ids of all queues, ascending. */
   queueOrder: QueueId[] = [];
-  /** Ids of queues deleted here lately, oldest first. */
+  /** The ids of recently deleted queues, oldest first. */
   deletedQueues: QueueId[] = [];
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
@@ -89,12 +90,12 @@ export class Core {
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units);
   readonly moves: MoveLedger = new MoveLedger(this.units);
-  /** Pages of purged messages, whose memory is still to be freed. Not part of the state. */
+  /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
   doomed: QueuePage[] = [];
   readonly births: BodyCounts = new BodyCounts();
   readonly deaths: BodyCounts = new BodyCounts();
   woken: QueueState[] = [];
-  /** Counts changes of queues as such: their coming, going and texts. Not part of the state. */
+  /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;
 
   constructor(group: GroupId, sparseSlots?: number) {
@@ -109,12 +110,12 @@ export class Core {
     return unit;
   }
 
-  /** Before a unit is changed. */
+  /** Marks a unit as changed for the next checkpoint. Must be called before the unit is modified. */
   touch(unit: Unit): void {
     if (unit.mark !== MARK.changed) this.units.touch(unit);
   }
 
-  /** The queue has something for those who wait, or is gone. */
+  /** Flags the queue so that its long polls are woken, because it has new available messages or was deleted. */
   wake(queue: QueueState): void {
     if (queue.woken) return;
     queue.woken = true;
@@ -137,7 +138,7 @@ export class Core {
     if (this.deletedQueues.length > DELETED_QUEUES_MAX) this.deletedQueues.shift();
   }
 
-  /** Every unit but the header. */
+  /** Yields every checkpoint unit except the header. */
   *allUnits(): Iterable<Unit> {
     for (const id of this.queueOrder) {
       const queue = this.queues.get(id);

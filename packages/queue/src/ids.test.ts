@@ -1,3 +1,4 @@
+/** Tests the range checks of the identifier constructors. */
 import { describe, expect, it } from "vitest";
 import { fencingToken, queueId, sequence, sessionId } from "./ids.ts";
 

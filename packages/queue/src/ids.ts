@@ -1,14 +1,16 @@
-/** The identifiers of the queue layer: plain numbers with a name each. All are 48-bit on disk and wire. */
+/** The branded identifier types of the queue layer. All are 48-bit integers on disk and on the wire. */
 import type { Brand } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 
-/** A queue: 1 … 2^48 - 1, given by group 0 and never reused. */
+/** A queue's id: 1 to 2^48 - 1. Raft group 0 assigns it and never reuses it. */
 export type QueueId = Brand<number, "QueueId">;
-/** A message's place in the order its queue took messages in: 1 … 2^48 - 1, never reused within the queue. */
+/** A message's sequence number, in the order of enqueueing: 1 to 2^48 - 1. It is never reused within a queue. */
 export type Sequence = Brand<number, "Sequence">;
-/** A queue's lease counter at the moment of a lease: 1 … 2^48 - 1. It only grows; 0 is no lease. */
+/**
+ * The value of a queue's lease counter when a lease was granted: 1 to 2^48 - 1. It only increases; 0 means no lease.
+ */
 export type FencingToken = Brand<number, "FencingToken">;
-/** A producer's session, given by `openSession`: 1 … 2^48 - 1, never reused. */
+/** The id of a session, assigned by `openSession`: 1 to 2^48 - 1. It is never reused. */
 export type SessionId = Brand<number, "SessionId">;
 
 /** One more than the largest identifier. */
@@ -18,21 +20,25 @@ function inRange(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 1 && value < ID_END;
 }
 
+/** Brands a number as a `QueueId`, asserting its range. */
 export function queueId(value: number): QueueId {
   assert(inRange(value), "queue id must be 1 to 2^48 - 1");
   return value as QueueId;
 }
 
+/** Brands a number as a `Sequence`, asserting its range. */
 export function sequence(value: number): Sequence {
   assert(inRange(value), "sequence must be 1 to 2^48 - 1");
   return value as Sequence;
 }
 
+/** Brands a number as a `FencingToken`, asserting its range. */
 export function fencingToken(value: number): FencingToken {
   assert(inRange(value), "fencing token must be 1 to 2^48 - 1");
   return value as FencingToken;
 }
 
+/** Brands a number as a `SessionId`, asserting its range. */
 export function sessionId(value: number): SessionId {
   assert(inRange(value), "session id must be 1 to 2^48 - 1");
   return value as SessionId;

@@ -1,4 +1,4 @@
-/** Every rule is seen to be broken when it is: a check that finds nothing would guard nothing. */
+/** Violates each invariant in turn and expects the checker to report it, which proves that no check is vacuous. */
 import { ByteWriter, groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { checkpoint, Driver, type UnitStore } from "../test/driver.ts";
@@ -52,7 +52,7 @@ function queueOf(core: Core, id: number): QueueState {
   return queue;
 }
 
-/** The queue's messages in a place, in their order. */
+/** Returns the queue's messages that are in the given state, in sequence order. */
 function all(core: Core, id: number, place: keyof typeof PLACE): Found[] {
   return queueOf(core, id)
     .pages.all()
@@ -78,7 +78,7 @@ function tail(core: Core, id: number): QueuePage {
   return page;
 }
 
-/** Each breaks one rule, and says how that is told: the end of it. */
+/** The expected suffix of the report, and a function that violates one invariant. */
 type Break<Of> = readonly [told: string, damage: (of: Of, core: Core) => void];
 
 function expectTold<Of>(of: (core: Core) => Of, [told, damage]: Break<Of>): void {
@@ -92,7 +92,7 @@ describe("the check of a machine", () => {
   it("finds nothing wrong with what is right", () => {
     const core = load();
     expect(findViolation(core)).toBeUndefined();
-    // Messages that were returned go to the outbox again without a new lease: its numbers may be ahead of tokens.
+    // Returned messages re-enter the outbox without a new lease, so outbox numbers may exceed the token counter.
     const queue = queueOf(core, LETTERS);
     queue.outboxFirst += 100;
     for (const { page, slot } of all(core, LETTERS, "outbox"))
@@ -103,7 +103,7 @@ describe("the check of a machine", () => {
         count: 1,
       });
     expect(findViolation(core)).toBeUndefined();
-    // No group is noisy with all that is in flight, when that is not more than its queue asks for.
+    // With a threshold of 100 %, a group is not noisy even if it holds every in-flight message.
     const fair = queueOf(core, FAIR);
     fair.attributes = { ...fair.attributes, fairness: { inFlightMin: 2, inFlightPercent: 100 } };
     expect(findViolation(core)).toBeUndefined();
@@ -274,7 +274,7 @@ describe("the check of a fair queue", () => {
   interface Of {
     readonly fair: FairState;
     readonly ready: Found;
-    /** The group of what is in flight, and the other one. */
+    /** The group that has messages in flight, and the group that has none. */
     readonly busy: number;
     readonly idle: number;
   }
@@ -305,7 +305,7 @@ describe("the check of a fair queue", () => {
     [
       "the noisy groups are 1, not ",
       ({ fair, idle }) => {
-        // It is taken for the busiest, and has nothing in flight.
+        // Move the idle group to the top of the in-flight heap, then reset its count to 0.
         for (let i = 0; i < 5; i++) fair.changeInFlight(idle, 1);
         fair.tenants.setWord(idle, TOP + 2, 0);
       },
@@ -316,11 +316,11 @@ describe("the check of a fair queue", () => {
 describe("the check of a FIFO queue", () => {
   interface Of {
     readonly fifo: FifoState;
-    /** The first message of a group whose turn it is, and the one behind it. */
+    /** The first two messages of the group at the front of the round. */
     readonly one: Found;
     readonly two: Found;
     readonly group: number;
-    /** The group whose turn is next, and one that waits for its first message. */
+    /** The second group in the round, and a group that is locked by its leased first message. */
     readonly next: number;
     readonly locked: number;
   }

@@ -1,6 +1,6 @@
 /**
- * What must hold at every index, by counting everything anew: for tests, for the simulator, and for
- * every state that comes from a disk.
+ * Checks the invariants that must hold after every entry, by recounting the whole state. Tests and the simulator use
+ * it, and so does every load of a checkpoint.
  */
 import type { Core } from "./core.ts";
 import { checkFair } from "./order/fair-invariants.ts";
@@ -10,7 +10,7 @@ import { FLAG_LEASE, PLACE } from "./pages/page.ts";
 import { placeName, takesMessages } from "./pages/places.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 
-/** The first rule that does not hold, in words; undefined when all do. */
+/** Returns a description of the first violated invariant, or undefined if all hold. */
 export function findViolation(core: Core): string | undefined {
   let timed = 0;
   let stored = 0;
@@ -24,7 +24,7 @@ export function findViolation(core: Core): string | undefined {
   }
   if (core.queues.size !== core.queueOrder.length) return "the order of queues is not complete";
   if (core.stored !== stored) return `${core.stored} messages in all, counted ${stored}`;
-  // Purged messages leave the wheel when their pages are swept.
+  // Purged messages stay in the timing wheel until their pages are swept.
   if (core.doomed.length === 0 && core.wheel.size !== timed) {
     return `the wheel holds ${core.wheel.size} messages, and ${timed} are leased or delayed`;
   }
@@ -58,9 +58,9 @@ interface Count {
   leased: number;
   delayed: number;
   outbox: number;
-  /** Messages whose receive count stands in the queue's table. */
+  /** Messages whose receive count is in the queue's overflow table. */
   inTable: number;
-  /** Messages that keep why they failed. */
+  /** Messages that have a failure reason. */
   failed: number;
 }
 
@@ -75,14 +75,14 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     end = page.firstSequence + page.used;
     const isOpen = page === last && !page.full;
     if (page.live === 0 && !isOpen) return "an empty page was not freed";
-    // One that is too old for more messages is last again when all behind it are gone.
+    // A page that is too old to accept messages can become the last page again when all later pages are freed.
     const isNext = isOpen && takesMessages(page, Math.floor(core.now / 1_000));
     if (isNext && end !== queue.nextSequence) return "the tail is not where it ends";
     const found = checkPage(core, page, count);
     if (found !== undefined) return found;
   }
   if (end > queue.nextSequence) return "a message from the future";
-  // Purged messages leave the table when their pages are swept.
+  // Purged messages stay in these tables until their pages are swept.
   if (core.doomed.length === 0 && queue.countsInTable.size !== count.inTable) {
     return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
   }
@@ -125,7 +125,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     const place = page.place(slot);
     const isFresh = page.isReady(slot, false);
     const isRedelivered = page.isReady(slot, true);
-    // Those with a group in a standard queue are in its tree instead.
+    // In a standard queue, ready messages with a group are in their tenant's heap instead of the bitmaps.
     const isMarked = page.queue.fifo !== undefined || page.group(slot) === 0;
     if (isFresh !== (isMarked && place === PLACE.fresh)) {
       return `${nameOf(page, slot)} disagrees with the fresh`;
@@ -153,7 +153,7 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   return undefined;
 }
 
-/** Made for what is wrong alone: a start looks at ten million messages. */
+/** Only called for a violation, because the check at startup may visit ten million messages. */
 function nameOf(page: QueuePage, slot: number): string {
   return `message ${page.firstSequence + slot} (${placeName(page.place(slot))})`;
 }

@@ -1,3 +1,4 @@
+/** Pins the values of the limits, because replicas that run different versions must behave identically. */
 import { expect, it } from "vitest";
 import * as limits from "./limits.ts";
 

@@ -1,4 +1,4 @@
-/** What a machine tells of its queues and messages. */
+/** Tests the read-only views of `QueueMachine`, its pinned hashes, its wake-ups and `nextDue`. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { keyOf } from "../test/commands.ts";
@@ -29,7 +29,7 @@ describe("a machine tells", () => {
       machine.moveTasks(NOBODY),
     ]).toEqual([undefined, undefined, undefined]);
     expect([PLAIN, EMPTY, 99].map((id) => machine.available(queueId(id)))).toEqual([26, 0, 0]);
-    // Of a FIFO queue it is groups.
+    // For a FIFO queue, `receivable` counts message groups.
     expect([PLAIN, FIFO, 99].map((id) => machine.receivable(queueId(id)))).toEqual([26, 2, 0]);
     expect(machine.moveTasks(queueId(MOVED))?.map(({ status }) => status)).toEqual([
       "running",
@@ -80,7 +80,7 @@ describe("a machine tells", () => {
   });
 
   it("where the bodies are that it refers to", () => {
-    // A page with a single one, behind one that is gone.
+    // Add a page with a single live message that follows a deleted one.
     const driver = lived();
     driver.run([send(EMPTY, 1)]);
     const { machine } = driver;
@@ -140,7 +140,7 @@ describe("a machine", () => {
     ]);
     driver.run([], 9_000);
     expect(driver.machine.checkInvariants()).toBeUndefined();
-    // What these are does not matter; that they change does: then old and new replicas part.
+    // If these values change, replicas of old and new versions diverge.
     expect([driver.machine.chainHash, driver.machine.stateHash()]).toEqual([
       "41d9aa2afa3b7700",
       "c603cf0d39420308",
@@ -187,7 +187,7 @@ describe("when time alone changes something next", () => {
       ],
       1_000,
     );
-    // Of this second retention was seen to before the message came.
+    // This entry enforces retention for the current second before the dead letter arrives.
     driver.run([], 9_100);
     driver.run([], 9_300);
     expect(driver.machine.available(queueId(FAIR))).toBe(1);

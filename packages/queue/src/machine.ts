@@ -1,8 +1,9 @@
 /**
- * The machine: entries in, outcomes out. One switch; each case calls one function.
+ * The public class of the queue state machine: it applies log entries, offers read-only views, and writes and loads
+ * checkpoints.
  *
- * Applying never fails on what is in the log: a command that can't be carried out is refused, with
- * the same outcome on every replica. An entry of a version that this machine does not know stops it.
+ * Applying an entry does not fail because of its commands: a command that cannot be executed is rejected, with the same
+ * outcome on every replica. Only an entry of an unknown version stops the machine.
  */
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
@@ -49,10 +50,10 @@ import type { RequestAge } from "./remembered/request-age.ts";
 import { HeaderUnit, Loader } from "./remembered/snapshot.ts";
 import type { CheckpointPart } from "./remembered/units.ts";
 
-/** Purged pages whose memory each entry frees. */
+/** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;
 
-/** A queue as its group sees it. */
+/** A queue's settings and message counts. */
 export interface QueueView extends FairnessView {
   readonly id: QueueId;
   readonly name: string;
@@ -60,20 +61,20 @@ export interface QueueView extends FairnessView {
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
   readonly tags: Texts;
-  /** Wall clock, ms. */
+  /** In wall-clock ms, like `modifiedAtMs`. */
   readonly createdAtMs: number;
   readonly modifiedAtMs: number;
-  /** Ready to be received. */
+  /** The number of messages that are ready to be received. */
   readonly available: number;
-  /** Leased. */
+  /** The number of leased messages. */
   readonly inFlight: number;
-  /** Waiting for a delay to end. */
+  /** The number of messages whose delay has not ended. */
   readonly delayed: number;
-  /** On their way to a queue of another group. */
+  /** The number of messages in transit to a dead-letter queue in another Raft group. */
   readonly outbox: number;
 }
 
-/** A message on its way to another group: what an `accept` there needs. */
+/** A message in transit to another Raft group, with the fields that the `accept` command there needs. */
 export interface OutboxMessage {
   readonly outboxSequence: number;
   readonly targetQueue: QueueId;
@@ -82,13 +83,13 @@ export interface OutboxMessage {
   readonly originQueue: QueueId;
   readonly originSequence: Sequence;
   readonly receiveCount: number;
-  /** Wall clock, ms. */
+  /** In wall-clock ms. */
   readonly firstReceivedMs: number;
-  /** Of its message group, when it has one. */
+  /** The key of the message's group, if it has one. */
   readonly groupKey: Key | undefined;
-  /** ms since it was enqueued, to a second. */
+  /** The time since the message was enqueued, accurate to one second. */
   readonly ageMs: number;
-  /** Where its body record is. */
+  /** With `offset`, the location of the body record in the Raft log. */
   readonly entry: LogIndex;
   readonly offset: number;
 }
@@ -100,16 +101,16 @@ export class QueueMachine {
   readonly #header: HeaderUnit;
   #loader: Loader | undefined = undefined;
 
-  /** `sparseSlots`: slots for each live message, from which on a page is held in less memory. Nothing else shows it. */
+  /** A page is packed when it has at least `sparseSlots` slots per live message. This affects only memory use. */
   constructor(options: { readonly group: GroupId; readonly sparseSlots?: number }) {
     this.#core = new Core(options.group, options.sparseSlots);
     this.#header = new HeaderUnit(this.#core);
   }
 
   /**
-   * Applies the entry at `index`, which is above `appliedIndex`. The machine keeps nothing of `data`. With a sink, it
-   * is told every command's outcome in order. Entries of other kinds than commands: `skip`. Gives the message
-   * operations that were asked for: how much work it was.
+   * Applies the entry at `index`, which must be above `appliedIndex`, and returns the number of message operations as a
+   * measure of the work done. `sink`, if given, receives the outcome of each command in order. The machine keeps no
+   * reference to `data`. Use `skip` for entries that are not command batches.
    */
   apply(index: LogIndex, data: Uint8Array, sink: OutcomeSink | undefined): number {
     const core = this.#core;
@@ -120,8 +121,8 @@ export class QueueMachine {
     );
     assert(index > core.appliedIndex && index < ENTRY_INDEX_END, "entries are applied in order");
     core.appliedIndex = index;
-    // Leaders' stamps only grow within a term; across terms this keeps time from going back. One that
-    // no deadline could be counted from is passed over too: the entry is in the log, and must be applied.
+    // Timestamps increase within a term; this check also keeps time from going back across terms. A timestamp too large
+    // for deadlines is ignored instead of rejected, because the entry is committed and must be applied.
     const stamp = header.clusterTimeMs;
     if (stamp > core.now && stamp < CLUSTER_TIME_END) core.now = stamp;
     core.wall = header.wallTimeMs;
@@ -153,7 +154,7 @@ export class QueueMachine {
         at += command.length;
         operations += command.operations;
       } else {
-        // Where the next command begins can't be known.
+        // After a malformed command the start of the next one is unknown, so the rest are rejected too.
         broken = true;
         refuse(core, call, "malformed");
       }
@@ -162,7 +163,7 @@ export class QueueMachine {
     return operations;
   }
 
-  /** Passes over an entry that is not for this machine. */
+  /** Advances `appliedIndex` past an entry that holds no commands for this machine. */
   skip(index: LogIndex): void {
     assert(index > this.#core.appliedIndex, "entries are applied in order");
     this.#core.appliedIndex = index;
@@ -172,16 +173,16 @@ export class QueueMachine {
     return this.#core.appliedIndex as LogIndex;
   }
 
-  /** Cluster time of the last entry. */
+  /** The cluster time of the last entry. */
   get now(): ClusterTimeMs {
     return this.#core.now as ClusterTimeMs;
   }
 
-  /** A lower bound of the next cluster time at which an entry would change something by time alone. */
+  /** Returns a lower bound of the next cluster time at which a time entry would change the state. */
   nextDue(): ClusterTimeMs | undefined {
     const core = this.#core;
     const deadline = core.wheel.nextDeadline() ?? Number.POSITIVE_INFINITY;
-    // Retention is looked at once a second: what came too old, or was made so, waits for the next one.
+    // Retention is enforced once per second, so a message that is already too old waits for the next second.
     const second = Math.max(core.retentionDue, core.retentionSecond + 1);
     const retention = core.stored > 0 ? second * 1_000 : Number.POSITIVE_INFINITY;
     const move = core.moves.nextStep() ?? Number.POSITIVE_INFINITY;
@@ -189,42 +190,42 @@ export class QueueMachine {
     return Number.isFinite(due) ? (Math.max(due, 0) as ClusterTimeMs) : undefined;
   }
 
-  /** True while something that is due was left for the next entry. */
+  /** Whether work that is already due was deferred to the next entry. */
   pending(): boolean {
     return houseIsPending(this.#core);
   }
 
-  /** The 32 secret bytes of the cluster, once `initCluster` was applied. */
+  /** The 32-byte cluster secret, once `initCluster` has been applied. */
   get secret(): Uint8Array | undefined {
     return this.#core.secret;
   }
 
-  /** The cluster's level of features: what programs of this level write, every node reads. 1 at first. Group 0. */
+  /** The cluster's feature level, initially 1: every node can read the formats of this level. Raft group 0 only. */
   get level(): number {
     return this.#core.level;
   }
 
-  /** The last match vector applied. */
+  /** The most recently applied match vector. */
   get matchVector(): MatchVector | undefined {
     return this.#core.matchVector;
   }
 
-  /** ms for which request ids are remembered at least, as things stand. */
+  /** The current minimum time for which the request ledger keeps a request id. */
   get idempotencyWindowMs(): number {
     return this.#core.requests.windowMs;
   }
 
-  /** Sessions open. */
+  /** The number of open sessions. */
   get sessions(): number {
     return this.#core.requests.sessions;
   }
 
-  /** Running hash over every transition, sixteen hex digits. Replicas with the same `appliedIndex` compare it. */
+  /** The running hash over all transitions, as 16 hex digits. It is equal on replicas with the same `appliedIndex`. */
   get chainHash(): string {
     return this.#core.chain.text;
   }
 
-  /** Hash of the whole state: for tests; it encodes everything. */
+  /** Hashes the complete state. This encodes everything, so it is meant for tests. */
   stateHash(): string {
     const core = this.#core;
     const hasher = new StateHasher();
@@ -236,7 +237,7 @@ export class QueueMachine {
     return hasher.digest();
   }
 
-  /** The catalogue's entry of a name, in whatever state. Group 0. */
+  /** Returns the catalogue entry for a name, in any state. Raft group 0 only. */
   findQueue(name: string): CatalogueEntry | undefined {
     return this.#core.catalogue.byName(name);
   }
@@ -245,7 +246,7 @@ export class QueueMachine {
     return this.#core.catalogue.byId(queueId);
   }
 
-  /** Active entries in order of names, those after `after` that begin with `prefix`. Group 0. */
+  /** Lists the active catalogue entries after `after` that start with `prefix`, sorted by name. Raft group 0 only. */
   list(options: {
     readonly prefix: string;
     readonly after: string;
@@ -254,7 +255,7 @@ export class QueueMachine {
     return this.#core.catalogue.list(options);
   }
 
-  /** Entries whose creation (reserved) or deletion (deleting) somebody has to finish, by queue id. Group 0. */
+  /** Lists the catalogue entries whose creation or deletion is incomplete, sorted by queue id. Raft group 0 only. */
   unfinished(limit: number): readonly CatalogueEntry[] {
     return this.#core.catalogue.unfinished(limit);
   }
@@ -279,26 +280,27 @@ export class QueueMachine {
     };
   }
 
-  /** A queue's attributes, without a copy of the rest: for checks at every send. */
+  /** Returns a queue's attributes without building a `QueueView`. It is cheap enough to call for every send. */
   attributes(queueId: QueueId): QueueAttributes | undefined {
     return this.#core.queues.get(queueId)?.attributes;
   }
 
-  /** Whether a validated command's request id is known here: it is then a retry, and is answered as one. */
+  /** Whether the request ledger has the request id of a validated command, so that it would be treated as a retry. */
   remembersRequest(command: Uint8Array): boolean {
     const id = requestIdBytes(command);
     return id !== undefined && this.#core.requests.find(id) !== undefined;
   }
 
-  /** Whether a call with this hash for its id took effect within the last minutes. */
+  /** Whether the request ledger or the request archive has a command with this request id hash. */
   remembersId(hash: Uint8Array): boolean {
     const { requests } = this.#core;
     return requests.findHash(hash) !== undefined || requests.late.find(hash) !== undefined;
   }
 
   /**
-   * What a validated command was answered when it was tried so long ago that it could be executed anew. Undefined when
-   * that is not known here, or does no harm. To be asked before a command is put into the log.
+   * Returns the original outcome of a validated command whose request id has left the request ledger or is about to, so
+   * that the log could execute it again. Returns undefined if the id is unknown or the command is safe to repeat. The
+   * leader must call this before it proposes a command.
    */
   answerOfLate(
     command: Uint8Array,
@@ -310,84 +312,84 @@ export class QueueMachine {
     return record === undefined ? undefined : answerAgain(of, record);
   }
 
-  /** What is known of request ids that a checkpoint has no more, oldest first: equal on all replicas. */
+  /** Yields the complete generations of the request archive, oldest first. They are equal on all replicas. */
   finishedRequests(): Iterable<RequestAge> {
     return this.#core.requests.late.finished();
   }
 
-  /** Brings the next age a chunk nearer to being finished; entries do so, too, but a quiet log has few. */
+  /** Archives one more chunk of request records. Each entry does the same, but an idle cluster has few entries. */
   takeOverRequests(): void {
     this.#core.requests.late.takeOver();
   }
 
-  /** Takes that in again; false for what is none. */
+  /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */
   recallRequests(age: RequestAge): boolean {
     return this.#core.requests.late.recall(age);
   }
 
-  /** What a validated receive was granted when it was tried before, if that is known and was anything. */
+  /** Returns the grant of an earlier attempt of a validated receive, if it is known and was not empty. */
   grantOfRequest(command: Uint8Array): GrantOfRequest | undefined {
     return grantOfRequest(this.#core, command);
   }
 
-  /** Cluster time at which a message was granted under a token that is still its last. */
+  /** Returns the cluster time at which a message was granted under `token`, if that is still its current token. */
   grantedAt(queueId: QueueId, sequence: Sequence, token: FencingToken): ClusterTimeMs | undefined {
     return grantedAt(this.#core, queueId, { sequence, token });
   }
 
-  /** What each queue of this group has to do. */
+  /** Returns the message counts of the queues in `range`, ordered by id. */
   loads(range: LoadRange = { after: 0, max: Number.POSITIVE_INFINITY }): readonly QueueLoad[] {
     return viewLoads(this.#core, range);
   }
 
-  /** The same with what they did so far, in no order. */
+  /** Returns the message counts and cumulative counters of all queues, in no particular order. */
   figures(): readonly QueueFigures[] {
     return viewFigures(this.#core);
   }
 
-  /** Messages as they are, none taken; undefined when there is no such queue. */
+  /** Lists messages without receiving them. Returns undefined if the queue does not exist. */
   peek(queueId: QueueId, options: PeekOptions): PeekView | undefined {
     return peek(this.#core, queueId, options);
   }
 
-  /** Why the message with this id (16 bytes) isn't given to anybody now; undefined when there is no such queue. */
+  /** Explains why the message with this 16-byte id is not being delivered. Undefined if the queue does not exist. */
   explain(queueId: QueueId, id: Uint8Array): ExplainView | undefined {
     return explain(this.#core, queueId, id);
   }
 
-  /** Cluster second in which the first message that is still in the queue was sent. */
+  /** Returns the cluster second in which the queue's first remaining message was enqueued. */
   oldestSecond(queueId: QueueId): number | undefined {
     return oldestSecondOf(this.#core, queueId);
   }
 
-  /** The value of one of the cluster's settings; undefined when it is not set. Group 0. */
+  /** Returns the value of a cluster setting, or undefined if it is not set. Raft group 0 only. */
   setting(name: string): string | undefined {
     return findSetting(this.#core, name);
   }
 
-  /** Settings whose names begin with `prefix`, in the order of their names. Group 0. */
+  /** Lists the cluster settings whose names start with `prefix`, sorted by name. Raft group 0 only. */
   settings(prefix: string): readonly SettingView[] {
     return listSettings(this.#core, prefix);
   }
 
-  /** Grows whenever a queue or setting comes, goes or is changed: by what, is not said. */
+  /** A counter that increases whenever any queue or setting is created, updated or deleted. */
   get queueChanges(): number {
     return this.#core.queueChanges;
   }
 
-  /** Queues of this group, ascending. */
+  /** Returns the ids of this Raft group's queues, ascending. */
   queueIds(): readonly QueueId[] {
     return this.#core.queueOrder;
   }
 
-  /** Messages ready in the queue; 0 when there is no such queue. */
+  /** Returns the number of ready messages, or 0 if the queue does not exist. */
   available(queueId: QueueId): number {
     return this.#core.queues.get(queueId)?.available ?? 0;
   }
 
   /**
-   * How much there is for receives: messages ready or, in a FIFO queue, groups whose first message is ready; 0 when
-   * there is no such queue.
+   * Returns the number of ready messages or, for a FIFO queue, of message groups whose first message can be received.
+   * Returns 0 if the queue does not exist.
    */
   receivable(queueId: QueueId): number {
     const queue = this.#core.queues.get(queueId);
@@ -395,7 +397,7 @@ export class QueueMachine {
     return queue.inFlight < FIFO_IN_FLIGHT_MAX ? queue.fifo.groups.inRound : 0;
   }
 
-  /** Whether a validated receive of a FIFO queue is tried again under an attempt id that is known. */
+  /** Whether a FIFO queue has a record of this receive attempt key, which makes the receive a retry. */
   remembersAttempt(queueId: QueueId, attempt: Uint8Array): boolean {
     const fifo = this.#core.queues.get(queueId)?.fifo;
     const key: Key = new Uint32Array(KEY_WORDS);
@@ -403,7 +405,7 @@ export class QueueMachine {
     return fifo?.attempts.find(key, this.#core.now) !== undefined;
   }
 
-  /** The first messages of a queue's outbox, at most `limit`. */
+  /** Returns up to `limit` messages from the front of a queue's outbox. */
   outbox(queueId: QueueId, limit: number): readonly OutboxMessage[] {
     const queue = this.#core.queues.get(queueId);
     const messages: OutboxMessage[] = [];
@@ -432,19 +434,21 @@ export class QueueMachine {
     return messages;
   }
 
-  /** Queues whose outbox holds something, ascending. */
+  /** Returns the ids of the queues with a non-empty outbox, ascending. */
   queuesWithOutbox(): readonly QueueId[] {
     const { queueOrder, queues } = this.#core;
     return queueOrder.filter((id) => (queues.get(id)?.outbox ?? 0) > 0);
   }
 
-  /** The newest move tasks of a queue, newest first; undefined when there is no such queue. */
+  /** Returns a queue's recent move tasks, newest first, or undefined if the queue does not exist. */
   moveTasks(queueId: QueueId): readonly MoveTaskView[] | undefined {
     if (!this.#core.queues.has(queueId)) return undefined;
     return viewTasks(this.#core.moves.of(queueId));
   }
 
-  /** Queues that gained available messages, or went, since the last drain: their long polls are to look again. */
+  /**
+   * Returns the queues that gained available messages or were deleted since the last call, to wake their long polls.
+   */
   drainWoken(): QueueId[] {
     const woken = this.#core.woken;
     if (woken.length === 0) return [];
@@ -453,17 +457,17 @@ export class QueueMachine {
     return woken.map((queue) => queue.id);
   }
 
-  /** Tells of bodies that came to be referenced since the last drain. An entry may be named more than once. */
+  /** Reports the bodies that became referenced since the last call. An entry may be reported more than once. */
   drainBodyBirths(each: (entry: LogIndex, count: number) => void): void {
     this.#core.births.drain((entry, count) => each(entry as LogIndex, count));
   }
 
-  /** Tells of bodies no longer referenced since the last drain. An entry may be named more than once. */
+  /** Reports the bodies that became unreferenced since the last call. An entry may be reported more than once. */
   drainBodyDeaths(each: (entry: LogIndex, count: number) => void): void {
     this.#core.deaths.drain((entry, count) => each(entry as LogIndex, count));
   }
 
-  /** Tells of every body that is referenced: after a restore. An entry may be named more than once. */
+  /** Reports all referenced bodies, for use after a restore. An entry may be reported more than once. */
   forEachLiveBody(each: (entry: LogIndex, count: number) => void): void {
     for (const page of this.#core.pool.all()) {
       if (page.doomed) continue;
@@ -482,7 +486,7 @@ export class QueueMachine {
     }
   }
 
-  /** Tells where in the entries `from … upTo` the bodies that are still referenced begin, and whose, in no order. */
+  /** Visits each referenced body in the entries `from` to `upTo` (inclusive), in no particular order. */
   visitLiveBodies(
     range: { readonly from: LogIndex; readonly upTo: LogIndex },
     visit: (entry: LogIndex, offset: number, queueId: QueueId, sequence: Sequence) => void,
@@ -494,7 +498,7 @@ export class QueueMachine {
       let last = page.used - 1;
       while (first <= last && page.place(first) === PLACE.dead) first++;
       while (last >= first && page.place(last) === PLACE.dead) last--;
-      // Sent messages stand in the order of their entries; only a page with moved ones needs a look at each.
+      // Sent messages are in log order, so a page without moved messages can be skipped by its first and last entry.
       const sorted = page.origin === undefined;
       if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
       for (let slot = first; slot <= last; slot++) {
@@ -505,63 +509,65 @@ export class QueueMachine {
     }
   }
 
-  /** Frees the memory of purged messages, at most `pages` pages; true while there is more. Not replicated. */
+  /** Frees up to `pages` pages of purged messages, and returns whether more remain. Not replicated. */
   sweep(pages: number): boolean {
     return sweepDoomed(this.#core, pages);
   }
 
-  /** Begins a checkpoint of the state as it is now: of what changed since the last good one, or of all. */
+  /** Starts a checkpoint of the current state: either the units changed since the last successful one, or all units. */
   beginCheckpoint(mode: "changed" | "full"): void {
     const core = this.#core;
     core.units.begin(mode === "full" ? core.allUnits() : undefined, this.#header);
   }
 
-  /** The checkpoint's next units, about `bytesMax` bytes of them. Entries may be applied between calls. */
+  /** Returns about `bytesMax` bytes of the checkpoint's next units. Entries may be applied between calls. */
   nextCheckpointUnits(bytesMax: number): CheckpointPart {
     return this.#core.units.next(bytesMax);
   }
 
-  /** The checkpoint is durable (`ok`), or it failed and all that it took counts as changed again. */
+  /** Ends the checkpoint. Pass true if it is durable; otherwise all of its units are marked as changed again. */
   endCheckpoint(ok: boolean): void {
     this.#core.units.end(ok);
   }
 
   /**
-   * After a state of earlier was put back: leases from now on have greater tokens than any that were given since, and
-   * new messages and queues have ids that none had. The same on all replicas, before anything else is applied.
+   * After restoring a backup, advances the fencing token, sequence and queue id counters past any value issued since
+   * the backup was taken. Every replica must call it before applying anything else.
    */
   raiseTokens(): void {
     raiseNumbers(this.#core);
   }
 
   /**
-   * After a state of earlier was put back: nobody holds a message any more, and tries that were under way don't count.
-   * The same on all replicas, before anything else is applied.
+   * After restoring a backup, undoes all leases, so that the interrupted deliveries do not count as receives. Every
+   * replica must call it before applying anything else.
    */
   endLeases(): void {
     endAllLeases(this.#core);
   }
 
-  /** Takes in a unit, in any order; a fresh machine only. Gives an error text for what is no unit. */
+  /**
+   * Loads one checkpoint unit into a new machine; any order works. Returns an error message if the unit is malformed.
+   */
   loadUnit(key: number, bytes: Uint8Array): string | undefined {
     assert(this.#core.appliedIndex === 0, "only a fresh machine is loaded");
     this.#loader ??= new Loader(this.#core);
     return this.#loader.unit(key, bytes);
   }
 
-  /** After the last unit. An error text when they do not make one state: then the machine is of no use. */
+  /** Completes loading. Returns an error message if the units are inconsistent; the machine must then be discarded. */
   finishLoad(): string | undefined {
     const loader = this.#loader ?? new Loader(this.#core);
     this.#loader = undefined;
     return loader.finish();
   }
 
-  /** What the index weighs now; walks over the pages. */
+  /** Measures the memory of the message index by visiting every page. */
   memory(): MemoryView {
     return weigh(this.#core);
   }
 
-  /** The first invariant that does not hold, in words; undefined when all do. Counts everything anew. */
+  /** Recounts the whole state and describes the first violated invariant. Returns undefined if all hold. */
   checkInvariants(): string | undefined {
     return findViolation(this.#core);
   }

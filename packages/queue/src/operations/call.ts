@@ -1,4 +1,4 @@
-/** One command under execution: where it is read, what it answers, what a retry must know. One object, used again. */
+/** The execution context of one command, and the functions that complete a command with an outcome. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
 import {
@@ -19,33 +19,37 @@ import { KEY_BYTES, type Key, readKey } from "../remembered/key-index.ts";
 
 const NO_BYTES = new Uint8Array(0);
 
+/**
+ * A cursor over the command being executed, with its outcome and its record for retries. One instance is reused for all
+ * commands to avoid allocations.
+ */
 export class Call {
   data: Uint8Array = NO_BYTES;
   #view: DataView = new DataView(NO_BYTES.buffer);
-  /** Where the next field is. The command was validated: reads can't run over. */
+  /** The offset of the next field. The command has been validated, so reads stay in bounds. */
   at = 0;
-  /** Where the command ends. */
+  /** The offset at which the command ends. */
   #end = 0;
-  /** Index of the entry. */
+  /** The log index of the entry. */
   index = 0;
-  /** Whether somebody waits for the outcome. */
+  /** Whether a caller is waiting for the outcome. */
   wanted = false;
-  /** Whether older programs apply the entry, too, which remember fewer request ids. */
+  /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the request ledger uses its smaller size limit. */
   isNarrow = false;
   kind: CommandKind = "send";
   queueId: QueueId | 0 = 0;
-  /** Tag and content of the request id; undefined when there is none. */
+  /** The request id including its tag, or undefined if the command has none. */
   requestId: Uint8Array | undefined = undefined;
   outcome: Outcome | undefined = undefined;
-  /** What the ledger is to keep for retries; empty for what needs no memory, such as refusals. */
+  /** What the request ledger stores for retries. It stays empty if nothing is to be stored, as for rejections. */
   readonly record: ByteWriter = new ByteWriter(256);
-  /** Messages of the grant under way, in order. */
+  /** With `slots`, the messages of the current grant in order. */
   readonly pages: QueuePage[] = [];
   readonly slots: number[] = [];
-  /** Results of the receipts under way. */
+  /** The `SETTLED` result for each receipt of the current command. */
   readonly results: Uint8Array = new Uint8Array(COMMAND_OPERATIONS_MAX);
 
-  /** Begins an entry. */
+  /** Starts on a new entry. */
   enter(index: number, data: Uint8Array, wanted: boolean): void {
     this.index = index;
     this.data = data;
@@ -54,7 +58,7 @@ export class Call {
     this.isNarrow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
   }
 
-  /** Begins the validated command at `start`. */
+  /** Starts on the validated command at `start`. */
   begin(kind: CommandKind, start: number): void {
     this.kind = kind;
     this.outcome = undefined;
@@ -105,12 +109,12 @@ export class Call {
     return text;
   }
 
-  /** Whether a field that may be absent follows. */
+  /** Whether the command has more bytes, which means that an optional field follows. */
   get hasMore(): boolean {
     return this.at < this.#end;
   }
 
-  /** Reads a key; false, and nothing read, when the command ends before it. */
+  /** Reads a 16-byte key. Returns false and reads nothing if the command ends first. */
   key(into: Key): boolean {
     if (this.at + KEY_BYTES > this.#end) return false;
     readKey(this.data, this.at, into);
@@ -118,7 +122,7 @@ export class Call {
     return true;
   }
 
-  /** Begins the record of what a retry is to be told; undefined when the command has no request id. */
+  /** Starts the record from which retries get their outcome. Returns undefined if the command has no request id. */
   remember(): ByteWriter | undefined {
     if (this.requestId === undefined) return undefined;
     this.record.u8(rememberedKind(this.kind));
@@ -127,7 +131,7 @@ export class Call {
   }
 }
 
-/** The kind byte under which a request is remembered: a send is the same action with groups and without. */
+/** Returns the kind byte for a retry record. Sends with and without message groups count as the same action. */
 export function rememberedKind(kind: CommandKind): number {
   return COMMAND[kind === "sendGrouped" ? "send" : kind];
 }
@@ -149,20 +153,20 @@ const REASONS: Readonly<Record<RejectionReason, number>> = {
   "purged-recently": 18,
 };
 
-/** Ends a command that changed nothing. */
+/** Rejects the command, which must not have changed anything. */
 export function refuse(core: Core, call: Call, reason: RejectionReason): void {
   core.chain.mix(STEP.refuse);
   core.chain.mix(REASONS[reason]);
   if (call.wanted) call.outcome = { kind: "refused", reason };
 }
 
-/** Ends a command that only succeeds. */
+/** Completes a command whose outcome is `done`. */
 export function finish(call: Call, changed: boolean): void {
   call.remember()?.u8(changed ? 1 : 0);
   if (call.wanted) call.outcome = { kind: "done", changed, replayed: false };
 }
 
-/** The command's queue, about to be changed; undefined, and the command refused, when there is none. */
+/** Returns the command's queue. If it does not exist, rejects the command and returns undefined. */
 export function queueOf(core: Core, call: Call): QueueState | undefined {
   const queue = core.queues.get(call.queueId);
   if (queue === undefined) refuse(core, call, "queue-not-found");

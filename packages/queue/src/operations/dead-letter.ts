@@ -1,8 +1,8 @@
 /**
- * Dead letters: a message that was received as often as its queue allows is never granted again. It
- * moves when its last lease ends (or when a receive meets it, after the limit was lowered), so it is
- * counted in exactly one queue at every index. To a queue of this group in the same step; to another
- * group's through the outbox.
+ * Dead-lettering. A message that has reached its queue's maximum receive count is never granted again. It moves when
+ * its last lease ends, or when a receive reaches it (in a FIFO queue, or after the maximum was lowered). At every log
+ * index it is counted in exactly one queue. A move within the Raft group is atomic; a move to another Raft group goes
+ * through the outbox.
  */
 import { assert } from "@kqueuey/base";
 import type { DeadLetter } from "../commands/attributes.ts";
@@ -23,10 +23,13 @@ import {
 import type { QueuePage, QueueState } from "../queue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 
-/** Of messages that came to a FIFO queue without a group: one group of theirs. */
+/** The shared group key of messages that are moved into a FIFO queue without a group. */
 const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);
 
-/** The queue's policy, if it can act: a target of this group must exist, be another queue and of the same kind. */
+/**
+ * Returns the queue's dead-letter policy if it is usable. A target in this Raft group must exist, be a different queue
+ * and have the same type.
+ */
 function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   const policy = queue.attributes.deadLetter;
   if (policy === undefined || policy.queueId === queue.id) return undefined;
@@ -35,35 +38,38 @@ function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
   if (target === undefined || (target.fifo === undefined) !== (queue.fifo === undefined)) {
     return undefined;
   }
-  // A group more than there are numbers for waits until there is one.
+  // While the target has no free group number, the policy is suspended.
   if (target.fifo !== undefined && target.fifo.groups.count >= FIFO_GROUPS_MAX) return undefined;
   return policy;
 }
 
-/** Whether the queue's dead letters have a place to go to now. */
+/** Whether the queue currently has a usable dead-letter queue. */
 export function hasDeadLetters(core: Core, queue: QueueState): boolean {
   return policyOf(core, queue) !== undefined;
 }
 
-/** Whether the message may not be granted again. */
+/** Whether the message has reached its maximum receive count and must not be granted again. */
 export function exhausted(core: Core, page: QueuePage, slot: number): boolean {
   if (page.queue.attributes.deadLetter === undefined) return false;
   const policy = policyOf(core, page.queue);
   return policy !== undefined && page.receivesHere(slot) >= policy.maximumReceives;
 }
 
-/** A message that was taken out comes back: ready, or to the dead letters. */
+/** Makes a detached message ready again, or dead-letters it if it has reached its maximum receive count. */
 export function comeBack(core: Core, page: QueuePage, slot: number): void {
   if (movesAtOnce(page) && exhausted(core, page, slot)) moveAway(core, page, slot);
   else putReady(core, page, slot);
 }
 
-/** In a FIFO queue a dead letter moves when a receive meets it first in its group, so that the order stays. */
+/**
+ * False for FIFO queues, which preserve order by dead-lettering a message only when a receive finds it at the head of
+ * its group.
+ */
 export function movesAtOnce(page: QueuePage): boolean {
   return page.queue.fifo === undefined;
 }
 
-/** Moves a message that was taken out to where its queue's policy says. */
+/** Moves a detached message to its queue's dead-letter queue, or to the outbox if that is in another Raft group. */
 export function moveAway(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const policy = policyOf(core, queue);
@@ -85,7 +91,7 @@ export function moveAway(core: Core, page: QueuePage, slot: number): void {
   relocate(core, { page, slot }, target, arrival);
 }
 
-/** Moves a message that was taken out to a queue of this group: it is there in the step in which it is gone here. */
+/** Atomically moves a detached message to another queue of this Raft group. */
 export function relocate(
   core: Core,
   from: { readonly page: QueuePage; readonly slot: number },
@@ -103,15 +109,15 @@ export function relocate(
   arrive(core, target, body, arrival);
 }
 
-/** What a moved message brings along besides its body. */
+/** The metadata that a moved message keeps. */
 export interface Arrival {
   readonly origin: Origin;
   readonly firstReceived: number;
-  /** Why work on it failed at last; "" when nothing is known. */
+  /** The last failure reason, or "" if there is none. */
   readonly failure: string;
 }
 
-/** Appends a moved message to a queue and makes it ready there. */
+/** Appends a moved message to a queue and makes it ready. */
 export function arrive(
   core: Core,
   queue: QueueState,
@@ -121,7 +127,7 @@ export function arrive(
   const page = openPage(core, queue, 1, Math.floor(core.now / 1_000));
   const slot = appendMessage(core, page, body);
   const { origin } = arrival;
-  // Retention begins anew in a FIFO queue, and goes on in a standard one.
+  // The retention period restarts in a FIFO queue and continues in a standard queue.
   const second = Math.floor(core.now / 1_000);
   page.setOrigin(slot, queue.fifo === undefined ? origin : { ...origin, enqueuedSecond: second });
   noteSecond(core, queue, queue.fifo === undefined ? origin.enqueuedSecond : second);
@@ -143,7 +149,7 @@ function groupKeyOf(page: QueuePage, slot: number): Key | undefined {
   return group === 0 ? undefined : table?.keyOf(group).slice();
 }
 
-/** Where the message in `slot` comes from, as its next queue is to know it. */
+/** Builds the origin metadata that the message in `slot` takes to its next queue. */
 export function originFor(page: QueuePage, slot: number): Origin {
   const moved = (page.flags(slot) & FLAG_ORIGIN) !== 0;
   return {

@@ -1,4 +1,4 @@
-/** Which operation a command is. */
+/** Routes each command kind to the function that applies it. */
 import type { Core } from "../core.ts";
 import type { Call } from "./call.ts";
 import { applyCancelMove, applyStartMove } from "./move.ts";
@@ -20,6 +20,7 @@ import { applySend } from "./send.ts";
 import { applySendFifo } from "./send-fifo.ts";
 import { applySettle } from "./settle.ts";
 
+/** Executes the validated command at which `call` is positioned. */
 export function dispatch(core: Core, call: Call): void {
   switch (call.kind) {
     case "send":

@@ -1,19 +1,23 @@
 /**
- * After a state of earlier was put back: who had messages then does not have them any more. They are given anew, and
- * the tries that came to nothing don't count, so that no dead letters come of it. What was numbered since is lost, but
- * workers remember ids, and hold receipts and tokens: no number of then is given again.
+ * Adjusts the state after a backup is restored. Leases from the backup are undone, so that their messages are
+ * redelivered and the interrupted deliveries do not cause dead letters. Everything issued after the backup is lost, but
+ * consumers may still hold its ids, receipts and tokens, so the counters skip ahead and no number is issued twice.
  */
 import type { Core } from "../core.ts";
 import { FLAG_SHOWN_AGAIN, PLACE } from "../pages/page.ts";
 import { closeTail } from "../pages/places.ts";
 import { undoLease } from "./settle.ts";
 
-/** More than a cluster gives out between a copy and its return; 255 times so many have room. */
+/** More tokens than a cluster issues between a backup and its restore. 48 bits leave space for 255 restores. */
 const RESTORED_TOKENS = 2 ** 40;
-/** The same of a queue's messages, and of queues. These numbers stay short: records of sends have them. */
+/**
+ * The corresponding gaps for sequence numbers and queue ids. They are smaller because archived send records store these
+ * numbers as varints.
+ */
 const RESTORED_SEQUENCES = 2 ** 33;
 const RESTORED_QUEUES = 2 ** 24;
 
+/** Advances the queue id, sequence and token counters past all values issued since the backup. */
 export function raiseNumbers(core: Core): void {
   core.catalogue.nextQueueId += RESTORED_QUEUES;
   for (const queue of core.queues.values()) {
@@ -24,8 +28,9 @@ export function raiseNumbers(core: Core): void {
   }
 }
 
+/** Undoes every lease and restores the receive counts. */
 export function endAllLeases(core: Core): void {
-  // A message may go to another queue, to a page that is made meanwhile.
+  // Iterate over a copy, because dead-lettering a message may allocate a page in another queue.
   for (const page of [...core.pool.all()]) {
     if (page.doomed) continue;
     core.touch(page.queue);

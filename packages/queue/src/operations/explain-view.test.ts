@@ -1,3 +1,4 @@
+/** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
 import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
@@ -54,7 +55,7 @@ test("as many messages are ahead of one as receives are given before it, whichev
     { op: "receive", queue: QUEUE, limit: 4 },
     { op: "release", queue: QUEUE, leases: [[1, 1, 0]] },
     send(QUEUE, 3, { group: "quiet" }),
-    // Pages of messages without a group.
+    // These fill whole pages with ungrouped messages.
     send(QUEUE, 600),
     send(QUEUE, 2, { group: "noisy" }),
   ]);
@@ -105,7 +106,7 @@ test("a moved message is found while its queue is among the 500 that are looked 
   driver.run(accepted);
   const { machine } = driver;
   const secret = must(machine.secret, "a secret");
-  // The queue itself is one of them.
+  // The queue itself counts towards the 500.
   const isFound = [2, 500, 501].map((source) => {
     return machine.explain(QUEUE, idOf(secret, 1, queueId(source)))?.message !== undefined;
   });
@@ -114,7 +115,7 @@ test("a moved message is found while its queue is among the 500 that are looked 
 
 test("a moved message is found however high the sequence was that a queue gave it which is gone", () => {
   const driver = new Driver();
-  // As of a cluster that was made from a backup twice: each time sequences go on far above those of before.
+  // Each restore from a backup makes sequence numbers jump, so such large values occur.
   const sequences = [1, 2 ** 34 + 1, 2 ** 47];
   const accepted = sequences.map((given, i): TestCommand => {
     const of = { source: 2, outboxSequence: i + 1, origin: [2, given] } as const;

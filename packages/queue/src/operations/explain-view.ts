@@ -1,4 +1,4 @@
-/** Why a message isn't given to anybody now. Found by its id alone, in a bounded number of steps. */
+/** Explains why a message is not being delivered. It finds the message from its id in a bounded number of steps. */
 import { sequenceOfId } from "../commands/message-id-inverse.ts";
 import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
@@ -9,29 +9,30 @@ import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { isReady, type MessageView, viewMessage } from "./peek-view.ts";
 
-/** Messages that are looked through one by one: a few milliseconds. */
+/** The maximum number of messages that one scan visits, which takes a few milliseconds. */
 const LOOKED_MAX = 1_000_000;
-/** Queues that the moved messages of one queue come from, as far as they are looked for; each block of one counts. */
+/** The maximum number of id inversions per search. Each block of sequence numbers of each origin queue needs one. */
 const ORIGINS_MAX = 500;
-/** Sequences that are looked for at a time: nobody knows how many a queue gave that is gone. */
+/** The range of sequence numbers that one inversion covers. The highest number of a deleted origin queue is unknown. */
 const BLOCK: number = 2 ** 32;
-/** Messages of a group, or groups, that are counted before it. */
+/** In a FIFO queue, counting the messages or groups ahead stops at this number. */
 const AHEAD_MAX = 10_000;
 
+/** The state of one message and the reasons why it is waiting. */
 export interface ExplainView {
-  /** Undefined: neither in the queue nor in its dead-letter queue. */
+  /** Undefined if the message is neither in the queue nor in its dead-letter queue. */
   readonly message: MessageView | undefined;
-  /** Where it is, when that is the dead-letter queue. */
+  /** Set if the message is in the dead-letter queue. */
   readonly deadLetterQueue: QueueId | undefined;
-  /** The message of its group that it waits for. */
+  /** The earlier message of the same FIFO group that blocks this one. */
   readonly blocker: MessageView | undefined;
-  /** Of a ready one: how many come first, counted as far as a few milliseconds go where it takes a step each. */
+  /** For a ready message, how many messages come first. This is a lower bound if the count reached its step limit. */
   readonly ahead: number;
-  /** Of a ready one in a FIFO queue: those are groups. */
+  /** True if `ahead` counts the FIFO groups that are served first instead of messages. */
   readonly isAheadInGroups: boolean;
-  /** Its message group has so much in flight that others come first. */
+  /** True if the message's group is noisy, so that other groups are served first. */
   readonly isNoisy: boolean;
-  /** As many messages of the FIFO queue are in flight as may be. */
+  /** True if the FIFO queue has reached its in-flight limit. */
   readonly isFull: boolean;
 }
 
@@ -50,7 +51,7 @@ const NOTHING: ExplainView = {
   isFull: false,
 };
 
-/** Undefined when there is no such queue. */
+/** Explains the message with the given 16-byte id. Returns undefined if the queue does not exist. */
 export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
@@ -63,7 +64,7 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   return { ...NOTHING, message, deadLetterQueue: letter.page.queue.id };
 }
 
-/** A message that was moved keeps the id that it was given first, by another queue or under another sequence. */
+/** A moved message keeps its original id, which was derived from another queue id or sequence number. */
 function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefined {
   const { secret } = core;
   if (secret === undefined) return undefined;
@@ -78,13 +79,16 @@ function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefi
   );
 }
 
-/** `look` tells the sequence that the message may have had in another queue, from one on. */
+/**
+ * Searches the moved messages. `invert` returns the sequence number that the id has in `origin` within the block at
+ * `from`.
+ */
 function findMoved(
   queue: QueueState,
   look: (origin: QueueId, from: number) => Sequence | undefined,
 ): Found | undefined {
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
-  // The queue itself was one.
+  // The caller already used one inversion for the queue itself.
   let looks = 1;
   const sequenceNear = (origin: number, near: number): Sequence | undefined => {
     const from = near - (near % BLOCK);
@@ -124,8 +128,8 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
 }
 
 /**
- * Ready messages that come first: those of quiet groups or none, of these those received before, then those of lower
- * sequences. Where groups make it take a step for each message, as far as that may go.
+ * Counts the ready messages that are delivered first. The order is: quiet or ungrouped before noisy, then redelivered
+ * before fresh, then by sequence number. Pages with grouped messages are scanned slot by slot, up to `SCAN_MAX`.
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
   const isNoisy = noisy.has(of.page.group(of.slot));
@@ -151,14 +155,14 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
       }
       continue;
     }
-    // Nobody in this page is of a noisy group.
+    // No ready message in this page has a group, so none is noisy.
     if (isNoisy) ahead += page.redeliveredCount + page.freshCount;
     else if (isAgain) ahead += isBefore ? page.redeliveredCount : 0;
     else ahead += page.redeliveredCount + (isBefore ? page.freshCount : 0);
   }
 }
 
-/** The nearest message before it in its group that nobody can be given now holds it back. */
+/** In a FIFO queue, the blocker is the nearest earlier message of the group that is not ready. */
 function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): ExplainView {
   const { fifo, inFlight } = page.queue;
   if (fifo === undefined) return found;
@@ -177,7 +181,7 @@ function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): 
   return { ...found, ...groupsAhead(page, slot), isFull };
 }
 
-/** Of the first message of its group, which is in the round. */
+/** Counts the groups that are ahead in the round. The message must be the ready head of its group. */
 function groupsAhead(
   page: QueuePage,
   slot: number,

@@ -1,4 +1,4 @@
-/** What a FIFO queue remembers has a bound: sends are refused past it, and the oldest receive attempts go. */
+/** Tests the size limits of a FIFO queue's deduplication records and receive attempt records. */
 import { groupId } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { Driver } from "../../test/driver.ts";

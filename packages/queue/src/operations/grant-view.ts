@@ -1,4 +1,4 @@
-/** What a leader asks of grants that were made: to whom one may belong, and when a lease began. */
+/** Read-only queries about grants, with which a leader decides whether a grant may be undone and when a lease began. */
 import { ByteReader, type ClusterTimeMs, clusterTime } from "@kqueuey/base";
 import { COMMAND, COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import type { Core } from "../core.ts";
@@ -8,13 +8,13 @@ import { hasToken } from "./granting.ts";
 
 const QUEUE_ID_BYTES = 6;
 
-/** The tokens `first … first + count - 1` of the queue that the request was about. */
+/** The fencing tokens `first` to `first + count - 1` that a receive was granted. */
 export interface GrantOfRequest {
   readonly first: FencingToken;
   readonly count: number;
 }
 
-/** The leases that a validated tombstone, or a release of what was not delivered, names. */
+/** Decodes the leases of a validated `tombstone` or `undelivered` command. */
 export function leasesOf(command: Uint8Array): {
   readonly sequences: Float64Array;
   readonly tokens: Float64Array;
@@ -31,7 +31,7 @@ export function leasesOf(command: Uint8Array): {
   return { sequences, tokens };
 }
 
-/** What a validated receive was granted when it was tried before; undefined when that is not known, or was nothing. */
+/** Returns the grant of an earlier attempt of a validated receive, or undefined if it is unknown or was empty. */
 export function grantOfRequest(core: Core, command: Uint8Array): GrantOfRequest | undefined {
   const id = requestIdBytes(command);
   const known = id === undefined ? undefined : core.requests.find(id);
@@ -44,8 +44,8 @@ export function grantOfRequest(core: Core, command: Uint8Array): GrantOfRequest 
 }
 
 /**
- * Cluster time at which the message was granted under `token`; undefined unless it was granted to nobody since, and its
- * holder did not put it off.
+ * Returns the cluster time at which the message was granted under `token`. Returns undefined if the message has since
+ * been deleted, leased again, or released with a delay.
  */
 export function grantedAt(
   core: Core,
@@ -57,9 +57,9 @@ export function grantedAt(
   const slot = lease.sequence - page.firstSequence;
   const place = page.place(slot);
   if (place === PLACE.dead || place === PLACE.outbox || place === PLACE.delayed) return undefined;
-  // The end of a lease that is over stays where it was.
+  // An expired lease keeps its deadline, so its start can still be computed.
   if (!hasToken(page, slot, lease.token)) return undefined;
   const began = page.visibleAt(slot) - page.leaseMs(slot);
-  // Its holder gave it back before its end, which says nothing of its beginning any more.
+  // A negative result means that an early release overwrote the deadline, so the start is unknown.
   return began < 0 ? undefined : clusterTime(began);
 }

@@ -1,4 +1,4 @@
-/** How a message is granted, from whatever kind of queue. */
+/** Grants leases on individual messages. Receives from all types of queue share this code. */
 
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
@@ -10,21 +10,24 @@ import type { QueuePage } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { exhausted, moveAway } from "./dead-letter.ts";
 
-/** What a receive may still take. */
+/** The remaining budget of a receive. */
 export interface Allowance {
   messages: number;
   bytes: number;
-  /** Messages past their limit of receives that it may move away meanwhile. */
+  /** How many more exhausted messages the receive may dead-letter along the way. */
   moves: number;
   readonly leaseMs: number;
 }
 
-/** The leases of one receive: their tokens count from the first. */
+/** The leases of one receive. Their fencing tokens are consecutive from `grantFirst`. */
 export interface Grant {
   readonly grantFirst: number;
   readonly leaseMs: number;
 }
 
+/**
+ * Leases a ready message under the queue's next token. If `leaseMs` is 0, it stays detached for the caller to requeue.
+ */
 export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number): void {
   core.touch(page);
   core.pool.needLease(page);
@@ -41,7 +44,10 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
   else page.setVisibleAt(slot, core.now);
 }
 
-/** Grants a ready message, or moves it away; false, and nothing done, when the allowance is used up. */
+/**
+ * Grants a ready message, or dead-letters it if it is exhausted. Returns false without a change if the allowance is
+ * used up.
+ */
 export function takeReady(
   core: Core,
   call: Call,
@@ -72,7 +78,7 @@ export function takeReady(
   return true;
 }
 
-/** The sequences of the call's messages as runs of neighbours. */
+/** Writes the sequence numbers of the call's messages as runs of (first, length). */
 export function writeRuns(record: ByteWriter, call: Call): void {
   let runFirst = -1;
   let runLength = 0;
@@ -93,7 +99,7 @@ export function writeRuns(record: ByteWriter, call: Call): void {
   record.u16(runLength);
 }
 
-/** Whether a message still has the lease `token`, over or not. */
+/** Whether `token` is the message's current fencing token, even if the lease has expired. */
 export function hasToken(page: QueuePage, slot: number, token: number): boolean {
   return (page.flags(slot) & FLAG_LEASE) !== 0 && token > 0 && page.token(slot) === token;
 }

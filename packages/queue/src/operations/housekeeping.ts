@@ -1,8 +1,12 @@
 /**
- * What time alone does, at the beginning of every entry: leases and delays that end, by (deadline,
- * queue, sequence), then messages whose retention is over, by (queue, sequence), then the steps of move
- * tasks, by queue. At most 1,024 steps an entry; what is left waits for the next one. All orders are
- * total and over the state alone.
+ * Time-driven transitions, which run at the start of every entry in this order:
+ *
+ * 1. Leases and delays expire, ordered by (deadline, queue, sequence).
+ * 2. Messages past their retention period are deleted, ordered by (queue, sequence).
+ * 3. Move tasks take their steps, ordered by queue.
+ *
+ * An entry performs at most 1,024 steps and leaves the rest to the next one. Every order is total and depends only on
+ * replicated state.
  */
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
@@ -17,15 +21,16 @@ import { MARK } from "../remembered/units.ts";
 import { comeBack } from "./dead-letter.ts";
 import { stepMoves } from "./move.ts";
 
-/** Written over a wheel link of a purged message that was taken out of the wheel. */
+/** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
 const UNLINKED = 0xffff_fffe;
 
+/** Performs the transitions that are due at `core.now`. */
 export function keepHouse(core: Core): void {
   const left = endDelaysAndLeases(core, HOUSEKEEPING_STEPS_MAX);
   stepMoves(core, retireOld(core, left));
 }
 
-/** Whether something due was left for the next entry. */
+/** Whether work that is already due was deferred to the next entry. */
 export function houseIsPending(core: Core): boolean {
   if (core.wheel.due(core.now) >= 0) return true;
   if (core.retentionSecond < Math.floor(core.now / 1_000)) return true;
@@ -39,7 +44,7 @@ function endDelaysAndLeases(core: Core, steps: number): number {
     const deadline = core.wheel.due(core.now);
     if (deadline < 0) break;
     due.length = 0;
-    // Of a million with one deadline each entry ends some: they are sorted once.
+    // Many messages with one deadline take several entries to process, so they are sorted once and left in that order.
     const isArranged = core.wheel.isArranged(deadline);
     core.wheel.collect(deadline, due, isArranged ? left : undefined);
     let messages = dropDoomed(core, due);
@@ -68,7 +73,7 @@ function endOne(core: Core, page: QueuePage, slot: number): void {
   else putReady(core, page, slot);
 }
 
-/** Takes purged messages out of the wheel; gives the others. */
+/** Removes purged messages from the timing wheel and returns the other references. */
 function dropDoomed(core: Core, references: readonly number[]): number[] {
   const alive: number[] = [];
   for (const reference of references) {
@@ -85,7 +90,7 @@ function unlinkDoomed(core: Core, page: QueuePage, slot: number): void {
   lease[page.row(slot) * LEASE_WORDS + NEXT_WORD] = UNLINKED;
 }
 
-/** By (queue, sequence): a bucket's own order is that of its history, mostly exactly the reverse. */
+/** Sorts by (queue, sequence). A bucket is usually in exactly the reverse order, which is checked first. */
 function sortDue(core: Core, references: number[]): number[] {
   references.reverse();
   const pages = references.map((reference) => core.pool.pageOf(reference));
@@ -105,9 +110,9 @@ function compare(a: QueuePage, referenceA: number, b: QueuePage, referenceB: num
 }
 
 /**
- * Retention, looked at once a second: a message goes in the first second that begins after its whole
- * retention, whether it waits or is leased. Those in the outbox stay: their target may have them already.
- * Gives the steps left.
+ * Enforces retention once per second and returns the remaining steps. A message is deleted in the first second that
+ * starts after its full retention period, even if it is leased. Outbox messages are kept, because their target may
+ * already have accepted them.
  */
 function retireOld(core: Core, steps: number): number {
   const second = Math.floor(core.now / 1_000);
@@ -132,7 +137,9 @@ function retireOld(core: Core, steps: number): number {
   return left;
 }
 
-/** Retires the queue's messages enqueued in a second before `before`; gives the steps left, -1 when they ran out. */
+/**
+ * Deletes the queue's messages enqueued before the second `before`. Returns the remaining steps, or -1 if they ran out.
+ */
 function retireOf(core: Core, queue: QueueState, task: { before: number; steps: number }): number {
   let left = task.steps;
   if (queue.oldestSecond >= task.before) return left;
@@ -144,7 +151,7 @@ function retireOf(core: Core, queue: QueueState, task: { before: number; steps: 
       if (left < 0) return -1;
     }
     if (page.live > 0) oldest = Math.min(oldest, page.oldestSecond);
-    // The page may have gone with its last message; then the next one is in its place.
+    // If the page was freed with its last message, the next page is now at this position.
     if (queue.pages.at(place) === page) place += 1;
   }
   queue.oldestSecond = oldest;
@@ -177,7 +184,9 @@ function retireIn(core: Core, page: QueuePage, task: { before: number; steps: nu
   return left;
 }
 
-/** Frees the memory of at most `pages` purged pages; a running checkpoint may still need some. */
+/**
+ * Frees up to `pages` purged pages, stopping at one that a running checkpoint still needs. Returns whether more remain.
+ */
 export function sweepDoomed(core: Core, pages: number): boolean {
   for (let i = 0; i < pages; i++) {
     const page = core.doomed.at(-1);

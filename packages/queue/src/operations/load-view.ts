@@ -1,9 +1,10 @@
-/** What queues have to do, for those who watch many of them: cheaper than a description of each. */
+/** Cheap per-queue message counts and cumulative counters, for monitoring many queues at once. */
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { PLACE } from "../pages/page.ts";
 import { SETTING_MARK } from "../remembered/setting-mark.ts";
 
+/** The current message counts of a queue. */
 export interface QueueLoad {
   readonly id: QueueId;
   readonly name: string;
@@ -12,18 +13,19 @@ export interface QueueLoad {
   readonly delayed: number;
 }
 
-/** A load, and what the queue did since it was created: two of them tell how fast it is. */
+/** A queue's counts plus its counters since creation. Rates are computed from two samples. */
 export interface QueueFigures extends QueueLoad {
-  /** 0: none. */
+  /** 0 if the queue has no dead-letter queue. */
   readonly deadLetterQueue: QueueId | 0;
-  /** Messages that came in. */
+  /** The number of messages that were enqueued. */
   readonly taken: number;
-  /** Leases that were given. */
+  /** The number of leases that were granted. */
   readonly granted: number;
-  /** Messages that went. */
+  /** The number of messages that were deleted or moved away. */
   readonly gone: number;
 }
 
+/** Returns the statistics of all queues, excluding those that store cluster settings. */
 export function viewFigures({ queues }: Core): QueueFigures[] {
   const figures: QueueFigures[] = [];
   for (const queue of queues.values()) {
@@ -37,12 +39,13 @@ export function viewFigures({ queues }: Core): QueueFigures[] {
   return figures;
 }
 
-/** Which of many queues to look at: in the order of their ids, so many after that one. */
+/** A page of queues in id order: at most `max` queues with ids above `after`. */
 export interface LoadRange {
   readonly after: QueueId | 0;
   readonly max: number;
 }
 
+/** Returns the message counts of the queues in the range, excluding those that store cluster settings. */
 export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueLoad[] {
   const loads: QueueLoad[] = [];
   for (const id of queueOrder) {
@@ -56,7 +59,9 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
   return loads;
 }
 
-/** Cluster second in which the first message that is still in the queue was sent; undefined for an empty one. */
+/**
+ * Returns the cluster second in which the queue's first remaining message was enqueued, or undefined if it is empty.
+ */
 export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined {
   const pages = core.queues.get(queueId)?.pages;
   for (let place = 0; ; place++) {

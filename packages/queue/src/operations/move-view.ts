@@ -1,24 +1,25 @@
-/** A move task as others see it. */
+/** The read-only view of a queue's move tasks. */
 import type { QueueId } from "../ids.ts";
 import type { MoveFailure, MoveStatus, MoveTasks } from "../remembered/move-tasks.ts";
 
+/** The settings and progress of a move task. */
 export interface MoveTaskView {
-  /** 16 bytes. */
+  /** The 16-byte id of the task. */
   readonly taskId: Uint8Array;
   readonly status: MoveStatus;
   readonly failure: MoveFailure;
-  /** Undefined: each message goes to the queue that it came from. */
+  /** Undefined if each message returns to the queue that dead-lettered it. */
   readonly destination: QueueId | undefined;
-  /** Undefined: as fast as tasks usually are. */
+  /** Undefined if the task uses the default rate. */
   readonly perSecond: number | undefined;
   readonly moved: number;
-  /** Messages available when it began. */
+  /** The number of messages that were available when the task started. */
   readonly toMove: number;
-  /** Wall clock, ms. */
+  /** In wall-clock ms. */
   readonly startedAtMs: number;
 }
 
-/** Newest first. */
+/** Returns the views of the tasks, newest first. */
 export function viewTasks(tasks: MoveTasks | undefined): MoveTaskView[] {
   if (tasks === undefined) return [];
   return tasks.tasks.toReversed().map((task) => ({

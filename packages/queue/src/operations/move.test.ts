@@ -1,4 +1,4 @@
-/** What a step of a move task costs, and what it takes first. */
+/** Tests the cost and the order of move task steps in a FIFO queue that has a large blocked group. */
 import { afterEach, expect, test, vi } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
@@ -12,8 +12,8 @@ afterEach(() => {
 });
 
 /**
- * A task moves messages of the group "free", or of as many groups as asked for, from behind 5,000 messages of another,
- * the first of which is in flight.
+ * Starts a move task on a queue in which 5,000 messages are blocked by an in-flight message of their group. They are
+ * followed by 100 messages of one free group, or by one message for each of `groups` free groups.
  */
 function moving(groups = 1): Driver {
   const driver = new Driver();
@@ -37,7 +37,7 @@ function receive(visibilityMs: number, limit = 1): TestCommand {
   return { op: "receive", queue: 1, limit, visibilityMs };
 }
 
-/** Lets the task take its next step, which moves something; gives how many messages it looks at. */
+/** Runs the next step, which must move something, and returns how many messages it examined. */
 function looksOfStep(driver: Driver): number {
   const moved = driver.machine.available(queueId(2));
   const looks = vi.spyOn(Page.prototype, "group");
@@ -46,7 +46,7 @@ function looksOfStep(driver: Driver): number {
   return looks.mock.calls.length;
 }
 
-/** Where the last messages that were moved stood. */
+/** Returns the original sequence numbers of the most recently moved messages. */
 function movedLast(driver: Driver, count: number): readonly number[] | undefined {
   const peeked = driver.machine.peek(queueId(2), { order: "all", after: 0, limit: 100 });
   return peeked?.messages.slice(-count).map(({ originSequence }) => originSequence);
@@ -60,7 +60,7 @@ test("a move task walks over the messages behind a blocked one once, not at ever
 
 test("nor does it while a worker takes one of them after the other", () => {
   const driver = moving();
-  // The free group's turn is first; it is back at the next step.
+  // The free group is first in the round. Its 1 ms lease expires before the next step.
   driver.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }, receive(1), receive(HOUR)]);
   expect(looksOfStep(driver)).toBeLessThan(1_000);
   expect(movedLast(driver, 4)).toEqual([5_002, 5_003, 5_004, 5_005]);
@@ -77,7 +77,7 @@ test("a message that was ready for a moment has no move task walk over those beh
   const driver = moving(2_000);
   const free = 2_000 - driver.machine.available(queueId(2));
   driver.run([{ op: "release", queue: 1, leases: [[1, 1, 0]] }]);
-  // All others are received before it, and are back when the task goes on.
+  // The other groups are received first, and their 1 ms leases expire before the next step.
   driver.run([receive(1, 1_000), receive(1, free - 1_000), receive(HOUR)]);
   expect(driver.machine.describe(queueId(1))?.inFlight).toBe(free + 1);
   const looks = vi.spyOn(Page.prototype, "nextReady");

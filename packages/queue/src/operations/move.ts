@@ -1,10 +1,10 @@
 /**
- * Moving messages out of a queue, mostly a dead-letter queue, in the background. A task is part of the
- * state and takes its steps at the beginning of entries, by their cluster time: so a new leader, a
- * restart or a snapshot neither loses nor repeats one, and the rate is kept across them. The leader only
- * has to let time pass in the log, as it does for deadlines.
+ * Move tasks, which move messages out of a queue in the background, typically to redrive a dead-letter queue. A task is
+ * replicated state and takes its steps at the start of entries, based on their cluster time. A failover, restart or
+ * snapshot therefore neither loses nor repeats a step, and the rate limit holds across them. The leader only has to
+ * propose time entries, as it does for deadlines.
  *
- * A moved message keeps its id and its body. It counts as enqueued now and never received.
+ * A moved message keeps its id and body. Its enqueue time and receive count are reset.
  */
 
 import type { Core } from "../core.ts";
@@ -32,6 +32,7 @@ import {
 import { type Call, queueOf, refuse } from "./call.ts";
 import { originFor, relocate } from "./dead-letter.ts";
 
+/** Applies `startMove`. */
 export function applyStartMove(core: Core, call: Call): void {
   const source = queueOf(core, call);
   if (source === undefined) return;
@@ -39,7 +40,7 @@ export function applyStartMove(core: Core, call: Call): void {
   const destination = call.u48();
   const perSecond = call.u32();
   const known = core.moves.of(source.id);
-  // The same task asked for once more, later than requests are remembered.
+  // This is a retry that arrived after its request id left the request ledger.
   const same = known?.find(id);
   if (same !== undefined) {
     answer(call, same);
@@ -72,6 +73,7 @@ export function applyStartMove(core: Core, call: Call): void {
   answer(call, task);
 }
 
+/** Applies `cancelMove`. */
 export function applyCancelMove(core: Core, call: Call): void {
   const source = queueOf(core, call);
   if (source === undefined) return;
@@ -101,7 +103,7 @@ function answer(call: Call, task: MoveTask): void {
   }
 }
 
-/** Lets the tasks that are due take a step, moving `steps` messages at most between them. */
+/** Runs one step of each task that is due, moving at most `steps` messages in total. */
 export function stepMoves(core: Core, steps: number): void {
   let left = steps;
   for (const tasks of core.moves.running) {
@@ -113,7 +115,7 @@ export function stepMoves(core: Core, steps: number): void {
   }
 }
 
-/** Gives the steps left. */
+/** Runs one step of a task and returns the remaining steps. */
 function stepTask(
   core: Core,
   { tasks, task }: { readonly tasks: MoveTasks; readonly task: MoveTask },
@@ -153,12 +155,12 @@ interface Found {
   readonly slot: number;
 }
 
-/** Where a step is in the queue: what is before it can't be moved by this step, or is noted. */
+/** The scan position of a step. Earlier messages are either not movable or tracked in `ReadyHeads`. */
 type Cursor = Pick<ReadyFirsts, "from">;
 
 /**
- * The oldest message from the cursor on that could be received and has a sequence below `horizon`. In a FIFO queue only
- * the first of a group: what is behind a leased or delayed one stays behind it.
+ * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the head of a group
+ * qualifies, so that no message overtakes a leased or delayed one.
  */
 function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
   const noted = firstNoted(queue);
@@ -179,7 +181,7 @@ function isBelow({ page, slot }: Found, horizon: number): boolean {
   return page.firstSequence + slot < horizon;
 }
 
-/** Of a FIFO queue: the oldest message before the cursor that came to be ready and first in its group since. */
+/** In a FIFO queue, returns the oldest message before the cursor that has become a ready head since it was scanned. */
 function firstNoted(queue: QueueState): Found | undefined {
   const sequence = queue.fifo?.firsts.least((each) => findReadyFirst(queue, each) !== undefined);
   return sequence === undefined ? undefined : findReadyFirst(queue, sequence);
@@ -197,7 +199,7 @@ function isReady(page: QueuePage, slot: number): boolean {
   return place === PLACE.fresh || place === PLACE.redelivered;
 }
 
-/** The first slot at or after `from` that is ready, in either class; -1 when there is none. */
+/** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
 function readyFrom(page: QueuePage, from: number): number {
   if (page.groupedReady > 0) return placedReadyFrom(page, from);
   const fresh = page.freshCount > 0 ? page.nextReady(from, false) : -1;
@@ -206,24 +208,24 @@ function readyFrom(page: QueuePage, from: number): number {
   return Math.min(fresh, redelivered);
 }
 
-/** The same in a page where some are in no ready bitmap. */
+/** Like `readyFrom`, but scans the slots, because grouped messages of a standard queue are not in the ready bitmaps. */
 function placedReadyFrom(page: QueuePage, from: number): number {
   for (let slot = from; slot < page.used; slot++) if (isReady(page, slot)) return slot;
   return -1;
 }
 
-/** True for every message of a standard queue. */
+/** Whether the message is the head of its FIFO group. Always true in a standard queue. */
 function isFirstOfGroup(queue: QueueState, page: QueuePage, slot: number): boolean {
   const { fifo } = queue;
   return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
 }
 
-/** Why the message can't be moved; undefined when it was. */
+/** Moves one message. Returns the reason if it cannot be moved. */
 function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
   const destination = task.destination === 0 ? page.sourceQueue(slot) : task.destination;
   if (destination === 0) return "no-source";
   const target = core.queues.get(destination);
-  // A queue of the other kind was deleted and made again since the task began.
+  // A destination of the wrong type is treated like a deleted one.
   if (target === undefined || !canTakeFrom(target, page.queue)) return "queue-gone";
   core.touch(page.queue);
   core.touch(page);

@@ -1,3 +1,4 @@
+/** Tests the order of peeked messages and the bounds on the work and the size of one peek. */
 import { groupId, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";

@@ -1,6 +1,6 @@
 /**
- * Messages as they lie in a queue, for who wants to see them and take none. One look takes a bounded number of steps
- * whatever the queue holds: it ends where they are used up, and says where the next one goes on.
+ * Lists the messages of a queue without receiving them. A peek takes a bounded number of steps regardless of the
+ * queue's size: when they run out, it returns a cursor from which the next peek continues.
  */
 import type { ClusterTimeMs, LogIndex } from "@kqueuey/base";
 import type { Core } from "../core.ts";
@@ -14,54 +14,61 @@ import { sizeOfClass } from "../pages/size-class.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { exhausted } from "./dead-letter.ts";
 
-/** Slots and pages that one look passes by: a millisecond. */
+/** The maximum number of slots and pages that one peek visits, which takes about a millisecond. */
 const STEPS_MAX = 200_000;
 
-/** Bodies that one look shows: whoever reads them has them in memory. */
+/** A peek stops at this total body size, because the caller loads the bodies into memory. */
 const BODY_BYTES_MAX = 4_194_304;
 
-/** `next`: what receives would be given now, in that order. The others: by sequence. */
+/**
+ * `next` lists messages in the order in which they would be received. The others filter by state, in sequence order.
+ */
 export const PEEK_ORDERS = ["next", "ready", "delayed", "in-flight", "all"] as const;
+/** One of `PEEK_ORDERS`. */
 export type PeekOrder = (typeof PEEK_ORDERS)[number];
 
+/** The message states that users see. "moving" means that the message is in the outbox. */
 export const MESSAGE_STATES = ["ready", "delayed", "in-flight", "moving"] as const;
+/** One of `MESSAGE_STATES`. */
 export type MessageState = (typeof MESSAGE_STATES)[number];
 
-/** One message: what the index knows of it. */
+/** The metadata that the index holds for one message. */
 export interface MessageView {
   readonly sequence: Sequence;
   readonly state: MessageState;
-  /** Where its body record is. */
+  /** With `offset`, the location of the body record in the Raft log. */
   readonly entry: LogIndex;
   readonly offset: number;
   readonly receiveCount: number;
-  /** Wall clock, ms; 0: never. */
+  /** In wall-clock ms, or 0 if the message was never received. */
   readonly firstReceivedMs: number;
-  /** When its delay or lease ends; undefined when it has none. */
+  /** When the delay or lease ends. Undefined if the message has neither. */
   readonly untilMs: ClusterTimeMs | undefined;
-  /** The queue and sequence that took it in at first: what its id is made of. */
+  /** With `originSequence`, where the message was first enqueued. Its id is derived from the two. */
   readonly originQueue: QueueId;
   readonly originSequence: Sequence;
-  /** Of a dead letter: the queue that it came from. */
+  /** For a dead letter, the queue that it came from. */
   readonly sourceQueue: QueueId | undefined;
-  /** Why the worker that had it last failed; empty when it didn't say. */
+  /** The last failure reason that a consumer reported, or "" if there is none. */
   readonly failure: string;
 }
 
+/** One page of peeked messages. */
 export interface PeekView {
   readonly messages: readonly MessageView[];
-  /** Look on after this sequence; undefined when that was all. */
+  /** The `after` value for the next page, or undefined if there are no more messages. */
   readonly nextAfter: Sequence | undefined;
 }
 
+/** Selects the messages that a peek returns. */
 export interface PeekOptions {
   readonly order: PeekOrder;
-  /** Only messages after this sequence; 0: from the first on. Not for `next`. */
+  /** Only return messages with a higher sequence number; 0 starts at the beginning. Ignored for the order `next`. */
   readonly after: number;
   readonly limit: number;
 }
 
-/** Undefined when there is no such queue. */
+/** Lists messages of a queue. Returns undefined if the queue does not exist. */
 export function peek(core: Core, queueId: QueueId, options: PeekOptions): PeekView | undefined {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
@@ -72,7 +79,7 @@ export function peek(core: Core, queueId: QueueId, options: PeekOptions): PeekVi
   return { messages: gathered.messages, nextAfter: undefined };
 }
 
-/** What a look found so far, until it is enough. */
+/** Collects the messages of a peek up to the count and size limits. */
 class Gathered {
   readonly messages: MessageView[] = [];
   readonly #limit: number;
@@ -92,7 +99,7 @@ class Gathered {
   }
 }
 
-/** The message in `slot`, which is not dead. */
+/** Builds the view of the live message in `slot`. */
 export function viewMessage(page: QueuePage, slot: number): MessageView {
   const state = stateOf(page.place(slot));
   const count = page.receiveCount(slot);
@@ -121,6 +128,7 @@ function stateOf(place: number): MessageState {
   return place === PLACE.outbox ? "moving" : "ready";
 }
 
+/** Whether a slot state is one of the two ready states, fresh or redelivered. */
 export function isReady(place: number): boolean {
   return place === PLACE.fresh || place === PLACE.redelivered;
 }
@@ -160,12 +168,15 @@ function gatherNext(core: Core, ready: Iterable<number>, gathered: Gathered): vo
     steps -= 1;
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    // A receive that meets one that was received too often gives it to nobody: it moves to the dead letters.
+    // A receive would dead-letter an exhausted message instead of delivering it.
     if (!exhausted(core, page, slot)) gathered.add(page, slot);
   }
 }
 
-/** Of a standard queue: redelivered messages first, each class by sequence, those of noisy groups last. */
+/**
+ * Yields a standard queue's ready messages in receive order: noisy groups last, redelivered before fresh, then by
+ * sequence.
+ */
 function* readyOf(queue: QueueState): Iterable<number> {
   const { fair } = queue;
   const single = readyWithoutGroup(queue);
@@ -178,7 +189,7 @@ function* readyOf(queue: QueueState): Iterable<number> {
   yield* fair.inOrder(noisy, true);
 }
 
-/** Those of no group, in the order of receives. */
+/** Yields the ready messages without a group, in receive order. */
 function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined> {
   for (const isAgain of [true, false]) {
     for (let at = 0; at < STEPS_MAX; at++) {
@@ -192,7 +203,7 @@ function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined>
   return undefined;
 }
 
-/** Two runs of ready messages as one. */
+/** Merges two streams of ready messages that are each in receive order. */
 function* merge(
   { messages }: FairState,
   one: Generator<number, undefined>,
@@ -214,7 +225,7 @@ function* merge(
   return undefined;
 }
 
-/** Of a FIFO queue: the visible run at the front of each group, in the order of their turns. */
+/** Yields a FIFO queue's receivable messages: the ready prefix of each group, in the order of the round. */
 function* readyOfGroups(core: Core, { groups }: FifoState): Iterable<number> {
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
     let reference = groups.first(group);

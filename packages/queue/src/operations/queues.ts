@@ -1,4 +1,7 @@
-/** Commands on queues as such: create, set, delete, purge; the catalogue's steps; moves between groups. */
+/**
+ * Applies the administrative commands: creating, updating, deleting and purging queues, the catalogue steps, cluster
+ * initialisation, and the transfer of dead letters between Raft groups.
+ */
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
 import type { QueueAttributes, TextChanges } from "../commands/attributes.ts";
 import {
@@ -32,7 +35,7 @@ function note(core: Core, call: Call, id: number): void {
   core.chain.number(id);
 }
 
-/** Name and creation, as createQueue and reserveQueue have them. */
+/** Decodes the name and settings that `createQueue` and `reserveQueue` have in common. */
 function readCreation(call: Call): { name: string; creation: Creation } {
   const reader = new ByteReader(call.data, call.at);
   const name = reader.text();
@@ -42,6 +45,7 @@ function readCreation(call: Call): { name: string; creation: Creation } {
   return { name, creation: { attributes, extra, tags } };
 }
 
+/** Applies `createQueue`. It is idempotent, and is rejected for a recently deleted queue id. */
 export function applyCreate(core: Core, call: Call): void {
   const id = call.queueId as QueueId;
   if (core.queues.has(id)) {
@@ -69,6 +73,7 @@ export function applyCreate(core: Core, call: Call): void {
   finish(call, true);
 }
 
+/** Applies `setQueue`. */
 export function applySet(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -99,12 +104,13 @@ export function applySet(core: Core, call: Call): void {
   finish(call, true);
 }
 
-/** Whether the queue has these texts, and not those that are undefined. */
+/** Whether the queue's extra attributes have the expected values. An undefined value must be absent. */
 function hasTexts(queue: QueueState, expected: TextChanges): boolean {
   for (const [name, text] of expected) if (queue.extra.get(name) !== text) return false;
   return true;
 }
 
+/** Applies `deleteQueue`. It is idempotent. */
 export function applyDelete(core: Core, call: Call): void {
   const queue = core.queues.get(call.queueId);
   if (queue === undefined) {
@@ -121,6 +127,7 @@ export function applyDelete(core: Core, call: Call): void {
   finish(call, true);
 }
 
+/** Applies `purgeQueue`. */
 export function applyPurge(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -139,7 +146,7 @@ export function applyPurge(core: Core, call: Call): void {
   finish(call, had);
 }
 
-/** The queue has no messages any more, at once; their memory is freed by and by. */
+/** Removes all messages from the queue immediately. Their memory is freed incrementally by later sweeps. */
 function doom(core: Core, queue: QueueState): void {
   for (const page of queue.pages.takeAll()) {
     page.doomed = true;
@@ -149,7 +156,7 @@ function doom(core: Core, queue: QueueState): void {
   if (queue.fifo !== undefined) {
     const { nextTurn } = queue.fifo;
     queue.fifo.drop();
-    // What was sent or received before is forgotten, too: the same deduplication id is taken again.
+    // The deduplication and attempt records are dropped too, so an earlier deduplication id is accepted again.
     queue.fifo = new FifoState(core, queue.id);
     queue.fifo.nextTurn = nextTurn;
   }
@@ -167,6 +174,7 @@ function doom(core: Core, queue: QueueState): void {
   queue.oldestSecond = Number.POSITIVE_INFINITY;
 }
 
+/** Applies `reserveQueue`. If the name already has a catalogue entry, the outcome describes that entry. */
 export function applyReserve(core: Core, call: Call): void {
   if (core.group !== 0) {
     refuse(core, call, "wrong-group");
@@ -199,7 +207,7 @@ function answerReserve(call: Call, record: CatalogueRecord, created: boolean): v
   };
 }
 
-/** confirmQueue, markDeleting and forgetQueue: each is done once, and said again does no harm. */
+/** Applies `confirmQueue`, `markDeleting` or `forgetQueue`. All three are idempotent. */
 export function applyCatalogueStep(core: Core, call: Call): void {
   if (core.group !== 0) {
     refuse(core, call, "wrong-group");
@@ -240,6 +248,7 @@ export function applyCatalogueStep(core: Core, call: Call): void {
   finish(call, true);
 }
 
+/** Applies `openSession`. */
 export function applyOpenSession(core: Core, call: Call): void {
   const sessionId = core.requests.openSession(call.index);
   core.chain.mix(STEP.session);
@@ -248,6 +257,7 @@ export function applyOpenSession(core: Core, call: Call): void {
   if (call.wanted) call.outcome = { kind: "session", sessionId, replayed: false };
 }
 
+/** Applies `initCluster`. Only the first one sets the secret. */
 export function applyInit(core: Core, call: Call): void {
   if (core.secret !== undefined) {
     finish(call, false);
@@ -258,6 +268,7 @@ export function applyInit(core: Core, call: Call): void {
   finish(call, true);
 }
 
+/** Applies `raiseLevel`. The feature level never decreases. */
 export function applyRaiseLevel(core: Core, call: Call): void {
   const level = call.u8();
   const changed = level > core.level;
@@ -266,6 +277,7 @@ export function applyRaiseLevel(core: Core, call: Call): void {
   finish(call, changed);
 }
 
+/** Applies `accept`. Duplicates are detected by the highest outbox number accepted from each source. */
 export function applyAccept(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -307,7 +319,8 @@ function acceptMessage(core: Core, call: Call, queue: QueueState, source: number
     queue: originQueue,
     sequence: originSequence,
     source,
-    // No age of 48 bits is from before 2^40 seconds ahead of this group's time, where the origin plane begins.
+    // This may be negative, but never below -2^40, the least that the origin plane stores, because the age has 48 bits
+    // of ms.
     enqueuedSecond,
     countOnArrival,
     groupKey: hasGroup ? groupKey : undefined,
@@ -317,6 +330,7 @@ function acceptMessage(core: Core, call: Call, queue: QueueState, source: number
   core.births.add(call.index, 1);
 }
 
+/** Applies `dropOutbox`. */
 export function applyDropOutbox(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -329,7 +343,10 @@ export function applyDropOutbox(core: Core, call: Call): void {
   finish(call, changed);
 }
 
-/** `returned`: messages come back; has the last of them by its group. */
+/**
+ * Deletes the first outbox message or, if `returned` is given, requeues it. `returned` maps each message group to its
+ * most recently requeued message.
+ */
 function dropOne(core: Core, queue: QueueState, returned: Map<number, number> | undefined): void {
   const sequence = takeOutbox(queue);
   const page = queue.find(sequence);
@@ -343,7 +360,7 @@ function dropOne(core: Core, queue: QueueState, returned: Map<number, number> | 
     kill(core, page, slot);
     return;
   }
-  // The target is gone: a policy that still names it would only send the message there again.
+  // The target no longer exists. Remove a policy that still names it, or the message would be sent there again.
   if (queue.attributes.deadLetter?.queueId === page.targetQueue(slot)) {
     queue.attributes = { ...queue.attributes, deadLetter: undefined };
   }

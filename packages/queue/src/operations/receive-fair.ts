@@ -1,8 +1,7 @@
 /**
- * Receiving from a standard queue that has message groups. Those that are noisy when the receive begins give only
- * what the quiet ones leave it: messages of quiet groups and those without a group first, then the rest, both in
- * the order of every standard queue, redelivered messages first and each class by sequence. When no group is
- * noisy, that order is all there is.
+ * Receives from a standard queue that has message groups. Ungrouped messages and those of quiet groups are granted
+ * first; groups that are noisy at the start of the receive only fill what remains. Within each of the two classes the
+ * usual order of a standard queue applies: redelivered before fresh, then by sequence number.
  */
 
 import type { Core } from "../core.ts";
@@ -14,12 +13,14 @@ import type { QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { type Allowance, takeReady } from "./granting.ts";
 
+/** The queue from which a fair receive chooses, and the receive's budget. */
 export interface FairChoice {
   readonly queue: QueueState;
   readonly fair: FairState;
   readonly allowance: Allowance;
 }
 
+/** Grants messages to the call, serving noisy groups last. */
 export function chooseFairly(core: Core, call: Call, from: FairChoice): void {
   const { queue, fair, allowance } = from;
   const noisy = noisyTenants(queue);
@@ -31,7 +32,7 @@ export function chooseFairly(core: Core, call: Call, from: FairChoice): void {
   fair.putAside([]);
 }
 
-/** Takes what `next` names until there is nothing; false when the allowance is used up before. */
+/** Grants the messages that `next` returns until there are none. Returns false if the allowance runs out first. */
 function takeAll(core: Core, call: Call, allowance: Allowance, next: () => number): boolean {
   for (let reference = next(); reference !== NO_REFERENCE; reference = next()) {
     const page = core.pool.pageOf(reference);
@@ -54,7 +55,7 @@ function firstUngrouped(queue: QueueState): number {
   return referenceTo(page, page.nextReady(0, again !== undefined));
 }
 
-/** The first ready message of a few tenants; those that have no messages any more are passed over. */
+/** Returns the first ready message of the given tenants, skipping tenants that no longer exist. */
 function firstOf(fair: FairState, tenants: readonly number[]): number {
   let first = NO_REFERENCE;
   for (const tenant of tenants) {

@@ -1,3 +1,4 @@
+/** Tests the validation of FIFO receive attempt records that are loaded from a checkpoint. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { queueId } from "../ids.ts";

@@ -1,7 +1,7 @@
 /**
- * Receiving from a FIFO queue: the group whose turn it is gives the visible run at its front, then the next
- * one. A receive that is tried again under its attempt id gets the same messages under the same leases, if
- * nothing was done with any of them meanwhile.
+ * Receives from a FIFO queue. Message groups are served round-robin, and each supplies the ready messages at its front.
+ * A receive that is retried with the same attempt id gets the same messages and fencing tokens, provided that none of
+ * the messages has changed since.
  */
 import { type ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
@@ -17,13 +17,14 @@ import type { Call } from "./call.ts";
 import { exhausted, moveAway } from "./dead-letter.ts";
 import { type Allowance, type Grant, grant, hasToken, writeRuns } from "./granting.ts";
 
+/** Grants messages to the call from the groups in the round. */
 export function chooseFromGroups(
   core: Core,
   call: Call,
   from: { readonly queue: QueueState; readonly fifo: FifoState; readonly allowance: Allowance },
 ): void {
   const { queue, fifo, allowance } = from;
-  // A group leaves the round when its first message is granted, or moved with all that was left of it.
+  // A group leaves the round when its head is granted, or when all its remaining messages are dead-lettered.
   let group = fifo.groups.roundFirst;
   while (group !== 0 && allowance.messages > 0 && queue.inFlight < FIFO_IN_FLIGHT_MAX) {
     if (!chooseFrom(core, call, { group, fifo, allowance })) return;
@@ -31,7 +32,7 @@ export function chooseFromGroups(
   }
 }
 
-/** Grants the run at the front of one group; false when the allowance is used up. */
+/** Grants the ready prefix of one group. Returns false if the allowance is used up. */
 function chooseFrom(
   core: Core,
   call: Call,
@@ -68,7 +69,7 @@ function chooseFrom(
 
 const written = new ByteWriter(256);
 
-/** Remembers the grant of the call's messages under an attempt's key. */
+/** Records the call's grant under a receive attempt key. */
 export function rememberAttempt(
   core: Core,
   call: Call,
@@ -85,8 +86,8 @@ export function rememberAttempt(
 }
 
 /**
- * What the attempt was granted before, under leases that begin anew now, as the call's messages; undefined when it is
- * not known, or when anything was done with one of them: deleted, extended, released, or its time is over.
+ * Repeats the grant of an earlier attempt: restarts its leases and makes its messages the call's. Returns undefined if
+ * the attempt is unknown, or if any of its messages was deleted, extended or released, or its lease has expired.
  */
 export function repeatAttempt(
   core: Core,
@@ -148,7 +149,9 @@ function findUntouched(
   return true;
 }
 
-/** Checks a recorded attempt, of a state that comes from a disk. */
+/**
+ * Validates a receive attempt record that was loaded from a checkpoint. Returns a description of the problem, if any.
+ */
 export function checkAttempt(queue: QueueState, reader: ByteReader): string | undefined {
   reader.skip(6);
   const grantFirst = reader.u48();

@@ -1,4 +1,4 @@
-/** What a receive passes by on its way to messages that it may give. */
+/** Tests how a receive handles messages that it cannot grant: exhausted ones and those of locked groups. */
 import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
@@ -36,7 +36,7 @@ test.each<[string, object, (from: number, count: number) => TestCommand]>([
   [
     "a FIFO queue",
     { fifo: FIFO },
-    // A group each, so that all of them can be received at a time.
+    // One group per message, so that all of them can be in flight at once.
     (from, count) =>
       sendFifo(
         from,

@@ -1,4 +1,4 @@
-/** Receiving: the messages are chosen here, at apply, so that a lease is in the log before anybody sees it. */
+/** Applies receives. Messages are chosen at apply time, so a lease is always replicated before a consumer sees it. */
 import type { ClusterTimeMs, DurationMs } from "@kqueuey/base";
 import { QUEUE_DEFAULT, RECEIVE_BOUNDED } from "../commands/command.ts";
 import type { GrantedOutcome } from "../commands/outcome.ts";
@@ -17,6 +17,7 @@ import { chooseFromGroups, rememberAttempt, repeatAttempt } from "./receive-fifo
 
 const attemptKey: Key = new Uint32Array(KEY_WORDS);
 
+/** Applies `receive` to any type of queue. */
 export function applyReceive(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -34,7 +35,7 @@ export function applyReceive(core: Core, call: Call): void {
       return;
     }
   }
-  // A FIFO queue has a limit of its own, at which a receive is given nothing.
+  // A FIFO queue has its own in-flight limit, at which a receive returns nothing instead of being rejected.
   const room = fifo === undefined ? bound - queue.inFlight : Number.POSITIVE_INFINITY;
   if (room <= 0) {
     refuse(core, call, "in-flight-limit");
@@ -46,7 +47,7 @@ export function applyReceive(core: Core, call: Call): void {
   if (queue.available > 0) {
     core.touch(queue);
     const allowance = { messages, bytes, moves: HOUSEKEEPING_STEPS_MAX, leaseMs };
-    // In a FIFO queue group by group; else redelivered messages first, then fresh ones, each class by sequence.
+    // A FIFO queue is served group by group. Otherwise redelivered messages precede fresh ones, each in sequence order.
     if (fifo !== undefined) chooseFromGroups(core, call, { queue, fifo, allowance });
     else if (queue.fair !== undefined)
       chooseFairly(core, call, { queue, fair: queue.fair, allowance });
@@ -82,7 +83,7 @@ function endReceive(
       replayed: end.repeated,
     });
   }
-  // A grant of no time leaves the messages visible: they come back after the choice, not into it.
+  // A lease of 0 ms leaves the messages visible. Requeue them only now, so that this receive cannot choose them twice.
   if (leaseMs === 0) {
     for (let i = 0; i < count; i++) {
       const page = call.pages[i];
@@ -91,7 +92,7 @@ function endReceive(
   }
 }
 
-/** Grants from one class; false when the allowance is used up. */
+/** Grants either redelivered or fresh messages. Returns false if the allowance is used up. */
 function choose(
   core: Core,
   call: Call,
@@ -111,7 +112,7 @@ function choose(
   }
 }
 
-/** For a retry: the tokens, and the sequences as runs of neighbours. */
+/** Writes the retry record: the tokens, the lease duration and the runs of sequence numbers. */
 function rememberGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
   const record = call.remember();
   if (record === undefined) return;
@@ -122,7 +123,7 @@ function rememberGrant(call: Call, grant: { grantFirst: number; leaseMs: number 
   writeRuns(record, call);
 }
 
-/** The outcome of a grant of the call's messages, which have their leases. */
+/** Builds the outcome for the call's messages, which must already be leased. */
 export function grantedOutcome(
   core: Core,
   call: Call,
@@ -130,7 +131,7 @@ export function grantedOutcome(
   grant: { grantFirst: number; grantCount: number; leaseMs: number; replayed: boolean },
 ): GrantedOutcome {
   const count = call.pages.length;
-  // One buffer for all columns: a grant costs one allocation outside the heap, not seven.
+  // All columns share one buffer, so a grant costs one off-heap allocation instead of seven.
   const buffer = new ArrayBuffer(count * 48);
   const wide = count * 8;
   const sequences = new Float64Array(buffer, 0, count);
@@ -178,7 +179,7 @@ export function grantedOutcome(
   };
 }
 
-/** Undefined when no message of the call has failed with a reason. */
+/** Returns the failure reason of each of the call's messages, or undefined if none has one. */
 function failuresOf(call: Call): readonly string[] | undefined {
   const failures = call.pages.map((page, i) => page.failure(call.slots[i] ?? 0));
   return failures.some((failure) => failure !== "") ? failures : undefined;

@@ -1,4 +1,4 @@
-/** Sending to a FIFO queue: messages join the end of their groups, unless their deduplication id is known. */
+/** Applies sends to FIFO queues. Each message is appended to its group unless its deduplication id is already known. */
 import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Core } from "../core.ts";
@@ -17,6 +17,7 @@ const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
 const remembered = new ByteWriter(16);
 
+/** Applies `sendFifo`. */
 export function applySendFifo(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -48,7 +49,7 @@ export function applySendFifo(core: Core, call: Call): void {
   answer(call, queue, sequences);
 }
 
-/** Gives the sequence of the message, or of the one that it repeats. */
+/** Enqueues one message and returns its sequence number, or that of the original if it is a duplicate. */
 function sendOne(
   core: Core,
   call: Call,
@@ -82,7 +83,7 @@ function sendOne(
   return sequence;
 }
 
-/** Makes the deduplication key one of the group: both are pieces of hashes. */
+/** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */
 function narrowToGroup(): void {
   for (let word = 0; word < KEY_WORDS; word++) {
     const other = groupKey[(word + 1) % KEY_WORDS] ?? 0;

@@ -1,4 +1,4 @@
-/** Sending: messages join the end of their queue. */
+/** Applies sends to standard queues. */
 import { bodyRecordLength } from "../commands/body-record.ts";
 import { QUEUE_DEFAULT } from "../commands/command.ts";
 import { durationMs } from "../commands/duration.ts";
@@ -15,7 +15,7 @@ import { queueOf, refuse } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 
-/** With message groups or without: `sendGrouped` has a key before each record, of zeroes for none. */
+/** Applies `send` or `sendGrouped`. The latter has a group key before each record, which is all zero for no group. */
 export function applySend(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;

@@ -1,26 +1,28 @@
 /**
- * The cluster's settings: each is a queue that no API can name, and its value one of that queue's texts. So they are
- * replicated, checkpointed and backed up as queues are, by every version of the program.
+ * Reads the cluster settings. Each setting is stored as a hidden queue with a name that no API accepts, and its value
+ * is one of that queue's extra attributes. Every version therefore replicates, checkpoints and backs up settings like
+ * any other queue.
  */
 import type { Core } from "../core.ts";
 import { SETTING_MARK } from "../remembered/setting-mark.ts";
 
-/** The text that has the value. */
+/** The name of the extra attribute that holds a setting's value. */
 export const SETTING_TEXT = "value";
 
+/** A cluster setting. */
 export interface SettingView {
   readonly name: string;
   readonly value: string;
 }
 
-/** The value by its name, without the mark; undefined when it is not set. */
+/** Returns the value of a setting, or undefined if it is not set. `name` does not include `SETTING_PREFIX`. */
 export function findSetting({ catalogue, queues }: Core, name: string): string | undefined {
   const entry = catalogue.byName(SETTING_MARK + name);
   if (entry?.state !== "active") return undefined;
   return queues.get(entry.queueId)?.extra.get(SETTING_TEXT);
 }
 
-/** All whose names begin with `prefix`, in the order of their names. */
+/** Lists the settings whose names start with `prefix`, sorted by name. */
 export function listSettings(core: Core, prefix: string): readonly SettingView[] {
   const named = { prefix: SETTING_MARK + prefix, after: "", limit: Number.POSITIVE_INFINITY };
   return core.catalogue.list(named).flatMap(({ queueId, name }) => {

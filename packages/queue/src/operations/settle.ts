@@ -1,4 +1,4 @@
-/** What becomes of leases: tombstone, extend, release, and the release of a grant that nobody saw. */
+/** Applies the commands that settle leases: `tombstone`, `extend`, `release`, `undelivered` and `fail`. */
 import { assert } from "@kqueuey/base";
 import { DEAD_LETTER_NOW, EXTEND_REVIVES } from "../commands/command.ts";
 import { SETTLED } from "../commands/outcome.ts";
@@ -15,6 +15,7 @@ import { hasToken } from "./granting.ts";
 
 type Settling = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
+/** Applies a settle command to each of its receipts, with a separate result for each. */
 export function applySettle(core: Core, call: Call, kind: Settling): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
@@ -60,8 +61,8 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
   if (!hasToken(page, slot, lease.token)) return SETTLED.stale;
   switch (lease.kind) {
     case "tombstone":
-      // Also for a lease that is over, as long as nobody else was given the message; not in a FIFO queue, where
-      // the group may have gone on.
+      // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
+      // because the group may have moved on.
       if (queue.fifo !== undefined && isOver(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
       takeOut(core, page, slot);
@@ -75,7 +76,7 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
       const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
       if (!isOver(core, page, slot)) return extend(core, page, { slot, ms });
       if (!revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
-      // It is visible already.
+      // The message is already visible, so an extension of 0 has nothing to do.
       return ms === 0 ? SETTLED.ok : extend(core, page, { slot, ms });
     }
     case "release":
@@ -94,7 +95,7 @@ function isOver(core: Core, page: QueuePage, slot: number): boolean {
   return page.place(slot) !== PLACE.leased || page.visibleAt(slot) <= core.now;
 }
 
-/** Over, and nobody was given the message since. In a FIFO queue its group may have gone on. */
+/** Whether an expired lease may be revived. In a FIFO queue it may not, because the group may have moved on. */
 function isRevivable(page: QueuePage, slot: number): boolean {
   return page.queue.fifo === undefined && page.place(slot) !== PLACE.delayed;
 }
@@ -124,14 +125,14 @@ function release(core: Core, page: QueuePage, change: { slot: number; ms: number
   return SETTLED.ok;
 }
 
-/** For the next worker. What the one before it said is of no interest any more. */
+/** Stores the failure reason for the next consumer, replacing any earlier one. */
 function setFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
   core.touch(page);
   page.setFailure(slot, failure);
   core.chain.mix(failure.length);
 }
 
-/** Its worker says that no other try will do. Where there are no dead letters it comes back. */
+/** Dead-letters a message that its consumer rejected permanently. Without a dead-letter queue, releases it instead. */
 function bury(core: Core, page: QueuePage, slot: number): number {
   if (!hasDeadLetters(core, page.queue)) return release(core, page, { slot, ms: 0 });
   core.touch(page);
@@ -140,7 +141,7 @@ function bury(core: Core, page: QueuePage, slot: number): number {
   return SETTLED.ok;
 }
 
-/** As if the grant had not been: the count is restored, and the token is good for nothing more. */
+/** Undoes a grant: restores the receive count and invalidates the fencing token. */
 export function undoLease(core: Core, page: QueuePage, slot: number): number {
   const count = page.receiveCount(slot) - 1;
   assert(count >= 0, "a lease without a receive");

@@ -1,4 +1,4 @@
-/** A millisecond is the shortest time that a message waits or is held: it is not none. */
+/** Tests that delays and leases of 1 ms, the shortest possible, are not treated as zero. */
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
 import { Driver } from "../../test/driver.ts";
