@@ -5,14 +5,14 @@ import { BodyCounts, Core } from "./core.ts";
 import { queueId } from "./ids.ts";
 import { QueueState } from "./queue.ts";
 
-describe("counts of bodies", () => {
-  it("are told once, those of one entry together", () => {
+describe("BodyCounts", () => {
+  it("draining reports each count once and merges consecutive counts of one entry", () => {
     const counts = new BodyCounts();
-    const told: (readonly [number, number])[] = [];
-    const tell = (entry: number, count: number): void => {
-      told.push([entry, count]);
+    const reported: (readonly [number, number])[] = [];
+    const report = (entry: number, count: number): void => {
+      reported.push([entry, count]);
     };
-    counts.drain(tell);
+    counts.drain(report);
     for (const [entry, count] of [
       [7, 2],
       [7, 3],
@@ -20,9 +20,9 @@ describe("counts of bodies", () => {
       [7, 1],
     ] as const)
       counts.add(entry, count);
-    counts.drain(tell);
-    counts.drain(tell);
-    expect(told).toEqual([
+    counts.drain(report);
+    counts.drain(report);
+    expect(reported).toEqual([
       [7, 5],
       [8, 1],
       [7, 1],
@@ -30,10 +30,10 @@ describe("counts of bodies", () => {
   });
 });
 
-describe("the queues of a machine", () => {
+describe("the queue list of Core", () => {
   const queueOf = (id: number): QueueState => new QueueState(queueId(id));
 
-  it("are in the order of their ids, and each change of them is counted", () => {
+  it("queues are ordered by id, and every addition or removal is counted", () => {
     const core = new Core(groupId(0));
     const queues = [5, 2, 9, 1, 7].map(queueOf);
     for (const queue of queues) core.addQueue(queue);
@@ -47,7 +47,7 @@ describe("the queues of a machine", () => {
     expect(core.queueChanges).toBe(7);
   });
 
-  it("are remembered when they are gone, the last 1,024 of them", () => {
+  it("the ids of the last 1,024 deleted queues are kept", () => {
     const core = new Core(groupId(0));
     for (let id = 1; id <= 1_024; id++) core.removeQueue(queueOf(id));
     expect(core.deletedQueues.length).toBe(1_024);
@@ -56,7 +56,7 @@ describe("the queues of a machine", () => {
     expect([core.deletedQueues[0], core.deletedQueues.at(-1)]).toEqual([2, 1_025]);
   });
 
-  it("are woken once", () => {
+  it("a queue that is woken twice is listed once", () => {
     const core = new Core(groupId(0));
     const queue = queueOf(1);
     core.wake(queue);

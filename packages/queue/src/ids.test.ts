@@ -8,7 +8,7 @@ describe.each([
   ["a fencing token", fencingToken],
   ["a session id", sessionId],
 ])("%s", (_, make) => {
-  it("is a whole number of 48 bits, and not 0", () => {
+  it("an identifier must be a non-zero 48-bit integer", () => {
     for (const value of [1, 2 ** 48 - 1]) expect(make(value)).toBe(value);
     for (const value of [-1, 0, 1.5, 2 ** 48, Number.NaN])
       expect(() => make(value)).toThrow(/must be 1 to 2\^48 - 1/);

@@ -53,7 +53,7 @@ function queueOf(core: Core, id: number): QueueState {
 }
 
 /** Returns the queue's messages that are in the given state, in sequence order. */
-function all(core: Core, id: number, place: keyof typeof PLACE): Found[] {
+function all(core: Core, id: number, state: keyof typeof PLACE): Found[] {
   return queueOf(core, id)
     .pages.all()
     .flatMap((page) =>
@@ -63,12 +63,12 @@ function all(core: Core, id: number, place: keyof typeof PLACE): Found[] {
         reference: referenceTo(page, slot),
       })),
     )
-    .filter(({ page, slot }) => page.place(slot) === PLACE[place]);
+    .filter(({ page, slot }) => page.place(slot) === PLACE[state]);
 }
 
-function first(core: Core, id: number, place: keyof typeof PLACE): Found {
-  const [found] = all(core, id, place);
-  if (found === undefined) throw new Error(`no message ${place} in queue ${id}`);
+function first(core: Core, id: number, state: keyof typeof PLACE): Found {
+  const [found] = all(core, id, state);
+  if (found === undefined) throw new Error(`no ${state} message in queue ${id}`);
   return found;
 }
 
@@ -79,17 +79,17 @@ function tail(core: Core, id: number): QueuePage {
 }
 
 /** The expected suffix of the report, and a function that violates one invariant. */
-type Break<Of> = readonly [told: string, damage: (of: Of, core: Core) => void];
+type Violation<Of> = readonly [told: string, damage: (of: Of, core: Core) => void];
 
-function expectTold<Of>(of: (core: Core) => Of, [told, damage]: Break<Of>): void {
+function expectReported<Of>(of: (core: Core) => Of, [suffix, corrupt]: Violation<Of>): void {
   const core = load();
-  damage(of(core), core);
+  corrupt(of(core), core);
   const found = findViolation(core) ?? "";
-  expect(found.slice(-told.length)).toBe(told);
+  expect(found.slice(-suffix.length)).toBe(suffix);
 }
 
-describe("the check of a machine", () => {
-  it("finds nothing wrong with what is right", () => {
+describe("machine invariants", () => {
+  it("no violation is reported for valid states", () => {
     const core = load();
     expect(findViolation(core)).toBeUndefined();
     // Returned messages re-enter the outbox without a new lease, so outbox numbers may exceed the token counter.
@@ -109,7 +109,7 @@ describe("the check of a machine", () => {
     expect(findViolation(core)).toBeUndefined();
   });
 
-  it("waits for the sweep of purged messages", () => {
+  it("no violation is reported while purged pages wait to be swept", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     for (let i = 0; i < 6; i++) driver.run([send(1, 1_000)]);
@@ -122,24 +122,24 @@ describe("the check of a machine", () => {
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 
-  it.each<Break<Core>>([
-    ["queue 1 is in the order and not in the table", (core) => core.queues.delete(PLAIN)],
-    ["the order of queues is not complete", (core) => core.queueOrder.pop()],
-    ["messages in all, counted 64", (core) => (core.stored += 1)],
+  it.each<Violation<Core>>([
+    ["queue 1 is in the id list but not in the queue map", (core) => core.queues.delete(PLAIN)],
+    ["the id list does not contain every queue", (core) => core.queueOrder.pop()],
+    ["messages in total, counted 64", (core) => (core.stored += 1)],
     [
-      "and 5 are leased or delayed",
+      "but 5 are leased or delayed",
       (core) => {
         const { page, slot, reference } = first(core, PLAIN, "leased");
         core.wheel.remove(reference, page.visibleAt(slot));
       },
     ],
-  ])("tells that %s", (...broken) => expectTold((core) => core, broken));
+  ])("the machine check reports: %s", (...violation) => expectReported((core) => core, violation));
 
-  it("tells of an empty wheel that has a deadline", () => {
+  it("the machine check reports an empty timing wheel that has a deadline", () => {
     const core = new Core(groupId(0));
     expect(findViolation(core)).toBeUndefined();
     Object.defineProperty(core.wheel, "nextDeadline", { value: () => 5 });
-    expect(findViolation(core)).toBe("an empty wheel has a deadline");
+    expect(findViolation(core)).toBe("the empty timing wheel has a deadline");
   });
 
   interface Moves {
@@ -147,33 +147,33 @@ describe("the check of a machine", () => {
     readonly running: MoveTask;
   }
 
-  it.each<Break<Moves>>([
+  it.each<Violation<Moves>>([
+    ["move tasks exist for missing queue 77", ({ running }, core) => core.moves.start(77, running)],
     [
-      "move tasks of queue 77, which is not there",
-      ({ running }, core) => core.moves.start(77, running),
+      "a move task other than the newest is running",
+      ({ tasks, running }) => tasks.tasks.unshift(running),
     ],
-    ["an older move task runs", ({ tasks, running }) => tasks.tasks.unshift(running)],
     [
-      "a move task of messages from the future",
+      "a move task includes unassigned sequence numbers",
       ({ tasks, running }) => {
         tasks.tasks = [{ ...running, horizon: running.horizon + 1 }];
       },
     ],
-    ["a move task from the future", ({ running }) => (running.steppedAt = 3_001)],
-    ["the running move tasks are miscounted", ({ running }) => (running.status = "completed")],
-  ])("tells of %s", (...broken) => {
-    expectTold((core) => {
+    ["a move task's last step is in the future", ({ running }) => (running.steppedAt = 3_001)],
+    ["the number of running move tasks is wrong", ({ running }) => (running.status = "completed")],
+  ])("the move task check reports: %s", (...violation) => {
+    expectReported((core) => {
       const tasks = core.moves.of(MOVED);
-      if (tasks?.running === undefined) throw new Error("no move runs");
+      if (tasks?.running === undefined) throw new Error("no move task is running");
       return { tasks, running: tasks.running };
-    }, broken);
+    }, violation);
   });
 });
 
-describe("the check of a queue", () => {
-  it.each<Break<Core>>([
+describe("queue invariants", () => {
+  it.each<Violation<Core>>([
     [
-      "a page of another queue",
+      "a page belongs to another queue",
       (core) => {
         const queue = queueOf(core, FAIR);
         const start = { number: 99, queue, size: 16, firstSequence: 1_000, baseSecond: 0 };
@@ -181,7 +181,7 @@ describe("the check of a queue", () => {
       },
     ],
     [
-      "pages out of order",
+      "pages are out of order",
       (core) => {
         Object.defineProperty(tail(core, PLAIN), "firstSequence", { value: 16 });
       },
@@ -191,28 +191,37 @@ describe("the check of a queue", () => {
       (core) => (first(core, PLAIN, "leased").page.live = 0),
     ],
     ["queue 7: an empty page was not freed", (core) => (tail(core, FULL).live = 0)],
-    ["the tail is not where it ends", (core) => (queueOf(core, PLAIN).nextSequence += 1)],
-    ["a message from the future", (core) => (queueOf(core, FULL).nextSequence -= 1)],
+    [
+      "the open page does not end at the next sequence number",
+      (core) => (queueOf(core, PLAIN).nextSequence += 1),
+    ],
+    [
+      "a page includes unassigned sequence numbers",
+      (core) => (queueOf(core, FULL).nextSequence -= 1),
+    ],
     [
       "2 receive counts in the table, counted 1",
       (core) => queueOf(core, PLAIN).countsInTable.set(99, 64),
     ],
-    ["2 reasons in the table, counted 1", (core) => queueOf(core, PLAIN).failures.set(99, "no")],
+    [
+      "2 failure reasons in the table, counted 1",
+      (core) => queueOf(core, PLAIN).failures.set(99, "no"),
+    ],
     ["available is 27, counted 26", (core) => (queueOf(core, PLAIN).available += 1)],
     ["inFlight is 2, counted 1", (core) => (queueOf(core, PLAIN).inFlight += 1)],
     ["delayed is 2, counted 1", (core) => (queueOf(core, PLAIN).delayed += 1)],
     ["outbox is 3, counted 2", (core) => (queueOf(core, LETTERS).outbox += 1)],
     [
-      "the outbox's order is not complete",
+      "the outbox list does not match the outbox count",
       (core) => queueOf(core, LETTERS).outboxSequences.push(1),
     ],
     ["message 77 is not in the outbox", (core) => (queueOf(core, LETTERS).outboxSequences[0] = 77)],
     [
-      "message 2 has another outbox number",
+      "message 2 has the wrong outbox number",
       (core) => queueOf(core, LETTERS).outboxSequences.reverse(),
     ],
     ["message 2 is not in the outbox", (core) => (queueOf(core, FIFO).outboxSequences[0] = 2)],
-  ])("tells of %s", (...broken) => expectTold((core) => core, broken));
+  ])("the queue check reports: %s", (...violation) => expectReported((core) => core, violation));
 
   it.each<[keyof typeof PLACE, number]>([
     ["delayed", PLAIN],
@@ -222,35 +231,44 @@ describe("the check of a queue", () => {
     ["outbox", LETTERS],
     ["dead", FIFO],
     ["fresh", FAIR],
-  ])("tells of a message %s that its page has among others", (place, id) => {
-    for (const [redelivered, others] of [
+  ])("the page check reports a wrong ready bit for a %s message", (state, id) => {
+    for (const [redelivered, bitmap] of [
       [false, "fresh"],
       [true, "redelivered"],
     ] as const) {
       const core = load();
-      const { page, slot } = first(core, id, place);
+      const { page, slot } = first(core, id, state);
       const isIn = page.isReady(slot, redelivered);
-      expect(isIn).toBe(place === others && id !== FAIR);
+      expect(isIn).toBe(state === bitmap && id !== FAIR);
       if (isIn) page.clearReady(slot, redelivered);
       else page.setReady(slot, redelivered);
-      const name = `message ${page.firstSequence + slot} (${place})`;
-      expect(findViolation(core)).toBe(`queue ${id}: ${name} disagrees with the ${others}`);
+      const name = `message ${page.firstSequence + slot} (${state})`;
+      expect(findViolation(core)).toBe(`queue ${id}: ${name} disagrees with the ${bitmap} bitmap`);
     }
   });
 
   const lease = { token: 1, leaseMs: 0, firstReceived: 1, count: 1 };
 
-  it.each<Break<Found>>([
+  it.each<Violation<Found>>([
     ["a page has 17 live messages, counted 16", ({ page }) => (page.live += 1)],
-    ["a page miscounts its fresh", ({ page }) => (page.freshCount += 1)],
-    ["a page miscounts its redelivered", ({ page }) => (page.redeliveredCount += 1)],
-    ["has a body from the future", (_, core) => (core.appliedIndex -= 1)],
-    ["was enqueued in the future", (_, core) => (core.now -= 1)],
-    ["is older than its page", ({ page }) => (page.oldestSecond += 1)],
-    ["is older than its queue", ({ page }) => (page.queue.oldestSecond = page.oldestSecond + 1)],
-    ["has a lease and no receive", ({ page, slot }) => page.setLease(slot, { ...lease, count: 0 })],
+    ["a page has the wrong count of fresh messages", ({ page }) => (page.freshCount += 1)],
     [
-      "was received less often than on its arrival",
+      "a page has the wrong count of redelivered messages",
+      ({ page }) => (page.redeliveredCount += 1),
+    ],
+    ["refers to a log entry that has not been applied", (_, core) => (core.appliedIndex -= 1)],
+    ["was enqueued in the future", (_, core) => (core.now -= 1)],
+    ["is older than its page's lower bound", ({ page }) => (page.oldestSecond += 1)],
+    [
+      "is older than its queue's lower bound",
+      ({ page }) => (page.queue.oldestSecond = page.oldestSecond + 1),
+    ],
+    [
+      "has a lease but a receive count of 0",
+      ({ page, slot }) => page.setLease(slot, { ...lease, count: 0 }),
+    ],
+    [
+      "has a lower receive count than on arrival",
       ({ page, slot }) => {
         const origin = { queue: 1, sequence: 1, source: 1, enqueuedSecond: 1, countOnArrival: 2 };
         page.setOrigin(slot, origin);
@@ -258,19 +276,19 @@ describe("the check of a queue", () => {
       },
     ],
     [
-      "has a token from the future",
+      "has a fencing token that has not been issued",
       ({ page, slot }) => {
         page.setLease(slot, { ...lease, token: page.queue.nextToken });
       },
     ],
-  ])("tells of a message or page that %s", (...broken) => {
-    expectTold((core) => first(core, PLAIN, "fresh"), broken);
+  ])("the page and message checks report: %s", (...violation) => {
+    expectReported((core) => first(core, PLAIN, "fresh"), violation);
   });
 });
 
 const NEW_KEY: Key = new Uint32Array([1, 2, 3, 4]);
 
-describe("the check of a fair queue", () => {
+describe("fair queue invariants", () => {
   interface Of {
     readonly fair: FairState;
     readonly ready: Found;
@@ -288,32 +306,41 @@ describe("the check of a fair queue", () => {
     return { fair, ready: first(core, FAIR, "fresh"), busy, idle };
   }
 
-  it.each<Break<Of>>([
-    ["a group without messages", ({ fair }) => fair.tenants.open(NEW_KEY)],
-    ["a message of a group that is not there", ({ ready }) => ready.page.setGroup(ready.slot, 9)],
-    ["group 1 holds 4, not 3", ({ fair, busy }) => fair.tenants.hold(busy)],
-    ["group 2 has ready 3, not 2", ({ fair, idle }) => fair.tenants.setWord(idle, TOP + 1, 3)],
-    ["group 2 miscounts what is in flight", ({ fair, idle }) => fair.changeInFlight(idle, 1)],
+  it.each<Violation<Of>>([
+    ["a message group has no messages", ({ fair }) => fair.tenants.open(NEW_KEY)],
+    ["a message belongs to a missing group", ({ ready }) => ready.page.setGroup(ready.slot, 9)],
+    ["group 1 has 4 messages, counted 3", ({ fair, busy }) => fair.tenants.hold(busy)],
     [
-      "group 2 has another first message",
+      "group 2 has 3 ready messages, counted 2",
+      ({ fair, idle }) => fair.tenants.setWord(idle, TOP + 1, 3),
+    ],
+    ["group 2 has the wrong in-flight count", ({ fair, idle }) => fair.changeInFlight(idle, 1)],
+    [
+      "group 2 has the wrong first ready message",
       ({ fair, idle, ready }) => {
         fair.tenants.setWord(idle, TOP, ready.reference);
       },
     ],
-    ["another message is first of all groups'", ({ fair, busy }) => fair.putAside([busy])],
-    ["a page miscounts its grouped", ({ ready }) => (ready.page.groupedReady += 1)],
     [
-      "the noisy groups are 1, not ",
+      "the first ready message across all groups is wrong",
+      ({ fair, busy }) => fair.putAside([busy]),
+    ],
+    [
+      "a page has the wrong count of grouped ready messages",
+      ({ ready }) => (ready.page.groupedReady += 1),
+    ],
+    [
+      "the noisy groups are 1, but the heap reports ",
       ({ fair, idle }) => {
         // Move the idle group to the top of the in-flight heap, then reset its count to 0.
         for (let i = 0; i < 5; i++) fair.changeInFlight(idle, 1);
         fair.tenants.setWord(idle, TOP + 2, 0);
       },
     ],
-  ])("tells of %s", (...broken) => expectTold(fairOf, broken));
+  ])("the fair queue check reports: %s", (...violation) => expectReported(fairOf, violation));
 });
 
-describe("the check of a FIFO queue", () => {
+describe("FIFO queue invariants", () => {
   interface Of {
     readonly fifo: FifoState;
     /** The first two messages of the group at the front of the round. */
@@ -337,7 +364,7 @@ describe("the check of a FIFO queue", () => {
     return { fifo, one, two, group, next: fifo.groups.nextInRound(group), locked };
   }
 
-  function remember(
+  function addRecord(
     now: number,
     words: readonly number[],
     log: "deduplications" | "attempts" = "deduplications",
@@ -349,29 +376,29 @@ describe("the check of a FIFO queue", () => {
     };
   }
 
-  it.each<Break<Of>>([
-    ["its groups hold 8 messages of 7", ({ fifo, group }) => fifo.groups.hold(group)],
+  it.each<Violation<Of>>([
+    ["its groups hold 8 messages, but it stores 7", ({ fifo, group }) => fifo.groups.hold(group)],
     [
-      "not every message is in its group's chain",
+      "not every message is linked into its group's chain",
       ({ fifo, one, group }) => {
         one.page.setNext(one.slot, NO_REFERENCE);
         fifo.groups.setLast(group, one.reference);
       },
     ],
     [
-      "has one that is not there",
+      "links to a deleted or outbox message",
       ({ two }, core) => {
         two.page.setNext(two.slot, first(core, FIFO, "outbox").reference);
       },
     ],
     [
-      "has one that is not there",
+      "links to a deleted or outbox message",
       ({ two }, core) => {
         two.page.setNext(two.slot, first(core, FIFO, "dead").reference);
       },
     ],
-    ["has a message of another", ({ two, next }) => two.page.setGroup(two.slot, next)],
-    ["has a torn chain", ({ two }) => two.page.setPrevious(two.slot, NO_REFERENCE)],
+    ["links to a message of another group", ({ two, next }) => two.page.setGroup(two.slot, next)],
+    ["has a broken backward link", ({ two }) => two.page.setPrevious(two.slot, NO_REFERENCE)],
     [
       "is out of order",
       ({ fifo, one, two, group }) => {
@@ -382,16 +409,25 @@ describe("the check of a FIFO queue", () => {
       },
     ],
     [
-      "has another last message",
+      "has the wrong last message",
       ({ fifo, one, group }) => fifo.groups.setLast(group, one.reference),
     ],
     ["has no messages", ({ fifo }) => fifo.groups.open(NEW_KEY)],
-    ["holds fewer messages than its chain", ({ fifo, group }) => fifo.groups.letGo(group)],
-    ["has no turn", ({ fifo, group }) => fifo.groups.leaveRound(group)],
-    ["has a turn", ({ fifo, locked }) => fifo.groups.joinRound(locked, fifo.nextTurn)],
-    ["has a turn of the future", ({ fifo, next }) => (fifo.nextTurn = fifo.groups.turn(next))],
     [
-      "the round is out of order",
+      "has a message count below the length of its chain",
+      ({ fifo, group }) => fifo.groups.letGo(group),
+    ],
+    ["has a ready head but no ticket", ({ fifo, group }) => fifo.groups.leaveRound(group)],
+    [
+      "has a ticket but no ready head",
+      ({ fifo, locked }) => fifo.groups.joinRound(locked, fifo.nextTurn),
+    ],
+    [
+      "has a ticket that has not been issued",
+      ({ fifo, next }) => (fifo.nextTurn = fifo.groups.turn(next)),
+    ],
+    [
+      "the round is not in ticket order",
       ({ fifo, group, next }) => {
         fifo.groups.leaveRound(group);
         fifo.groups.joinRound(group, fifo.groups.turn(next));
@@ -399,17 +435,17 @@ describe("the check of a FIFO queue", () => {
     ],
     ["2 groups in the round, counted 1", ({ fifo, group }) => fifo.groups.setWord(group, 9, 0)],
     [
-      "a group with a turn is not in the round",
+      "a group with a ticket is not in the round",
       ({ fifo, group }) => {
         fifo.groups.leaveRound(group);
         fifo.groups.setWord(group, 4, 1);
       },
     ],
-    ["remembers something of the future", remember(3_001, [1])],
-    ["remembers a message of the future", remember(3_000, [9])],
-    ["remembers a message of the future", remember(3_000, [0])],
-    ["remembers a message of the future", remember(3_000, [])],
-    ["remembers a message of the future", remember(3_000, [1, 1])],
-    ["remembers a malformed grant", remember(3_000, [1], "attempts")],
-  ])("tells of a group, or a round, that %s", (...broken) => expectTold(fifoOf, broken));
+    ["a deduplication or attempt record is from the future", addRecord(3_001, [1])],
+    ["a deduplication record has an invalid sequence number", addRecord(3_000, [9])],
+    ["a deduplication record has an invalid sequence number", addRecord(3_000, [0])],
+    ["a deduplication record has an invalid sequence number", addRecord(3_000, [])],
+    ["a deduplication record has an invalid sequence number", addRecord(3_000, [1, 1])],
+    ["a receive attempt record is malformed", addRecord(3_000, [1], "attempts")],
+  ])("the FIFO queue check reports: %s", (...violation) => expectReported(fifoOf, violation));
 });

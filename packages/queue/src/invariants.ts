@@ -16,22 +16,23 @@ export function findViolation(core: Core): string | undefined {
   let stored = 0;
   for (const id of core.queueOrder) {
     const queue = core.queues.get(id);
-    if (queue === undefined) return `queue ${id} is in the order and not in the table`;
+    if (queue === undefined) return `queue ${id} is in the id list but not in the queue map`;
     const found = checkQueue(core, queue);
     if (found !== undefined) return `queue ${id}: ${found}`;
     timed += queue.inFlight + queue.delayed;
     stored += queue.stored;
   }
-  if (core.queues.size !== core.queueOrder.length) return "the order of queues is not complete";
-  if (core.stored !== stored) return `${core.stored} messages in all, counted ${stored}`;
+  if (core.queues.size !== core.queueOrder.length)
+    return "the id list does not contain every queue";
+  if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
   // Purged messages stay in the timing wheel until their pages are swept.
   if (core.doomed.length === 0 && core.wheel.size !== timed) {
-    return `the wheel holds ${core.wheel.size} messages, and ${timed} are leased or delayed`;
+    return `the timing wheel holds ${core.wheel.size} messages, but ${timed} are leased or delayed`;
   }
   const moves = checkMoves(core);
   if (moves !== undefined) return moves;
   const next = core.wheel.nextDeadline();
-  if (next !== undefined && core.wheel.size === 0) return "an empty wheel has a deadline";
+  if (next !== undefined && core.wheel.size === 0) return "the empty timing wheel has a deadline";
   return undefined;
 }
 
@@ -39,17 +40,19 @@ function checkMoves(core: Core): string | undefined {
   let running = 0;
   for (const { source, tasks } of core.moves.all()) {
     const queue = core.queues.get(source);
-    if (queue === undefined) return `move tasks of queue ${source}, which is not there`;
+    if (queue === undefined) return `move tasks exist for missing queue ${source}`;
     for (const [i, task] of tasks.entries()) {
-      if (task.status === "running" && i < tasks.length - 1) return "an older move task runs";
-      if (task.horizon > queue.nextSequence) return "a move task of messages from the future";
-      if (task.steppedAt > core.now) return "a move task from the future";
+      if (task.status === "running" && i < tasks.length - 1)
+        return "a move task other than the newest is running";
+      if (task.horizon > queue.nextSequence)
+        return "a move task includes unassigned sequence numbers";
+      if (task.steppedAt > core.now) return "a move task's last step is in the future";
       if (task.status === "running") running += 1;
     }
   }
   return running === core.moves.running.length
     ? undefined
-    : "the running move tasks are miscounted";
+    : "the number of running move tasks is wrong";
 }
 
 interface Count {
@@ -65,29 +68,30 @@ interface Count {
 }
 
 function checkQueue(core: Core, queue: QueueState): string | undefined {
-  const places = { fresh: 0, redelivered: 0, leased: 0, delayed: 0, outbox: 0 };
-  const count: Count = { ...places, inTable: 0, failed: 0 };
+  const byState = { fresh: 0, redelivered: 0, leased: 0, delayed: 0, outbox: 0 };
+  const count: Count = { ...byState, inTable: 0, failed: 0 };
   let end = 1;
   const last = queue.pages.last();
   for (const page of queue.pages.all()) {
-    if (page.queue !== queue) return "a page of another queue";
-    if (page.firstSequence < end) return "pages out of order";
+    if (page.queue !== queue) return "a page belongs to another queue";
+    if (page.firstSequence < end) return "pages are out of order";
     end = page.firstSequence + page.used;
     const isOpen = page === last && !page.full;
     if (page.live === 0 && !isOpen) return "an empty page was not freed";
     // A page that is too old to accept messages can become the last page again when all later pages are freed.
     const isNext = isOpen && takesMessages(page, Math.floor(core.now / 1_000));
-    if (isNext && end !== queue.nextSequence) return "the tail is not where it ends";
+    if (isNext && end !== queue.nextSequence)
+      return "the open page does not end at the next sequence number";
     const found = checkPage(core, page, count);
     if (found !== undefined) return found;
   }
-  if (end > queue.nextSequence) return "a message from the future";
+  if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
   // Purged messages stay in these tables until their pages are swept.
   if (core.doomed.length === 0 && queue.countsInTable.size !== count.inTable) {
     return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
   }
   if (core.doomed.length === 0 && queue.failures.size !== count.failed) {
-    return `${queue.failures.size} reasons in the table, counted ${count.failed}`;
+    return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
   }
   const found = checkCounters(queue, count);
   if (found !== undefined) return found;
@@ -104,7 +108,7 @@ function checkCounters(queue: QueueState, count: Count): string | undefined {
     return `delayed is ${queue.delayed}, counted ${count.delayed}`;
   if (count.outbox !== queue.outbox) return `outbox is ${queue.outbox}, counted ${count.outbox}`;
   if (queue.outboxSequences.length - queue.outboxHead !== queue.outbox)
-    return "the outbox's order is not complete";
+    return "the outbox list does not match the outbox count";
   for (let i = 0; i < queue.outbox; i++) {
     const sequence = queue.outboxSequences[queue.outboxHead + i] ?? 0;
     const page = queue.find(sequence);
@@ -112,7 +116,7 @@ function checkCounters(queue: QueueState, count: Count): string | undefined {
     if (page === undefined || page.place(slot) !== PLACE.outbox)
       return `message ${sequence} is not in the outbox`;
     if (page.token(slot) !== queue.outboxFirst + i)
-      return `message ${sequence} has another outbox number`;
+      return `message ${sequence} has the wrong outbox number`;
   }
   return undefined;
 }
@@ -122,34 +126,35 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   let fresh = 0;
   let redelivered = 0;
   for (let slot = 0; slot < page.used; slot++) {
-    const place = page.place(slot);
+    const state = page.place(slot);
     const isFresh = page.isReady(slot, false);
     const isRedelivered = page.isReady(slot, true);
     // In a standard queue, ready messages with a group are in their tenant's heap instead of the bitmaps.
     const isMarked = page.queue.fifo !== undefined || page.group(slot) === 0;
-    if (isFresh !== (isMarked && place === PLACE.fresh)) {
-      return `${nameOf(page, slot)} disagrees with the fresh`;
+    if (isFresh !== (isMarked && state === PLACE.fresh)) {
+      return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
     }
-    if (isRedelivered !== (isMarked && place === PLACE.redelivered)) {
-      return `${nameOf(page, slot)} disagrees with the redelivered`;
+    if (isRedelivered !== (isMarked && state === PLACE.redelivered)) {
+      return `${nameOf(page, slot)} disagrees with the redelivered bitmap`;
     }
-    if (place === PLACE.dead) continue;
+    if (state === PLACE.dead) continue;
     live += 1;
     if (isFresh) fresh += 1;
     if (isRedelivered) redelivered += 1;
-    if (place === PLACE.fresh) count.fresh += 1;
-    if (place === PLACE.redelivered) count.redelivered += 1;
+    if (state === PLACE.fresh) count.fresh += 1;
+    if (state === PLACE.redelivered) count.redelivered += 1;
     const found = checkSlot(core, page, slot);
     if (found !== undefined) return `${nameOf(page, slot)} ${found}`;
     if (page.receiveCount(slot) >= COUNT_IN_TABLE) count.inTable += 1;
     if (page.failure(slot) !== "") count.failed += 1;
-    if (place === PLACE.leased) count.leased += 1;
-    if (place === PLACE.delayed) count.delayed += 1;
-    if (place === PLACE.outbox) count.outbox += 1;
+    if (state === PLACE.leased) count.leased += 1;
+    if (state === PLACE.delayed) count.delayed += 1;
+    if (state === PLACE.outbox) count.outbox += 1;
   }
   if (live !== page.live) return `a page has ${page.live} live messages, counted ${live}`;
-  if (fresh !== page.freshCount) return "a page miscounts its fresh";
-  if (redelivered !== page.redeliveredCount) return "a page miscounts its redelivered";
+  if (fresh !== page.freshCount) return "a page has the wrong count of fresh messages";
+  if (redelivered !== page.redeliveredCount)
+    return "a page has the wrong count of redelivered messages";
   return undefined;
 }
 
@@ -159,16 +164,17 @@ function nameOf(page: QueuePage, slot: number): string {
 }
 
 function checkSlot(core: Core, page: QueuePage, slot: number): string | undefined {
-  const place = page.place(slot);
+  const state = page.place(slot);
   const queue = page.queue;
-  if (page.entry(slot) > core.appliedIndex) return "has a body from the future";
+  if (page.entry(slot) > core.appliedIndex)
+    return "refers to a log entry that has not been applied";
   if (page.enqueuedSecond(slot) * 1_000 > core.now) return "was enqueued in the future";
-  if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page";
-  if (page.oldestSecond < queue.oldestSecond) return "is older than its queue";
+  if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page's lower bound";
+  if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
   if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;
-  if (page.receiveCount(slot) < 1) return "has a lease and no receive";
-  if (page.receivesHere(slot) < 0) return "was received less often than on its arrival";
-  if (place !== PLACE.outbox && page.token(slot) >= queue.nextToken)
-    return "has a token from the future";
+  if (page.receiveCount(slot) < 1) return "has a lease but a receive count of 0";
+  if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
+  if (state !== PLACE.outbox && page.token(slot) >= queue.nextToken)
+    return "has a fencing token that has not been issued";
   return undefined;
 }

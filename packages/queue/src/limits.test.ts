@@ -8,7 +8,7 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
-it("the limits are those of every machine that was ever released: replicas of two versions must agree", () => {
+it("the limits equal those of every released version", () => {
   expect({ ...limits }).toEqual({
     ENTRY_INDEX_END: 2 ** 40,
     CLUSTER_TIME_END: 2 ** 40 - 2 ** 35,
@@ -40,7 +40,7 @@ it("the limits are those of every machine that was ever released: replicas of tw
     MOVE_TASKS_MAX: 10,
     MOVES_RUNNING_MAX: 100,
     MOVE_RATE_MAX: 100_000,
-    MOVE_RATE_USUAL: 10_000,
+    MOVE_RATE_DEFAULT: 10_000,
     MOVE_STEP_MS: 100,
     MOVE_CREDIT_MS: 200,
     MOVE_DURATION_MS_MAX: 36 * HOUR,

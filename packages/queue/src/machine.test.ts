@@ -7,12 +7,12 @@ import { ALL, EMPTY, FAIR, FIFO, FULL, LETTERS, lived, MOVED, PLAIN, send } from
 import { fencingToken, queueId, sequence } from "./ids.ts";
 import { QueueMachine } from "./machine.ts";
 
-const NOBODY = queueId(99);
+const MISSING_QUEUE = queueId(99);
 
-describe("a machine tells", () => {
+describe("the views of QueueMachine", () => {
   const { machine } = lived();
 
-  it("how its queues stand, and nothing of one that it does not have", () => {
+  it("the queue views report counts and attributes, and nothing for a missing queue", () => {
     const counts = { available: 26, inFlight: 1, delayed: 1, outbox: 0 };
     const fairness = { noisyGroups: 0, availableQuiet: 26 };
     expect(machine.describe(queueId(PLAIN))).toMatchObject({
@@ -24,9 +24,9 @@ describe("a machine tells", () => {
     expect(machine.queueIds()).toEqual(ALL);
     expect(machine.attributes(queueId(FAIR))?.fairness?.inFlightMin).toBe(2);
     expect([
-      machine.describe(NOBODY),
-      machine.attributes(NOBODY),
-      machine.moveTasks(NOBODY),
+      machine.describe(MISSING_QUEUE),
+      machine.attributes(MISSING_QUEUE),
+      machine.moveTasks(MISSING_QUEUE),
     ]).toEqual([undefined, undefined, undefined]);
     expect([PLAIN, EMPTY, 99].map((id) => machine.available(queueId(id)))).toEqual([26, 0, 0]);
     // For a FIFO queue, `receivable` counts message groups.
@@ -39,7 +39,7 @@ describe("a machine tells", () => {
     expect(machine.oldestSecond(queueId(PLAIN))).toBe(1);
   });
 
-  it("what many queues have to do, in parts or with what they did", () => {
+  it("loads can be paged, and stats include the cumulative counters", () => {
     expect(machine.loads().map(({ id }) => id)).toEqual(ALL);
     expect(machine.loads({ after: queueId(FAIR), max: 2 }).map(({ id }) => id)).toEqual([
       FIFO,
@@ -48,9 +48,9 @@ describe("a machine tells", () => {
     expect(machine.figures()[0]).toMatchObject({ id: PLAIN, taken: 28, gone: 0 });
   });
 
-  it("which messages are on their way to another group, in their order", () => {
+  it("outbox lists the messages in transit to another Raft group in order", () => {
     expect(machine.queuesWithOutbox()).toEqual([FIFO, LETTERS]);
-    expect(machine.outbox(NOBODY, 5)).toEqual([]);
+    expect(machine.outbox(MISSING_QUEUE, 5)).toEqual([]);
     const second = {
       outboxSequence: 2,
       targetQueue: 9,
@@ -72,14 +72,14 @@ describe("a machine tells", () => {
     expect([...(ofGroup?.groupKey ?? [])]).toEqual([...new Uint32Array(keyOf("d").buffer)]);
   });
 
-  it("when a message was granted, and of which attempt", () => {
+  it("grantedAt returns the time at which a leased message was granted", () => {
     const { messages = [] } =
       machine.peek(queueId(FAIR), { order: "in-flight", after: 0, limit: 1 }) ?? {};
     expect(messages[0]?.sequence).toBe(1);
     expect(machine.grantedAt(queueId(FAIR), sequence(1), fencingToken(1))).toBe(1_000);
   });
 
-  it("where the bodies are that it refers to", () => {
+  it("visitLiveBodies and forEachLiveBody report exactly the referenced bodies", () => {
     // Add a page with a single live message that follows a deleted one.
     const driver = lived();
     driver.run([send(EMPTY, 1)]);
@@ -112,12 +112,12 @@ describe("a machine tells", () => {
   });
 });
 
-describe("a machine", () => {
-  it("begins with the same state as every machine before it, so that replicas of two versions agree", () => {
+describe("QueueMachine", () => {
+  it("the initial state hash is the same as in earlier versions", () => {
     expect(new QueueMachine({ group: groupId(0) }).stateHash()).toBe("bd8e76c2c2c51a82");
   });
 
-  it("comes to the same as every machine before it, so that replicas of two versions agree", () => {
+  it("a fixed history produces the same chain hash and state hash as in earlier versions", () => {
     const driver = lived();
     const accept = {
       source: 77,
@@ -147,7 +147,7 @@ describe("a machine", () => {
     ]);
   });
 
-  it("tells who waits of a queue that has something again or is gone, once", () => {
+  it("drainWoken reports a queue once when it gains messages or is deleted", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: 1, attributes: {} }], 1_000);
     driver.machine.drainWoken();
@@ -161,10 +161,10 @@ describe("a machine", () => {
   });
 });
 
-describe("when time alone changes something next", () => {
+describe("nextDue", () => {
   const retentionMs = 1_000;
 
-  it("is the next second for messages whose retention was shortened", () => {
+  it("nextDue is the next second after the retention period is shortened below a message's age", () => {
     const driver = new Driver();
     driver.run([{ op: "create", queue: PLAIN, attributes: {} }, send(PLAIN, 1)], 1_000);
     driver.run([{ op: "set", queue: PLAIN, attributes: { retentionMs } }], 9_300);
@@ -175,7 +175,7 @@ describe("when time alone changes something next", () => {
     expect(driver.machine.available(queueId(PLAIN))).toBe(0);
   });
 
-  it("is the next second for dead letters that are too old for their queue", () => {
+  it("nextDue is the next second when a dead letter is already too old for its new queue", () => {
     const driver = new Driver();
     const deadLetter = { queueId: queueId(FAIR), group: groupId(0), maximumReceives: 1 };
     driver.run(

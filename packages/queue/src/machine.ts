@@ -117,9 +117,12 @@ export class QueueMachine {
     const header = readEntryHeader(data);
     assert(
       header !== undefined && isKnownVersion(header.version),
-      "an entry of an unknown version",
+      "cannot apply an entry of an unknown version",
     );
-    assert(index > core.appliedIndex && index < ENTRY_INDEX_END, "entries are applied in order");
+    assert(
+      index > core.appliedIndex && index < ENTRY_INDEX_END,
+      "entries must be applied in index order",
+    );
     core.appliedIndex = index;
     // Timestamps increase within a term; this check also keeps time from going back across terms. A timestamp too large
     // for deadlines is ignored instead of rejected, because the entry is committed and must be applied.
@@ -165,7 +168,7 @@ export class QueueMachine {
 
   /** Advances `appliedIndex` past an entry that holds no commands for this machine. */
   skip(index: LogIndex): void {
-    assert(index > this.#core.appliedIndex, "entries are applied in order");
+    assert(index > this.#core.appliedIndex, "entries must be applied in index order");
     this.#core.appliedIndex = index;
   }
 
@@ -323,8 +326,8 @@ export class QueueMachine {
   }
 
   /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */
-  recallRequests(age: RequestAge): boolean {
-    return this.#core.requests.late.recall(age);
+  recallRequests(generation: RequestAge): boolean {
+    return this.#core.requests.late.recall(generation);
   }
 
   /** Returns the grant of an earlier attempt of a validated receive, if it is known and was not empty. */
@@ -550,7 +553,7 @@ export class QueueMachine {
    * Loads one checkpoint unit into a new machine; any order works. Returns an error message if the unit is malformed.
    */
   loadUnit(key: number, bytes: Uint8Array): string | undefined {
-    assert(this.#core.appliedIndex === 0, "only a fresh machine is loaded");
+    assert(this.#core.appliedIndex === 0, "units can only be loaded into a new machine");
     this.#loader ??= new Loader(this.#core);
     return this.#loader.unit(key, bytes);
   }

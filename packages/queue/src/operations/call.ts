@@ -50,11 +50,11 @@ export class Call {
   readonly results: Uint8Array = new Uint8Array(COMMAND_OPERATIONS_MAX);
 
   /** Starts on a new entry. */
-  enter(index: number, data: Uint8Array, wanted: boolean): void {
+  enter(index: number, data: Uint8Array, needsOutcome: boolean): void {
     this.index = index;
     this.data = data;
     this.#view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-    this.wanted = wanted;
+    this.wanted = needsOutcome;
     this.isNarrow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
   }
 
@@ -136,7 +136,7 @@ export function rememberedKind(kind: CommandKind): number {
   return COMMAND[kind === "sendGrouped" ? "send" : kind];
 }
 
-const REASONS: Readonly<Record<RejectionReason, number>> = {
+const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
   "queue-not-found": 1,
   "session-expired": 2,
   "request-id-reused": 3,
@@ -156,7 +156,7 @@ const REASONS: Readonly<Record<RejectionReason, number>> = {
 /** Rejects the command, which must not have changed anything. */
 export function refuse(core: Core, call: Call, reason: RejectionReason): void {
   core.chain.mix(STEP.refuse);
-  core.chain.mix(REASONS[reason]);
+  core.chain.mix(REASON_CODES[reason]);
   if (call.wanted) call.outcome = { kind: "refused", reason };
 }
 

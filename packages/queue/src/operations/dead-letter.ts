@@ -73,7 +73,7 @@ export function movesAtOnce(page: QueuePage): boolean {
 export function moveAway(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const policy = policyOf(core, queue);
-  assert(policy !== undefined, "a move without a policy");
+  assert(policy !== undefined, "dead-lettering requires a usable dead-letter policy");
   core.chain.mix(STEP.move);
   core.chain.number(queue.id);
   core.chain.number(page.firstSequence + slot);

@@ -9,22 +9,22 @@ import { closeTail } from "../pages/places.ts";
 import { undoLease } from "./settle.ts";
 
 /** More tokens than a cluster issues between a backup and its restore. 48 bits leave space for 255 restores. */
-const RESTORED_TOKENS = 2 ** 40;
+const TOKEN_GAP = 2 ** 40;
 /**
  * The corresponding gaps for sequence numbers and queue ids. They are smaller because archived send records store these
  * numbers as varints.
  */
-const RESTORED_SEQUENCES = 2 ** 33;
-const RESTORED_QUEUES = 2 ** 24;
+const SEQUENCE_GAP = 2 ** 33;
+const QUEUE_ID_GAP = 2 ** 24;
 
 /** Advances the queue id, sequence and token counters past all values issued since the backup. */
 export function raiseNumbers(core: Core): void {
-  core.catalogue.nextQueueId += RESTORED_QUEUES;
+  core.catalogue.nextQueueId += QUEUE_ID_GAP;
   for (const queue of core.queues.values()) {
     core.touch(queue);
     closeTail(core, queue);
-    queue.nextToken += RESTORED_TOKENS;
-    queue.nextSequence += RESTORED_SEQUENCES;
+    queue.nextToken += TOKEN_GAP;
+    queue.nextSequence += SEQUENCE_GAP;
   }
 }
 

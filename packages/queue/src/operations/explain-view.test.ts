@@ -23,9 +23,9 @@ function idOf(secret: Uint8Array, n: number, queue = QUEUE): Uint8Array {
 }
 
 test.each<[string, (n: number) => string]>([
-  ["messages of its group", () => "a"],
+  ["messages of the same group", () => "a"],
   ["groups", (n) => `${n}`],
-])("a message has 10,000 %s ahead of it, or fewer: nobody counts on", (_, groupOf) => {
+])("explain counts at most 10,000 %s ahead of a FIFO message", (_, groupOf) => {
   const driver = new Driver();
   driver.run([
     { op: "init", secret: 1 },
@@ -45,7 +45,7 @@ test.each<[string, (n: number) => string]>([
   expect(ahead).toEqual([0, 1, 9_999, 10_000, 10_000]);
 });
 
-test("as many messages are ahead of one as receives are given before it, whichever groups are noisy", () => {
+test("the number of messages ahead matches the delivery order when a group is noisy", () => {
   const driver = new Driver();
   const fairness = { inFlightMin: 2, inFlightPercent: 50 };
   driver.run([
@@ -67,10 +67,10 @@ test("as many messages are ahead of one as receives are given before it, whichev
   const ahead = next.map(
     (message) => machine.explain(QUEUE, idOf(secret, message.sequence))?.ahead,
   );
-  expect(ahead).toEqual(next.map((_, place) => place));
+  expect(ahead).toEqual(next.map((_, index) => index));
 });
 
-test("a message waits for others while its FIFO queue has 120,000 in flight", () => {
+test("explain reports a FIFO queue as full at 120,000 in-flight messages", () => {
   const core = new Core(groupId(0));
   const secret = new Uint8Array(32).fill(1);
   core.secret = secret;
@@ -93,7 +93,7 @@ test("a message waits for others while its FIFO queue has 120,000 in flight", ()
   ]);
 });
 
-test("a moved message is found while its queue is among the 500 that are looked for", () => {
+test("explain finds a moved message only within the first 500 origin queues", () => {
   const driver = new Driver();
   driver.run([
     { op: "init", secret: 1 },
@@ -113,7 +113,7 @@ test("a moved message is found while its queue is among the 500 that are looked 
   expect(isFound).toEqual([true, true, false]);
 });
 
-test("a moved message is found however high the sequence was that a queue gave it which is gone", () => {
+test("explain finds a moved message with any sequence number from a deleted origin queue", () => {
   const driver = new Driver();
   // Each restore from a backup makes sequence numbers jump, so such large values occur.
   const sequences = [1, 2 ** 34 + 1, 2 ** 47];
@@ -134,7 +134,7 @@ test("a moved message is found however high the sequence was that a queue gave i
   expect(found).toEqual(sequences);
 });
 
-test("no message has an id while the cluster has no secret", () => {
+test("explain finds no message before the cluster has a secret", () => {
   const driver = new Driver();
   driver.run([{ op: "create", queue: QUEUE, attributes: {} }, send(QUEUE, 1)]);
   const id = idOf(new Uint8Array(32), 1);

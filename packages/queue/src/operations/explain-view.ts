@@ -10,9 +10,9 @@ import type { QueuePage, QueueState } from "../queue.ts";
 import { isReady, type MessageView, viewMessage } from "./peek-view.ts";
 
 /** The maximum number of messages that one scan visits, which takes a few milliseconds. */
-const LOOKED_MAX = 1_000_000;
+const SCAN_MAX = 1_000_000;
 /** The maximum number of id inversions per search. Each block of sequence numbers of each origin queue needs one. */
-const ORIGINS_MAX = 500;
+const INVERSIONS_MAX = 500;
 /** The range of sequence numbers that one inversion covers. The highest number of a deleted origin queue is unknown. */
 const BLOCK: number = 2 ** 32;
 /** In a FIFO queue, counting the messages or groups ahead stops at this number. */
@@ -41,7 +41,7 @@ interface Found {
   readonly slot: number;
 }
 
-const NOTHING: ExplainView = {
+const NOT_FOUND: ExplainView = {
   message: undefined,
   deadLetterQueue: undefined,
   blocker: undefined,
@@ -57,11 +57,11 @@ export function explain(core: Core, queueId: QueueId, id: Uint8Array): ExplainVi
   if (queue === undefined) return undefined;
   const found = findById(core, queue, id);
   if (found !== undefined) return explainFound(core, found);
-  const letters = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
-  const letter = letters && findById(core, letters, id);
-  if (letter === undefined) return NOTHING;
-  const message = viewMessage(letter.page, letter.slot);
-  return { ...NOTHING, message, deadLetterQueue: letter.page.queue.id };
+  const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
+  const deadLetter = deadLetterQueue && findById(core, deadLetterQueue, id);
+  if (deadLetter === undefined) return NOT_FOUND;
+  const message = viewMessage(deadLetter.page, deadLetter.slot);
+  return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
 
 /** A moved message keeps its original id, which was derived from another queue id or sequence number. */
@@ -85,21 +85,21 @@ function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefi
  */
 function findMoved(
   queue: QueueState,
-  look: (origin: QueueId, from: number) => Sequence | undefined,
+  invert: (origin: QueueId, from: number) => Sequence | undefined,
 ): Found | undefined {
   const blocks = new Map<number, Map<number, Sequence | undefined>>();
   // The caller already used one inversion for the queue itself.
-  let looks = 1;
+  let inversions = 1;
   const sequenceNear = (origin: number, near: number): Sequence | undefined => {
     const from = near - (near % BLOCK);
     const known = blocks.get(origin) ?? new Map<number, Sequence | undefined>();
-    if (!known.has(from) && looks < ORIGINS_MAX) {
-      looks += 1;
-      blocks.set(origin, known.set(from, look(origin as QueueId, from)));
+    if (!known.has(from) && inversions < INVERSIONS_MAX) {
+      inversions += 1;
+      blocks.set(origin, known.set(from, invert(origin as QueueId, from)));
     }
     return known.get(from);
   };
-  let left = LOOKED_MAX;
+  let left = SCAN_MAX;
   for (let at = 0; left > 0; at++) {
     const page = queue.pages.at(at);
     if (page === undefined) return undefined;
@@ -119,7 +119,7 @@ function findMoved(
 function explainFound(core: Core, { page, slot }: Found): ExplainView {
   const { queue } = page;
   const message = viewMessage(page, slot);
-  const found = { ...NOTHING, message };
+  const found = { ...NOT_FOUND, message };
   if (message.state !== "ready") return found;
   if (queue.fifo !== undefined) return explainInGroup(core, found, { page, slot });
   const noisy = new Set(noisyTenants(queue));
@@ -133,9 +133,9 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
   const isNoisy = noisy.has(of.page.group(of.slot));
-  const isAgain = of.page.place(of.slot) === PLACE.redelivered;
+  const isRedelivered = of.page.place(of.slot) === PLACE.redelivered;
   let ahead = 0;
-  let left = LOOKED_MAX;
+  let left = SCAN_MAX;
   for (let at = 0; ; at++) {
     const page = queue.pages.at(at);
     if (page === undefined || left < 0) return ahead;
@@ -143,21 +143,21 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
     if (page === of.page || page.groupedReady > 0) {
       left -= page.used;
       for (let slot = 0; slot < page.used; slot++) {
-        const place = page.place(slot);
-        if (!isReady(place)) continue;
+        const state = page.place(slot);
+        if (!isReady(state)) continue;
         if (noisy.has(page.group(slot)) !== isNoisy) {
           if (isNoisy) ahead += 1;
           continue;
         }
-        const wasReceived = place === PLACE.redelivered;
+        const wasReceived = state === PLACE.redelivered;
         const isEarlier = isBefore || (page === of.page && slot < of.slot);
-        if (wasReceived === isAgain ? isEarlier : wasReceived) ahead += 1;
+        if (wasReceived === isRedelivered ? isEarlier : wasReceived) ahead += 1;
       }
       continue;
     }
     // No ready message in this page has a group, so none is noisy.
     if (isNoisy) ahead += page.redeliveredCount + page.freshCount;
-    else if (isAgain) ahead += isBefore ? page.redeliveredCount : 0;
+    else if (isRedelivered) ahead += isBefore ? page.redeliveredCount : 0;
     else ahead += page.redeliveredCount + (isBefore ? page.freshCount : 0);
   }
 }

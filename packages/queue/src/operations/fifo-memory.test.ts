@@ -13,7 +13,7 @@ import { rememberAttempt } from "./receive-fifo.ts";
 
 const MIB = 1_024 * 1_024;
 
-test("a queue that remembers more than 128 MiB of sends takes no more for now", () => {
+test("a FIFO queue rejects sends while its deduplication records exceed 128 MiB", () => {
   const driver = new Driver();
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   driver.run([{ op: "create", queue: 1, attributes: { fifo } }]);
@@ -27,7 +27,7 @@ test("a queue that remembers more than 128 MiB of sends takes no more for now", 
   expect(outcomes).toMatchObject([{ kind: "sent" }, { kind: "refused", reason: "limit-reached" }]);
 });
 
-test("a queue remembers at most 16 MiB of receive attempts, the newest", () => {
+test("a FIFO queue keeps only the newest 16 MiB of receive attempt records", () => {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
   const fifo = new FifoState(core, queue.id);

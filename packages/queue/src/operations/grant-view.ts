@@ -55,8 +55,8 @@ export function grantedAt(
   const page = core.queues.get(queueId)?.find(lease.sequence);
   if (page === undefined) return undefined;
   const slot = lease.sequence - page.firstSequence;
-  const place = page.place(slot);
-  if (place === PLACE.dead || place === PLACE.outbox || place === PLACE.delayed) return undefined;
+  const state = page.place(slot);
+  if (state === PLACE.dead || state === PLACE.outbox || state === PLACE.delayed) return undefined;
   // An expired lease keeps its deadline, so its start can still be computed.
   if (!hasToken(page, slot, lease.token)) return undefined;
   const began = page.visibleAt(slot) - page.leaseMs(slot);

@@ -34,7 +34,7 @@ export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number
   takeOut(core, page, slot);
   const queue = page.queue;
   const token = queue.nextToken;
-  assert(token < ID_END - 1, "a queue's tokens are used up");
+  assert(token < ID_END - 1, "the queue has run out of fencing tokens");
   queue.nextToken = token + 1;
   const before = page.receiveCount(slot);
   const firstReceived = before > 0 ? page.firstReceived(slot) : core.wall;

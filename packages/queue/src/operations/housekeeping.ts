@@ -26,8 +26,8 @@ const UNLINKED = 0xffff_fffe;
 
 /** Performs the transitions that are due at `core.now`. */
 export function keepHouse(core: Core): void {
-  const left = endDelaysAndLeases(core, HOUSEKEEPING_STEPS_MAX);
-  stepMoves(core, retireOld(core, left));
+  const left = expireDeadlines(core, HOUSEKEEPING_STEPS_MAX);
+  stepMoves(core, enforceRetention(core, left));
 }
 
 /** Whether work that is already due was deferred to the next entry. */
@@ -37,7 +37,7 @@ export function houseIsPending(core: Core): boolean {
   return (core.moves.nextStep() ?? Number.POSITIVE_INFINITY) <= core.now;
 }
 
-function endDelaysAndLeases(core: Core, steps: number): number {
+function expireDeadlines(core: Core, steps: number): number {
   let left = steps;
   const due: number[] = [];
   while (left > 0) {
@@ -47,7 +47,7 @@ function endDelaysAndLeases(core: Core, steps: number): number {
     // Many messages with one deadline take several entries to process, so they are sorted once and left in that order.
     const isArranged = core.wheel.isArranged(deadline);
     core.wheel.collect(deadline, due, isArranged ? left : undefined);
-    let messages = dropDoomed(core, due);
+    let messages = dropPurged(core, due);
     if (!isArranged) {
       messages = sortDue(core, messages);
       if (messages.length > left) core.wheel.arrange(deadline, messages);
@@ -55,13 +55,13 @@ function endDelaysAndLeases(core: Core, steps: number): number {
     for (const reference of messages) {
       if (left === 0) break;
       left -= 1;
-      endOne(core, core.pool.pageOf(reference), slotOf(reference));
+      expireDeadline(core, core.pool.pageOf(reference), slotOf(reference));
     }
   }
   return left;
 }
 
-function endOne(core: Core, page: QueuePage, slot: number): void {
+function expireDeadline(core: Core, page: QueuePage, slot: number): void {
   core.touch(page.queue);
   core.touch(page);
   const wasLeased = page.place(slot) === PLACE.leased;
@@ -74,17 +74,17 @@ function endOne(core: Core, page: QueuePage, slot: number): void {
 }
 
 /** Removes purged messages from the timing wheel and returns the other references. */
-function dropDoomed(core: Core, references: readonly number[]): number[] {
+function dropPurged(core: Core, references: readonly number[]): number[] {
   const alive: number[] = [];
   for (const reference of references) {
     const page = core.pool.pageOf(reference);
-    if (page.doomed) unlinkDoomed(core, page, slotOf(reference));
+    if (page.doomed) unlinkPurged(core, page, slotOf(reference));
     else alive.push(reference);
   }
   return alive;
 }
 
-function unlinkDoomed(core: Core, page: QueuePage, slot: number): void {
+function unlinkPurged(core: Core, page: QueuePage, slot: number): void {
   core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
   const lease = must(page.lease, "a linked slot has a lease plane");
   lease[page.row(slot) * LEASE_WORDS + NEXT_WORD] = UNLINKED;
@@ -114,15 +114,18 @@ function compare(a: QueuePage, referenceA: number, b: QueuePage, referenceB: num
  * starts after its full retention period, even if it is leased. Outbox messages are kept, because their target may
  * already have accepted them.
  */
-function retireOld(core: Core, steps: number): number {
+function enforceRetention(core: Core, steps: number): number {
   const second = Math.floor(core.now / 1_000);
   let left = steps;
   if (core.retentionSecond >= second) return left;
   if (core.retentionDue <= second) {
     let due = Number.POSITIVE_INFINITY;
     for (const id of core.queueOrder) {
-      const queue = must(core.queues.get(id), "queue in the order");
-      left = retireOf(core, queue, { before: second - queue.retentionSeconds, steps: left });
+      const queue = must(core.queues.get(id), "a queue for each listed id");
+      left = enforceQueueRetention(core, queue, {
+        before: second - queue.retentionSeconds,
+        steps: left,
+      });
       if (left < 0) return 0;
       due = Math.min(due, queue.oldestSecond + queue.retentionSeconds + 1);
     }
@@ -140,14 +143,18 @@ function retireOld(core: Core, steps: number): number {
 /**
  * Deletes the queue's messages enqueued before the second `before`. Returns the remaining steps, or -1 if they ran out.
  */
-function retireOf(core: Core, queue: QueueState, task: { before: number; steps: number }): number {
+function enforceQueueRetention(
+  core: Core,
+  queue: QueueState,
+  task: { before: number; steps: number },
+): number {
   let left = task.steps;
   if (queue.oldestSecond >= task.before) return left;
   let oldest = Number.POSITIVE_INFINITY;
   for (let place = 0; place < queue.pages.length; ) {
     const page = must(queue.pages.at(place), "page of a queue");
     if (page.oldestSecond < task.before) {
-      left = retireIn(core, page, { before: task.before, steps: left });
+      left = enforcePageRetention(core, page, { before: task.before, steps: left });
       if (left < 0) return -1;
     }
     if (page.live > 0) oldest = Math.min(oldest, page.oldestSecond);
@@ -158,7 +165,11 @@ function retireOf(core: Core, queue: QueueState, task: { before: number; steps: 
   return left;
 }
 
-function retireIn(core: Core, page: QueuePage, task: { before: number; steps: number }): number {
+function enforcePageRetention(
+  core: Core,
+  page: QueuePage,
+  task: { before: number; steps: number },
+): number {
   let left = task.steps;
   let oldest = Number.POSITIVE_INFINITY;
   for (let slot = 0; slot < page.used; slot++) {
@@ -199,12 +210,12 @@ export function sweepDoomed(core: Core, pages: number): boolean {
 
 function sweepPage(core: Core, page: QueuePage): void {
   for (let slot = 0; slot < page.used; slot++) {
-    const place = page.place(slot);
-    if (place === PLACE.dead) continue;
+    const state = page.place(slot);
+    if (state === PLACE.dead) continue;
     core.deaths.add(page.entry(slot), 1);
-    if (place !== PLACE.delayed && place !== PLACE.leased) continue;
+    if (state !== PLACE.delayed && state !== PLACE.leased) continue;
     const next = page.lease?.[page.row(slot) * LEASE_WORDS + NEXT_WORD];
-    if (next !== UNLINKED) unlinkDoomed(core, page, slot);
+    if (next !== UNLINKED) unlinkPurged(core, page, slot);
   }
   for (const table of [page.queue.countsInTable, page.queue.failures]) {
     if (table.size === 0) continue;

@@ -27,16 +27,16 @@ export interface QueueFigures extends QueueLoad {
 
 /** Returns the statistics of all queues, excluding those that store cluster settings. */
 export function viewFigures({ queues }: Core): QueueFigures[] {
-  const figures: QueueFigures[] = [];
+  const stats: QueueFigures[] = [];
   for (const queue of queues.values()) {
     const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
     if (name.startsWith(SETTING_MARK)) continue;
     const taken = nextSequence - 1;
     const counts = { taken, granted: nextToken - 1, gone: taken - stored };
     const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
-    figures.push({ id, name, available, inFlight, delayed, deadLetterQueue, ...counts });
+    stats.push({ id, name, available, inFlight, delayed, deadLetterQueue, ...counts });
   }
-  return figures;
+  return stats;
 }
 
 /** A page of queues in id order: at most `max` queues with ids above `after`. */
@@ -64,8 +64,8 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
  */
 export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined {
   const pages = core.queues.get(queueId)?.pages;
-  for (let place = 0; ; place++) {
-    const page = pages?.at(place);
+  for (let position = 0; ; position++) {
+    const page = pages?.at(position);
     if (page === undefined) return undefined;
     for (let slot = 0; slot < page.used; slot++) {
       if (page.place(slot) !== PLACE.dead) return page.enqueuedSecond(slot);

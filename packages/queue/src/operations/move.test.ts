@@ -15,7 +15,7 @@ afterEach(() => {
  * Starts a move task on a queue in which 5,000 messages are blocked by an in-flight message of their group. They are
  * followed by 100 messages of one free group, or by one message for each of `groups` free groups.
  */
-function moving(groups = 1): Driver {
+function startMoveTask(groups = 1): Driver {
   const driver = new Driver();
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const sendTo = (group: string, count: number): TestCommand => {
@@ -38,12 +38,12 @@ function receive(visibilityMs: number, limit = 1): TestCommand {
 }
 
 /** Runs the next step, which must move something, and returns how many messages it examined. */
-function looksOfStep(driver: Driver): number {
+function examinedInStep(driver: Driver): number {
   const moved = driver.machine.available(queueId(2));
-  const looks = vi.spyOn(Page.prototype, "group");
+  const spy = vi.spyOn(Page.prototype, "group");
   driver.run([], driver.timeMs + 1_000);
   expect(driver.machine.available(queueId(2))).toBeGreaterThan(moved);
-  return looks.mock.calls.length;
+  return spy.mock.calls.length;
 }
 
 /** Returns the original sequence numbers of the most recently moved messages. */
@@ -52,37 +52,37 @@ function movedLast(driver: Driver, count: number): readonly number[] | undefined
   return peeked?.messages.slice(-count).map(({ originSequence }) => originSequence);
 }
 
-test("a move task walks over the messages behind a blocked one once, not at every step", () => {
-  const driver = moving();
-  expect(looksOfStep(driver)).toBeLessThan(1_000);
+test("a move task scans the messages of a blocked group once, not in every step", () => {
+  const driver = startMoveTask();
+  expect(examinedInStep(driver)).toBeLessThan(1_000);
   expect(movedLast(driver, 4)).toEqual([5_002, 5_003, 5_004, 5_005]);
 });
 
-test("nor does it while a worker takes one of them after the other", () => {
-  const driver = moving();
+test("a move task does not rescan a blocked group while a consumer works through it", () => {
+  const driver = startMoveTask();
   // The free group is first in the round. Its 1 ms lease expires before the next step.
   driver.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }, receive(1), receive(HOUR)]);
-  expect(looksOfStep(driver)).toBeLessThan(1_000);
+  expect(examinedInStep(driver)).toBeLessThan(1_000);
   expect(movedLast(driver, 4)).toEqual([5_002, 5_003, 5_004, 5_005]);
 });
 
-test("a blocked message that is given back is moved first, with those behind it", () => {
-  const driver = moving();
+test("when the blocking message is released, it and the rest of its group are moved first", () => {
+  const driver = startMoveTask();
   driver.run([{ op: "release", queue: 1, leases: [[1, 1, 0]] }]);
   driver.run([], driver.timeMs + 1_000);
   expect(movedLast(driver, 2)).toEqual([1, 2]);
 });
 
-test("a message that was ready for a moment has no move task walk over those behind it again", () => {
-  const driver = moving(2_000);
+test("a head that is only briefly ready does not make a move task rescan its group", () => {
+  const driver = startMoveTask(2_000);
   const free = 2_000 - driver.machine.available(queueId(2));
   driver.run([{ op: "release", queue: 1, leases: [[1, 1, 0]] }]);
   // The other groups are received first, and their 1 ms leases expire before the next step.
   driver.run([receive(1, 1_000), receive(1, free - 1_000), receive(HOUR)]);
   expect(driver.machine.describe(queueId(1))?.inFlight).toBe(free + 1);
-  const looks = vi.spyOn(Page.prototype, "nextReady");
+  const spy = vi.spyOn(Page.prototype, "nextReady");
   for (let i = 0; i < 3; i++) driver.run([], driver.timeMs + 1_000);
-  expect(looks.mock.calls.length).toBeLessThan(1_000);
+  expect(spy.mock.calls.length).toBeLessThan(1_000);
   expect(movedLast(driver, 2)?.[0]).toBeGreaterThan(5_001);
   expect(driver.machine.available(queueId(2))).toBeGreaterThan(2_000 - free);
   expect(driver.machine.checkInvariants()).toBeUndefined();

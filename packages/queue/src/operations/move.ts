@@ -43,7 +43,7 @@ export function applyStartMove(core: Core, call: Call): void {
   // This is a retry that arrived after its request id left the request ledger.
   const same = known?.find(id);
   if (same !== undefined) {
-    answer(call, same);
+    completeWithTask(call, same);
     return;
   }
   if (known?.running !== undefined) {
@@ -69,8 +69,8 @@ export function applyStartMove(core: Core, call: Call): void {
     credit: 0,
   };
   core.moves.start(source.id, task);
-  noteTask(core, source.id, "running");
-  answer(call, task);
+  hashTaskStatus(core, source.id, "running");
+  completeWithTask(call, task);
 }
 
 /** Applies `cancelMove`. */
@@ -86,7 +86,7 @@ export function applyCancelMove(core: Core, call: Call): void {
   }
   core.moves.touch(tasks);
   endTask(core, tasks, "cancelled", "none");
-  answer(call, task);
+  completeWithTask(call, task);
 }
 
 function readTaskId(call: Call): Uint8Array {
@@ -94,10 +94,10 @@ function readTaskId(call: Call): Uint8Array {
   return call.data.slice(call.at - TASK_ID_BYTES, call.at);
 }
 
-function answer(call: Call, task: MoveTask): void {
-  const kept = call.remember();
-  kept?.raw(task.id);
-  kept?.u48(task.moved);
+function completeWithTask(call: Call, task: MoveTask): void {
+  const record = call.remember();
+  record?.raw(task.id);
+  record?.u48(task.moved);
   if (call.wanted) {
     call.outcome = { kind: "move", taskId: task.id.slice(), moved: task.moved, replayed: false };
   }
@@ -163,13 +163,13 @@ type Cursor = Pick<ReadyFirsts, "from">;
  * qualifies, so that no message overtakes a leased or delayed one.
  */
 function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
-  const noted = firstNoted(queue);
-  if (noted !== undefined) return isBelow(noted, horizon) ? noted : undefined;
-  for (let place = queue.pages.placeAfter(cursor.from - 1); ; place++) {
-    const page = queue.pages.at(place);
+  const tracked = oldestTrackedHead(queue);
+  if (tracked !== undefined) return isBelow(tracked, horizon) ? tracked : undefined;
+  for (let position = queue.pages.placeAfter(cursor.from - 1); ; position++) {
+    const page = queue.pages.at(position);
     if (page === undefined || page.firstSequence >= horizon) return undefined;
     let slot = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
-    while (slot >= 0 && !isFirstOfGroup(queue, page, slot)) slot = readyFrom(page, slot + 1);
+    while (slot >= 0 && !isGroupHead(queue, page, slot)) slot = readyFrom(page, slot + 1);
     if (slot < 0) continue;
     if (!isBelow({ page, slot }, horizon)) return undefined;
     cursor.from = page.firstSequence + slot;
@@ -182,26 +182,26 @@ function isBelow({ page, slot }: Found, horizon: number): boolean {
 }
 
 /** In a FIFO queue, returns the oldest message before the cursor that has become a ready head since it was scanned. */
-function firstNoted(queue: QueueState): Found | undefined {
-  const sequence = queue.fifo?.firsts.least((each) => findReadyFirst(queue, each) !== undefined);
-  return sequence === undefined ? undefined : findReadyFirst(queue, sequence);
+function oldestTrackedHead(queue: QueueState): Found | undefined {
+  const sequence = queue.fifo?.firsts.least((each) => findReadyHead(queue, each) !== undefined);
+  return sequence === undefined ? undefined : findReadyHead(queue, sequence);
 }
 
-function findReadyFirst(queue: QueueState, sequence: number): Found | undefined {
+function findReadyHead(queue: QueueState, sequence: number): Found | undefined {
   const page = queue.find(sequence);
   if (page === undefined) return undefined;
   const slot = sequence - page.firstSequence;
-  return isReady(page, slot) && isFirstOfGroup(queue, page, slot) ? { page, slot } : undefined;
+  return isReady(page, slot) && isGroupHead(queue, page, slot) ? { page, slot } : undefined;
 }
 
 function isReady(page: QueuePage, slot: number): boolean {
-  const place = page.place(slot);
-  return place === PLACE.fresh || place === PLACE.redelivered;
+  const state = page.place(slot);
+  return state === PLACE.fresh || state === PLACE.redelivered;
 }
 
 /** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
 function readyFrom(page: QueuePage, from: number): number {
-  if (page.groupedReady > 0) return placedReadyFrom(page, from);
+  if (page.groupedReady > 0) return scanReadyFrom(page, from);
   const fresh = page.freshCount > 0 ? page.nextReady(from, false) : -1;
   const redelivered = page.redeliveredCount > 0 ? page.nextReady(from, true) : -1;
   if (fresh < 0 || redelivered < 0) return Math.max(fresh, redelivered);
@@ -209,13 +209,13 @@ function readyFrom(page: QueuePage, from: number): number {
 }
 
 /** Like `readyFrom`, but scans the slots, because grouped messages of a standard queue are not in the ready bitmaps. */
-function placedReadyFrom(page: QueuePage, from: number): number {
+function scanReadyFrom(page: QueuePage, from: number): number {
   for (let slot = from; slot < page.used; slot++) if (isReady(page, slot)) return slot;
   return -1;
 }
 
 /** Whether the message is the head of its FIFO group. Always true in a standard queue. */
-function isFirstOfGroup(queue: QueueState, page: QueuePage, slot: number): boolean {
+function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean {
   const { fifo } = queue;
   return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
 }
@@ -248,11 +248,11 @@ function canTakeFrom(target: QueueState, source: QueueState): boolean {
 function endTask(core: Core, tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
   core.moves.end(tasks, status, failure);
   core.queues.get(tasks.source)?.fifo?.firsts.reset();
-  noteTask(core, tasks.source, status);
+  hashTaskStatus(core, tasks.source, status);
   core.chain.mix(MOVE_FAILURES.indexOf(failure));
 }
 
-function noteTask(core: Core, source: number, status: MoveStatus): void {
+function hashTaskStatus(core: Core, source: number, status: MoveStatus): void {
   core.chain.mix(STEP.task);
   core.chain.number(source);
   core.chain.mix(MOVE_STATUSES.indexOf(status));

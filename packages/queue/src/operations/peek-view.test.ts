@@ -26,7 +26,7 @@ function setUp(): { readonly core: Core; readonly queue: QueueState } {
   return { core, queue };
 }
 
-test("one look finds a delayed message behind 200,000 that are ready", () => {
+test("one peek finds a delayed message after 200,000 ready ones", () => {
   const { core, queue } = setUp();
   for (let sent = 0; sent <= 200_000; sent++) {
     const page = openPage(core, queue, 512, 0);
@@ -34,11 +34,11 @@ test("one look finds a delayed message behind 200,000 that are ready", () => {
     if (sent < 200_000) putReady(core, page, slot);
     else putDelayed(core, page, slot, 5_000);
   }
-  const look = peek(core, queue.id, { order: "delayed", after: 0, limit: 1 });
-  expect(look?.messages.map(({ sequence }) => sequence)).toEqual([200_001]);
+  const peeked = peek(core, queue.id, { order: "delayed", after: 0, limit: 1 });
+  expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual([200_001]);
 });
 
-test("one look passes by 200,000 slots and pages, and the next goes on behind them", () => {
+test("a peek stops after 200,000 slots and pages, and the next one continues from its cursor", () => {
   const { core, queue } = setUp();
   for (let sent = 0; sent < 400 * 512; sent++) {
     const page = openPage(core, queue, 512, 0);
@@ -46,15 +46,15 @@ test("one look passes by 200,000 slots and pages, and the next goes on behind th
     if (slot > 0) putReady(core, page, slot);
     else putDelayed(core, page, slot, 5_000);
   }
-  const look = (after: number): unknown => {
+  const peeked = (after: number): unknown => {
     const found = peek(core, queue.id, { order: "delayed", after, limit: 1_000 });
     return [found?.messages.length, found?.nextAfter];
   };
-  expect(look(0)).toEqual([390, 390 * 512]);
-  expect(look(390 * 512)).toEqual([10, undefined]);
+  expect(peeked(0)).toEqual([390, 390 * 512]);
+  expect(peeked(390 * 512)).toEqual([10, undefined]);
 });
 
-test("one look finds what the next receive gets among 200,000 messages with groups", () => {
+test("one peek finds the next messages to be received among 200,000 grouped messages", () => {
   const { core, queue } = setUp();
   const send = (group: number): void => {
     const page = openPage(core, queue, 512, 0);
@@ -63,8 +63,8 @@ test("one look finds what the next receive gets among 200,000 messages with grou
     putReady(core, page, slot);
   };
   const next = (): unknown => {
-    const look = peek(core, queue.id, { order: "next", after: 0, limit: 3 });
-    return look?.messages.map(({ sequence }) => sequence);
+    const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 3 });
+    return peeked?.messages.map(({ sequence }) => sequence);
   };
   for (let sent = 0; sent < 200_000; sent++) send(1);
   expect(next()).toEqual([1, 2, 3]);
@@ -78,7 +78,7 @@ test("one look finds what the next receive gets among 200,000 messages with grou
   expect(next()).toEqual([200_001, 2, 3]);
 });
 
-test("what is next has messages with and without a group in the order of their sends", () => {
+test("the order 'next' interleaves grouped and ungrouped messages in send order", () => {
   const { core, queue } = setUp();
   for (const group of [0, 0, 1, 0, 2, 1, 0, 0]) {
     const page = openPage(core, queue, 512, 0);
@@ -86,20 +86,23 @@ test("what is next has messages with and without a group in the order of their s
     if (group > 0) joinTenant(core, page, slot, new Uint32Array([group, 0, 0, 0]));
     putReady(core, page, slot);
   }
-  const look = peek(core, queue.id, { order: "next", after: 0, limit: 10 });
-  expect(look?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+  const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 10 });
+  expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
 });
 
-test.each(["next", "all"] as const)("one look (%s) shows 4 MiB of bodies, and no more", (order) => {
-  const { core, queue } = setUp();
-  const body = { entry: 1, offset: 16, sizeClass: sizeClassOf(1_048_576) };
-  for (let sent = 0; sent < 6; sent++) {
-    const page = openPage(core, queue, 6, 0);
-    putReady(core, page, appendMessage(core, page, body));
-  }
-  const look = peek(core, queue.id, { order, after: 0, limit: 10 });
-  expect(look?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4]);
-});
+test.each(["next", "all"] as const)(
+  "a peek in the order '%s' returns at most 4 MiB of bodies",
+  (order) => {
+    const { core, queue } = setUp();
+    const body = { entry: 1, offset: 16, sizeClass: sizeClassOf(1_048_576) };
+    for (let sent = 0; sent < 6; sent++) {
+      const page = openPage(core, queue, 6, 0);
+      putReady(core, page, appendMessage(core, page, body));
+    }
+    const peeked = peek(core, queue.id, { order, after: 0, limit: 10 });
+    expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4]);
+  },
+);
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
@@ -110,23 +113,26 @@ test.each<[string, object, TestCommand]>([
     { fifo: FIFO },
     { op: "sendFifo", queue: 1, messages: ["a", "a", "b"].map(fifoMessage) },
   ],
-])("what is next in a %squeue is no message that was received too often", (_, kind, sent) => {
-  const driver = new Driver();
-  const receive = { op: "receive", queue: 1, limit: 1, visibilityMs: 10 } as const;
-  const deadLetter = { queueId: queueId(2), group: groupId(0), maximumReceives: 1 };
-  driver.run([{ op: "create", queue: 1, attributes: kind }, sent, receive], 1_000);
-  driver.run(
-    [
-      { op: "create", queue: 2, attributes: kind },
-      { op: "set", queue: 1, attributes: { deadLetter } },
-    ],
-    2_000,
-  );
-  const look = driver.machine.peek(queueId(1), { order: "next", after: 0, limit: 3 });
-  const [grant] = driver.run([{ ...receive, limit: 3 }]);
-  expect(look?.messages.map(({ sequence }) => sequence)).toEqual(grant?.["sequences"]);
-  expect(driver.machine.available(queueId(2))).toBe(1);
-});
+])(
+  "the order 'next' omits messages of a %squeue that have reached their maximum receive count",
+  (_, kind, sent) => {
+    const driver = new Driver();
+    const receive = { op: "receive", queue: 1, limit: 1, visibilityMs: 10 } as const;
+    const deadLetter = { queueId: queueId(2), group: groupId(0), maximumReceives: 1 };
+    driver.run([{ op: "create", queue: 1, attributes: kind }, sent, receive], 1_000);
+    driver.run(
+      [
+        { op: "create", queue: 2, attributes: kind },
+        { op: "set", queue: 1, attributes: { deadLetter } },
+      ],
+      2_000,
+    );
+    const peeked = driver.machine.peek(queueId(1), { order: "next", after: 0, limit: 3 });
+    const [grant] = driver.run([{ ...receive, limit: 3 }]);
+    expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual(grant?.["sequences"]);
+    expect(driver.machine.available(queueId(2))).toBe(1);
+  },
+);
 
 function fifoMessage(group: string, i: number) {
   return { size: 0, group, deduplicationId: `${i}` };

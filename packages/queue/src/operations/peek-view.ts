@@ -73,14 +73,14 @@ export function peek(core: Core, queueId: QueueId, options: PeekOptions): PeekVi
   const queue = core.queues.get(queueId);
   if (queue === undefined) return undefined;
   if (options.order !== "next") return peekBySequence(queue, options);
-  const gathered = new Gathered(options.limit);
+  const collector = new PeekCollector(options.limit);
   const ready = queue.fifo === undefined ? readyOf(queue) : readyOfGroups(core, queue.fifo);
-  gatherNext(core, ready, gathered);
-  return { messages: gathered.messages, nextAfter: undefined };
+  collectNext(core, ready, collector);
+  return { messages: collector.messages, nextAfter: undefined };
 }
 
 /** Collects the messages of a peek up to the count and size limits. */
-class Gathered {
+class PeekCollector {
   readonly messages: MessageView[] = [];
   readonly #limit: number;
   #bytes = 0;
@@ -122,15 +122,15 @@ export function viewMessage(page: QueuePage, slot: number): MessageView {
   };
 }
 
-function stateOf(place: number): MessageState {
-  if (place === PLACE.delayed) return "delayed";
-  if (place === PLACE.leased) return "in-flight";
-  return place === PLACE.outbox ? "moving" : "ready";
+function stateOf(slotState: number): MessageState {
+  if (slotState === PLACE.delayed) return "delayed";
+  if (slotState === PLACE.leased) return "in-flight";
+  return slotState === PLACE.outbox ? "moving" : "ready";
 }
 
 /** Whether a slot state is one of the two ready states, fresh or redelivered. */
-export function isReady(place: number): boolean {
-  return place === PLACE.fresh || place === PLACE.redelivered;
+export function isReady(slotState: number): boolean {
+  return slotState === PLACE.fresh || slotState === PLACE.redelivered;
 }
 
 function readyIn(page: QueuePage): number {
@@ -139,8 +139,8 @@ function readyIn(page: QueuePage): number {
 
 function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
   const { order, after, limit } = options;
-  const gathered = new Gathered(limit);
-  const { messages } = gathered;
+  const collector = new PeekCollector(limit);
+  const { messages } = collector;
   let steps = STEPS_MAX;
   for (let at = queue.pages.placeAfter(after); ; at++) {
     const page = queue.pages.at(at);
@@ -151,25 +151,25 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
     if (wanted === 0) continue;
     for (let slot = Math.max(0, after + 1 - page.firstSequence); slot < page.used; slot++) {
       steps -= 1;
-      const place = page.place(slot);
-      if (place === PLACE.dead || (order !== "all" && stateOf(place) !== order)) continue;
-      if (gathered.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
-      gathered.add(page, slot);
+      const slotState = page.place(slot);
+      if (slotState === PLACE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
+      if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
+      collector.add(page, slot);
     }
     if (steps > 0) continue;
     return { messages, nextAfter: (page.firstSequence + page.used - 1) as Sequence };
   }
 }
 
-function gatherNext(core: Core, ready: Iterable<number>, gathered: Gathered): void {
+function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollector): void {
   let steps = STEPS_MAX;
   for (const reference of ready) {
-    if (gathered.isFull || steps === 0) return;
+    if (collector.isFull || steps === 0) return;
     steps -= 1;
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
     // A receive would dead-letter an exhausted message instead of delivering it.
-    if (!exhausted(core, page, slot)) gathered.add(page, slot);
+    if (!exhausted(core, page, slot)) collector.add(page, slot);
   }
 }
 
@@ -179,25 +179,26 @@ function gatherNext(core: Core, ready: Iterable<number>, gathered: Gathered): vo
  */
 function* readyOf(queue: QueueState): Iterable<number> {
   const { fair } = queue;
-  const single = readyWithoutGroup(queue);
+  const ungrouped = readyWithoutGroup(queue);
   if (fair === undefined) {
-    yield* single;
+    yield* ungrouped;
     return;
   }
   const noisy = new Set(noisyTenants(queue));
-  yield* merge(fair, single, fair.inOrder(noisy, false));
+  yield* merge(fair, ungrouped, fair.inOrder(noisy, false));
   yield* fair.inOrder(noisy, true);
 }
 
 /** Yields the ready messages without a group, in receive order. */
 function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined> {
-  for (const isAgain of [true, false]) {
+  for (const isRedelivered of [true, false]) {
     for (let at = 0; at < STEPS_MAX; at++) {
       const page = pages.at(at);
       if (page === undefined) break;
-      if ((isAgain ? page.redeliveredCount : page.freshCount) === 0) continue;
-      let slot = page.nextReady(0, isAgain);
-      for (; slot >= 0; slot = page.nextReady(slot + 1, isAgain)) yield referenceTo(page, slot);
+      if ((isRedelivered ? page.redeliveredCount : page.freshCount) === 0) continue;
+      let slot = page.nextReady(0, isRedelivered);
+      for (; slot >= 0; slot = page.nextReady(slot + 1, isRedelivered))
+        yield referenceTo(page, slot);
     }
   }
   return undefined;

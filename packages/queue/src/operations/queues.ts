@@ -29,7 +29,7 @@ import { STATES } from "../remembered/replay.ts";
 import { type Call, finish, queueOf, refuse } from "./call.ts";
 import { arrive } from "./dead-letter.ts";
 
-function note(core: Core, call: Call, id: number): void {
+function hashQueueCommand(core: Core, call: Call, id: number): void {
   core.chain.mix(STEP.queue);
   core.chain.mix(call.kind.length * 256 + call.kind.charCodeAt(0));
   core.chain.number(id);
@@ -69,7 +69,7 @@ export function applyCreate(core: Core, call: Call): void {
   if (queue.attributes.fifo !== undefined) queue.fifo = new FifoState(core, id);
   core.addQueue(queue);
   core.units.add(queue);
-  note(core, call, id);
+  hashQueueCommand(core, call, id);
   finish(call, true);
 }
 
@@ -100,7 +100,7 @@ export function applySet(core: Core, call: Call): void {
   queue.tags = tags;
   queue.modifiedAtMs = core.wall;
   if (queue.stored > 0) noteSecond(core, queue, queue.oldestSecond);
-  note(core, call, queue.id);
+  hashQueueCommand(core, call, queue.id);
   finish(call, true);
 }
 
@@ -118,12 +118,12 @@ export function applyDelete(core: Core, call: Call): void {
     return;
   }
   core.touch(queue);
-  doom(core, queue);
+  removeAllMessages(core, queue);
   queue.deleted = true;
   core.wake(queue);
   core.removeQueue(queue);
   core.units.remove(queue);
-  note(core, call, queue.id);
+  hashQueueCommand(core, call, queue.id);
   finish(call, true);
 }
 
@@ -140,14 +140,14 @@ export function applyPurge(core: Core, call: Call): void {
   const had = queue.stored > 0;
   core.touch(queue);
   if (intervalMs !== undefined) queue.purgedAtMs = core.now;
-  doom(core, queue);
+  removeAllMessages(core, queue);
   core.chain.mix(STEP.purge);
   core.chain.number(queue.id);
   finish(call, had);
 }
 
 /** Removes all messages from the queue immediately. Their memory is freed incrementally by later sweeps. */
-function doom(core: Core, queue: QueueState): void {
+function removeAllMessages(core: Core, queue: QueueState): void {
   for (const page of queue.pages.takeAll()) {
     page.doomed = true;
     core.units.remove(page);
@@ -184,17 +184,17 @@ export function applyReserve(core: Core, call: Call): void {
   const { name, creation } = readCreation(call);
   const existing = core.catalogue.byName(name);
   const record = existing ?? core.catalogue.reserve({ name, group, creation });
-  note(core, call, record.queueId);
-  answerReserve(call, record, existing === undefined);
+  hashQueueCommand(core, call, record.queueId);
+  completeReserve(call, record, existing === undefined);
 }
 
-function answerReserve(call: Call, record: CatalogueRecord, created: boolean): void {
-  const kept = call.remember();
-  kept?.u48(record.queueId);
-  kept?.u16(record.group);
-  kept?.u32(record.placement);
-  kept?.u8(STATES.indexOf(record.state));
-  kept?.u8(created ? 1 : 0);
+function completeReserve(call: Call, record: CatalogueRecord, created: boolean): void {
+  const retryRecord = call.remember();
+  retryRecord?.u48(record.queueId);
+  retryRecord?.u16(record.group);
+  retryRecord?.u32(record.placement);
+  retryRecord?.u8(STATES.indexOf(record.state));
+  retryRecord?.u8(created ? 1 : 0);
   if (!call.wanted) return;
   call.outcome = {
     kind: "reserved",
@@ -222,7 +222,7 @@ export function applyCatalogueStep(core: Core, call: Call): void {
     refuse(core, call, "queue-not-found");
     return;
   }
-  note(core, call, record.queueId);
+  hashQueueCommand(core, call, record.queueId);
   core.queueChanges += 1;
   if (call.kind === "confirmQueue") {
     if (record.state === "deleting") {
@@ -264,7 +264,7 @@ export function applyInit(core: Core, call: Call): void {
     return;
   }
   core.secret = call.data.slice(call.at, call.at + 32);
-  note(core, call, 0);
+  hashQueueCommand(core, call, 0);
   finish(call, true);
 }
 
@@ -273,7 +273,7 @@ export function applyRaiseLevel(core: Core, call: Call): void {
   const level = call.u8();
   const changed = level > core.level;
   if (changed) core.level = level;
-  note(core, call, level);
+  hashQueueCommand(core, call, level);
   finish(call, changed);
 }
 

@@ -49,10 +49,10 @@ function earlier(fair: FairState, a: number, b: number): number {
 }
 
 function firstUngrouped(queue: QueueState): number {
-  const again = queue.pages.firstReady(true);
-  const page = again ?? queue.pages.firstReady(false);
+  const redeliveredPage = queue.pages.firstReady(true);
+  const page = redeliveredPage ?? queue.pages.firstReady(false);
   if (page === undefined) return NO_REFERENCE;
-  return referenceTo(page, page.nextReady(0, again !== undefined));
+  return referenceTo(page, page.nextReady(0, redeliveredPage !== undefined));
 }
 
 /** Returns the first ready message of the given tenants, skipping tenants that no longer exist. */

@@ -5,16 +5,16 @@ import { queueId } from "../ids.ts";
 import { QueueState } from "../queue.ts";
 import { checkAttempt } from "./receive-fifo.ts";
 
-describe("a receive attempt that comes from a disk", () => {
+describe("checkAttempt", () => {
   const queue = new QueueState(queueId(1));
   queue.nextSequence = 2_001;
   queue.nextToken = 1_501;
 
   it.each<[string, { first: number; count: number; runs: [number, number][] }, string | undefined]>(
     [
-      ["neighbours", { first: 1_499, count: 2, runs: [[1_999, 2]] }, undefined],
+      ["consecutive messages", { first: 1_499, count: 2, runs: [[1_999, 2]] }, undefined],
       [
-        "a thousand",
+        "1,000 messages",
         {
           first: 1,
           count: 1_000,
@@ -25,37 +25,51 @@ describe("a receive attempt that comes from a disk", () => {
         },
         undefined,
       ],
-      ["none", { first: 1, count: 0, runs: [] }, "remembers a malformed grant"],
-      ["too many", { first: 1, count: 1_001, runs: [[1, 1_001]] }, "remembers a malformed grant"],
-      ["fewer than it says", { first: 1, count: 3, runs: [[1, 2]] }, "remembers a malformed grant"],
+      ["no messages", { first: 1, count: 0, runs: [] }, "a receive attempt record is malformed"],
       [
-        "one of no number",
+        "too many messages",
+        { first: 1, count: 1_001, runs: [[1, 1_001]] },
+        "a receive attempt record is malformed",
+      ],
+      [
+        "fewer messages than its count",
+        { first: 1, count: 3, runs: [[1, 2]] },
+        "a receive attempt record is malformed",
+      ],
+      [
+        "sequence number 0",
         { first: 1, count: 2, runs: [[0, 2]] },
-        "remembers a grant of the future",
+        "a receive attempt record has an invalid sequence number",
       ],
       [
-        "one of later",
+        "an unassigned sequence number",
         { first: 1, count: 2, runs: [[2_000, 2]] },
-        "remembers a grant of the future",
+        "a receive attempt record has an invalid sequence number",
       ],
       [
-        "tokens of later",
+        "unissued tokens",
         { first: 1_500, count: 2, runs: [[1, 2]] },
-        "remembers tokens of the future",
+        "a receive attempt record has tokens that have not been issued",
       ],
     ],
-  )("of %s is told from what none can be", (_, { first, count, runs }, wrong) => {
-    const writer = new ByteWriter();
-    writer.u48(5_000);
-    writer.u48(first);
-    writer.u16(count);
-    writer.u32(1_000);
-    for (const [sequence, length] of runs) {
-      writer.u48(sequence);
-      writer.u16(length);
-    }
-    expect(checkAttempt(queue, new ByteReader(writer.view()))).toBe(wrong);
-    const cut = checkAttempt(queue, new ByteReader(writer.view().subarray(0, writer.length - 1)));
-    expect(cut).toBeDefined();
-  });
+  )(
+    "an attempt record with %s gets the expected verdict, and is invalid when truncated",
+    (_, { first, count, runs }, problem) => {
+      const writer = new ByteWriter();
+      writer.u48(5_000);
+      writer.u48(first);
+      writer.u16(count);
+      writer.u32(1_000);
+      for (const [sequence, length] of runs) {
+        writer.u48(sequence);
+        writer.u16(length);
+      }
+      expect(checkAttempt(queue, new ByteReader(writer.view()))).toBe(problem);
+      const truncated = checkAttempt(
+        queue,
+        new ByteReader(writer.view().subarray(0, writer.length - 1)),
+      );
+      expect(truncated).toBeDefined();
+    },
+  );
 });

@@ -43,10 +43,10 @@ function chooseFrom(
   while (reference !== NO_REFERENCE) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    const place = page.place(slot);
-    if (place !== PLACE.fresh && place !== PLACE.redelivered) return true;
+    const state = page.place(slot);
+    if (state !== PLACE.fresh && state !== PLACE.redelivered) return true;
     reference = page.next(slot);
-    if (place === PLACE.redelivered && exhausted(core, page, slot)) {
+    if (state === PLACE.redelivered && exhausted(core, page, slot)) {
       if (allowance.moves === 0) return false;
       allowance.moves -= 1;
       core.touch(page);
@@ -67,7 +67,7 @@ function chooseFrom(
   return true;
 }
 
-const written = new ByteWriter(256);
+const scratch = new ByteWriter(256);
 
 /** Records the call's grant under a receive attempt key. */
 export function rememberAttempt(
@@ -75,13 +75,13 @@ export function rememberAttempt(
   call: Call,
   attempt: { readonly fifo: FifoState; readonly key: Key; readonly grant: Grant },
 ): void {
-  written.truncate(0);
-  written.u48(core.now + attempt.grant.leaseMs);
-  written.u48(attempt.grant.grantFirst);
-  written.u16(call.pages.length);
-  written.u32(attempt.grant.leaseMs);
-  writeRuns(written, call);
-  attempt.fifo.attempts.record(attempt.key, core.now, written.view());
+  scratch.truncate(0);
+  scratch.u48(core.now + attempt.grant.leaseMs);
+  scratch.u48(attempt.grant.grantFirst);
+  scratch.u16(call.pages.length);
+  scratch.u32(attempt.grant.leaseMs);
+  writeRuns(scratch, call);
+  attempt.fifo.attempts.record(attempt.key, core.now, scratch.view());
   attempt.fifo.attempts.expire(core.now, ATTEMPT_BYTES_MAX);
 }
 
@@ -117,9 +117,9 @@ export function repeatAttempt(
     page.setLeaseMs(slot, leaseMs);
     putLeased(core, page, slot, core.now + leaseMs);
   }
-  const again = { grantFirst, leaseMs };
-  rememberAttempt(core, call, { fifo, key, grant: again });
-  return again;
+  const repeated = { grantFirst, leaseMs };
+  rememberAttempt(core, call, { fifo, key, grant: repeated });
+  return repeated;
 }
 
 function findUntouched(
@@ -163,9 +163,11 @@ export function checkAttempt(queue: QueueState, reader: ByteReader): string | un
     const length = reader.u16();
     messages += length;
     if (first === 0 || first + length > queue.nextSequence)
-      return "remembers a grant of the future";
+      return "a receive attempt record has an invalid sequence number";
   }
   const fits = reader.ok && messages === count && count > 0 && count <= COMMAND_OPERATIONS_MAX;
-  if (!fits) return "remembers a malformed grant";
-  return grantFirst + count > queue.nextToken ? "remembers tokens of the future" : undefined;
+  if (!fits) return "a receive attempt record is malformed";
+  return grantFirst + count > queue.nextToken
+    ? "a receive attempt record has tokens that have not been issued"
+    : undefined;
 }

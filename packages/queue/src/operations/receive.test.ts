@@ -9,7 +9,7 @@ import type { QueueMachine } from "../machine.ts";
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 const SOURCE = 1;
-const LETTERS = 2;
+const DEAD_LETTERS = 2;
 
 function sendFifo(from: number, groups: readonly string[]): TestCommand {
   const messages = groups.map((group, i) => ({
@@ -20,13 +20,13 @@ function sendFifo(from: number, groups: readonly string[]): TestCommand {
   return { op: "sendFifo", queue: SOURCE, messages };
 }
 
-function lettersIn(machine: QueueMachine): number {
-  return machine.available(queueId(LETTERS));
+function deadLetterCount(machine: QueueMachine): number {
+  return machine.available(queueId(DEAD_LETTERS));
 }
 
 function setUp(attributes: object): Driver {
   const driver = new Driver();
-  driver.run([SOURCE, LETTERS].map((queue) => ({ op: "create", queue, attributes })));
+  driver.run([SOURCE, DEAD_LETTERS].map((queue) => ({ op: "create", queue, attributes })));
   return driver;
 }
 
@@ -44,23 +44,23 @@ test.each<[string, object, (from: number, count: number) => TestCommand]>([
       ),
   ],
 ])(
-  "a receive of %s moves 1,024 dead letters, and leaves the rest for the next",
-  (_, how, sendSome) => {
-    const driver = setUp(how);
+  "a receive from %s dead-letters at most 1,024 messages and leaves the rest to the next receive",
+  (_, attributes, sendSome) => {
+    const driver = setUp(attributes);
     driver.run([sendSome(0, 1_000), sendSome(1_000, 30)]);
     for (const limit of [1_000, 30]) leasesOf(driver, SOURCE, limit, 1_000);
     for (let i = 0; i < 2; i++) driver.run([], 1_000);
-    const deadLetter = { queueId: queueId(LETTERS), group: groupId(0), maximumReceives: 1 };
+    const deadLetter = { queueId: queueId(DEAD_LETTERS), group: groupId(0), maximumReceives: 1 };
     driver.run([{ op: "set", queue: SOURCE, attributes: { deadLetter } }]);
     const moved = [1, 2].map(() => {
       expect(leasesOf(driver, SOURCE, 1, HOUR)).toEqual([]);
-      return lettersIn(driver.machine);
+      return deadLetterCount(driver.machine);
     });
     expect(moved).toEqual([1_024, 1_030]);
   },
 );
 
-test("a receive of a FIFO queue goes on with the next group where somebody holds a message", () => {
+test("a FIFO receive continues with the next group when it reaches a leased message", () => {
   const driver = setUp({ fifo: FIFO });
   driver.run([sendFifo(0, ["a", "a", "a"])]);
   const [[sequence, token] = [0, 0]] = leasesOf(driver, SOURCE, 2, HOUR);
@@ -68,6 +68,6 @@ test("a receive of a FIFO queue goes on with the next group where somebody holds
     { op: "release", queue: SOURCE, leases: [[sequence, token, 0]] },
     sendFifo(3, ["b", "b"]),
   ]);
-  const given = leasesOf(driver, SOURCE, 10, HOUR).map(([each]) => each);
-  expect(given).toEqual([1, 4, 5]);
+  const received = leasesOf(driver, SOURCE, 10, HOUR).map(([each]) => each);
+  expect(received).toEqual([1, 4, 5]);
 });

@@ -23,8 +23,8 @@ export function applyReceive(core: Core, call: Call): void {
   if (queue === undefined) return;
   const limit = call.u16();
   const bytes = call.u32();
-  const asked = call.u32();
-  const bound = (limit & RECEIVE_BOUNDED) === 0 ? Number.POSITIVE_INFINITY : call.u32();
+  const requestedMs = call.u32();
+  const inFlightMax = (limit & RECEIVE_BOUNDED) === 0 ? Number.POSITIVE_INFINITY : call.u32();
   const { fifo } = queue;
   const hasAttempt = fifo !== undefined && call.key(attemptKey);
   if (hasAttempt) {
@@ -36,13 +36,14 @@ export function applyReceive(core: Core, call: Call): void {
     }
   }
   // A FIFO queue has its own in-flight limit, at which a receive returns nothing instead of being rejected.
-  const room = fifo === undefined ? bound - queue.inFlight : Number.POSITIVE_INFINITY;
-  if (room <= 0) {
+  const capacity = fifo === undefined ? inFlightMax - queue.inFlight : Number.POSITIVE_INFINITY;
+  if (capacity <= 0) {
     refuse(core, call, "in-flight-limit");
     return;
   }
-  const messages = Math.min(limit & ~RECEIVE_BOUNDED, room);
-  const leaseMs = asked === QUEUE_DEFAULT ? queue.attributes.visibilityTimeoutMs : asked;
+  const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity);
+  const leaseMs =
+    requestedMs === QUEUE_DEFAULT ? queue.attributes.visibilityTimeoutMs : requestedMs;
   const grantFirst = queue.nextToken;
   if (queue.available > 0) {
     core.touch(queue);
@@ -74,7 +75,7 @@ function endReceive(
   core.chain.number(queue.id);
   core.chain.number(grantFirst);
   core.chain.mix(count);
-  if (count > 0) rememberGrant(call, { grantFirst, leaseMs });
+  if (count > 0) recordGrant(call, { grantFirst, leaseMs });
   if (call.wanted) {
     call.outcome = grantedOutcome(core, call, queue, {
       grantFirst: count === 0 ? 0 : grantFirst,
@@ -113,7 +114,7 @@ function choose(
 }
 
 /** Writes the retry record: the tokens, the lease duration and the runs of sequence numbers. */
-function rememberGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
+function recordGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
   const record = call.remember();
   if (record === undefined) return;
   const count = call.pages.length;

@@ -15,7 +15,7 @@ import { type Call, queueOf, refuse } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
-const remembered = new ByteWriter(16);
+const scratch = new ByteWriter(16);
 
 /** Applies `sendFifo`. */
 export function applySendFifo(core: Core, call: Call): void {
@@ -46,7 +46,7 @@ export function applySendFifo(core: Core, call: Call): void {
   core.chain.number(queue.id);
   core.chain.number(first);
   core.chain.mix(stored);
-  answer(call, queue, sequences);
+  completeSend(call, queue, sequences);
 }
 
 /** Enqueues one message and returns its sequence number, or that of the original if it is a duplicate. */
@@ -61,7 +61,7 @@ function sendOne(
   const offset = call.at;
   const length = bodyRecordLength(call.data, offset) ?? 0;
   call.at = offset + length;
-  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") narrowToGroup();
+  if (queue.attributes.fifo?.deduplicationScope === "messageGroup") scopeKeyToGroup();
   const known = fifo.deduplications.find(deduplicationKey, core.now);
   if (known !== undefined) return known.u48();
   const page = openPage(core, queue, to.expected, Math.floor(core.now / 1_000));
@@ -77,21 +77,21 @@ function sendOne(
     putReady(core, page, slot);
   }
   core.chain.mix(groupKey[0] ?? 0);
-  remembered.truncate(0);
-  remembered.u48(sequence);
-  fifo.deduplications.record(deduplicationKey, core.now, remembered.view());
+  scratch.truncate(0);
+  scratch.u48(sequence);
+  fifo.deduplications.record(deduplicationKey, core.now, scratch.view());
   return sequence;
 }
 
 /** Scopes the deduplication key to the group by xoring in the rotated group key. Both keys are hashes already. */
-function narrowToGroup(): void {
+function scopeKeyToGroup(): void {
   for (let word = 0; word < KEY_WORDS; word++) {
     const other = groupKey[(word + 1) % KEY_WORDS] ?? 0;
     deduplicationKey[word] = (deduplicationKey[word] ?? 0) ^ ((other << 7) | (other >>> 25));
   }
 }
 
-function answer(call: Call, queue: QueueState, sequences: Float64Array): void {
+function completeSend(call: Call, queue: QueueState, sequences: Float64Array): void {
   const count = sequences.length;
   const first = sequences[0] ?? 0;
   const isRun = sequences.every((sequence, i) => sequence === first + i);

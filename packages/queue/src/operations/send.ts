@@ -29,8 +29,8 @@ export function applySend(core: Core, call: Call): void {
   const second = Math.floor(core.now / 1_000);
   const index = call.index;
   for (let i = 0; i < count; i++) {
-    const asked = call.u32();
-    const delayMs = asked === QUEUE_DEFAULT ? queue.attributes.delayMs : durationMs(asked);
+    const delayWord = call.u32();
+    const delayMs = delayWord === QUEUE_DEFAULT ? queue.attributes.delayMs : durationMs(delayWord);
     const isOfGroup = call.kind === "sendGrouped" && call.key(groupKey) && isGroup(groupKey);
     const offset = call.at;
     const length = bodyRecordLength(call.data, offset) ?? 0;

@@ -13,10 +13,10 @@ import { queueOf } from "./call.ts";
 import { comeBack, exhausted, hasDeadLetters, moveAway, movesAtOnce } from "./dead-letter.ts";
 import { hasToken } from "./granting.ts";
 
-type Settling = "tombstone" | "extend" | "release" | "undelivered" | "fail";
+type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
 /** Applies a settle command to each of its receipts, with a separate result for each. */
-export function applySettle(core: Core, call: Call, kind: Settling): void {
+export function applySettle(core: Core, call: Call, kind: SettleKind): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   core.touch(queue);
@@ -45,7 +45,7 @@ export function applySettle(core: Core, call: Call, kind: Settling): void {
 }
 
 interface Lease {
-  readonly kind: Settling;
+  readonly kind: SettleKind;
   readonly sequence: number;
   readonly token: number;
   readonly ms: number;
@@ -56,14 +56,14 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
   const page = queue.find(lease.sequence);
   if (page === undefined) return SETTLED.gone;
   const slot = lease.sequence - page.firstSequence;
-  const place = page.place(slot);
-  if (place === PLACE.dead || place === PLACE.outbox) return SETTLED.gone;
+  const state = page.place(slot);
+  if (state === PLACE.dead || state === PLACE.outbox) return SETTLED.gone;
   if (!hasToken(page, slot, lease.token)) return SETTLED.stale;
   switch (lease.kind) {
     case "tombstone":
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
       // because the group may have moved on.
-      if (queue.fifo !== undefined && isOver(core, page, slot)) return SETTLED.notInFlight;
+      if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
       takeOut(core, page, slot);
       kill(core, page, slot);
@@ -74,24 +74,24 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
     case "extend": {
       const revives = lease.ms >= EXTEND_REVIVES;
       const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
-      if (!isOver(core, page, slot)) return extend(core, page, { slot, ms });
+      if (!hasLeaseEnded(core, page, slot)) return extend(core, page, { slot, ms });
       if (!revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
       // The message is already visible, so an extension of 0 has nothing to do.
       return ms === 0 ? SETTLED.ok : extend(core, page, { slot, ms });
     }
     case "release":
-      if (isOver(core, page, slot)) return SETTLED.notInFlight;
+      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       if (page.failure(slot) !== "") setFailure(core, page, slot, "");
       return release(core, page, { slot, ms: lease.ms });
     case "fail":
-      if (isOver(core, page, slot)) return SETTLED.notInFlight;
+      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       setFailure(core, page, slot, lease.failure);
-      if (lease.ms === DEAD_LETTER_NOW) return bury(core, page, slot);
+      if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
       return release(core, page, { slot, ms: lease.ms });
   }
 }
 
-function isOver(core: Core, page: QueuePage, slot: number): boolean {
+function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
   return page.place(slot) !== PLACE.leased || page.visibleAt(slot) <= core.now;
 }
 
@@ -133,7 +133,7 @@ function setFailure(core: Core, page: QueuePage, slot: number, failure: string):
 }
 
 /** Dead-letters a message that its consumer rejected permanently. Without a dead-letter queue, releases it instead. */
-function bury(core: Core, page: QueuePage, slot: number): number {
+function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
   if (!hasDeadLetters(core, page.queue)) return release(core, page, { slot, ms: 0 });
   core.touch(page);
   takeOut(core, page, slot);
@@ -144,7 +144,7 @@ function bury(core: Core, page: QueuePage, slot: number): number {
 /** Undoes a grant: restores the receive count and invalidates the fencing token. */
 export function undoLease(core: Core, page: QueuePage, slot: number): number {
   const count = page.receiveCount(slot) - 1;
-  assert(count >= 0, "a lease without a receive");
+  assert(count >= 0, "a leased message must have a receive count of at least 1");
   core.touch(page);
   const delayed = page.place(slot) === PLACE.delayed;
   if (!delayed) takeOut(core, page, slot);

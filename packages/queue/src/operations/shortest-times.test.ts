@@ -20,9 +20,9 @@ function counts(machine: QueueMachine): unknown {
 }
 
 test.each<[string, object, readonly TestCommand[], "delayed" | "inFlight"]>([
-  ["sent to wait", {}, [send(1, 1, { delayMs: 1 })], "delayed"],
-  ["sent to a queue where all wait", { delayMs: 1 }, [send(1, 1)], "delayed"],
-  ["sent to a FIFO queue where all wait", { delayMs: 1, fifo: FIFO }, [SEND_FIFO], "delayed"],
+  ["sent with a delay", {}, [send(1, 1, { delayMs: 1 })], "delayed"],
+  ["sent to a delay queue", { delayMs: 1 }, [send(1, 1)], "delayed"],
+  ["sent to a FIFO delay queue", { delayMs: 1, fifo: FIFO }, [SEND_FIFO], "delayed"],
   ["received", {}, [send(1, 1), { ...RECEIVE, visibilityMs: 1 }], "inFlight"],
   [
     "received from a FIFO queue",
@@ -31,23 +31,26 @@ test.each<[string, object, readonly TestCommand[], "delayed" | "inFlight"]>([
     "inFlight",
   ],
   [
-    "held anew",
+    "given a lease extension",
     {},
     [send(1, 1), RECEIVE, { op: "extend", queue: 1, leases: [[1, 1, 1]] }],
     "inFlight",
   ],
   [
-    "given back",
+    "released with a delay",
     {},
     [send(1, 1), RECEIVE, { op: "release", queue: 1, leases: [[1, 1, 1]] }],
     "delayed",
   ],
   ["failed", {}, [send(1, 1), RECEIVE, { op: "fail", queue: 1, leases: [[1, 1, 1]] }], "delayed"],
-])("a message that was %s for 1 ms is there after it", (_, attributes, commands, place) => {
-  const driver = new Driver();
-  driver.run([{ op: "create", queue: 1, attributes }, ...commands], 1_000);
-  const none = { available: 0, inFlight: 0, delayed: 0 };
-  expect(counts(driver.machine)).toEqual({ ...none, [place]: 1 });
-  driver.run([], 1_001);
-  expect(counts(driver.machine)).toEqual({ ...none, available: 1 });
-});
+])(
+  "a message %s with a duration of 1 ms is unavailable until 1 ms later",
+  (_, attributes, commands, counter) => {
+    const driver = new Driver();
+    driver.run([{ op: "create", queue: 1, attributes }, ...commands], 1_000);
+    const none = { available: 0, inFlight: 0, delayed: 0 };
+    expect(counts(driver.machine)).toEqual({ ...none, [counter]: 1 });
+    driver.run([], 1_001);
+    expect(counts(driver.machine)).toEqual({ ...none, available: 1 });
+  },
+);
