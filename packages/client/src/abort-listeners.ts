@@ -1,4 +1,6 @@
-/** One listener at a signal, however many calls share it: Node takes the eleventh for a leak, and says so. */
+/**
+ * Shares one abort listener among all calls that use a signal, because Node warns of a leak at the eleventh listener.
+ */
 import { nothing } from "./nothing.ts";
 
 interface Shared {
@@ -8,7 +10,7 @@ interface Shared {
 
 const SHARED = new WeakMap<AbortSignal, Shared>();
 
-/** Calls `run` when the signal is aborted; the returned function ends that. */
+/** Calls `run` when the signal is aborted. Returns a function that unsubscribes it. */
 export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
   if (signal === undefined) return nothing;
   const shared = SHARED.get(signal) ?? share(signal);

@@ -1,4 +1,4 @@
-/** Administration: queues and the cluster. These calls are rare; the schema's own codec serves them. */
+/** The administrative calls for queues and the cluster. They are rare, so they use the generated protobuf codec. */
 import {
   create,
   type DescMessage,
@@ -52,7 +52,7 @@ import type {
 import type { RequestIds } from "./request-ids.ts";
 import type { CallOptions } from "./types.ts";
 
-/** A call: its messages, and what the caller has to know of it. */
+/** Describes a call by its protobuf request and response types. */
 export interface Exchange<Q extends DescMessage, A extends DescMessage> {
   readonly method: MethodName;
   readonly queue: string;
@@ -61,7 +61,7 @@ export interface Exchange<Q extends DescMessage, A extends DescMessage> {
   readonly response: A;
 }
 
-/** The calls that are not about messages. */
+/** Implements the client's calls that manage queues, move tasks and the cluster. */
 export class Admin {
   readonly #caller: Caller;
   readonly #ids: RequestIds;
@@ -189,7 +189,7 @@ export class Admin {
     );
   }
 
-  /** False: it was so already. */
+  /** Pauses or resumes a queue. Resolves to false if it was already in that state. */
   async pauseQueue(queue: string, isPaused: boolean, options: CallOptions): Promise<boolean> {
     const pausing = {
       method: "pauseQueue",
@@ -294,7 +294,7 @@ export class Admin {
     };
   }
 
-  /** One call with the schema's messages. */
+  /** Executes one call with the generated protobuf codec. */
   exchange<Q extends DescMessage, A extends DescMessage>(
     exchange: Exchange<Q, A>,
     options: CallOptions,
@@ -315,7 +315,7 @@ export class Admin {
   }
 }
 
-/** The nodes say what differs; what to do about it depends on who asks. */
+/** Adds advice for users of this client to the server's QUEUE_EXISTS error. */
 function exists(queue: string, cause: KQueueyError): KQueueyError {
   const { details } = cause;
   const what = details["attribute"] ?? "attributes";
@@ -334,7 +334,7 @@ function moveTaskOf(message: MoveTaskMessage): MoveTask {
   const { taskId, failure, destination, messagesPerSecond } = message;
   return {
     taskId,
-    // A word of a later version is at least not this one's "running".
+    // An unknown status from a newer server must not be reported as "running".
     status: MOVE_TASK_STATUSES.find((status) => status === message.status) ?? "failed",
     failure: failure === "" ? undefined : failure,
     destination,

@@ -1,25 +1,25 @@
 /**
- * What callers pass, checked before anything is sent. Programs in JavaScript pass what types refuse, and all pass
- * numbers out of range: the error names what they wrote, in their words, and says what would be right.
+ * Validates arguments before anything is sent. JavaScript callers can pass values that the types forbid, and any caller
+ * can pass a number that is out of range. Each error names the argument, shows its value and says what is expected.
  */
 import { type ErrorCode, KQueueyError, parseQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
 import { isPromiseLike } from "./promise-like.ts";
 import type { CallOptions } from "./types.ts";
 import { tellUnknown } from "./unknown-options.ts";
 
-/** Says what would be right when `value` is not. */
+/** Returns undefined if `value` is valid, and otherwise a description of what is expected. */
 export type Rule = (value: unknown) => string | undefined;
-/** By the name of an option. An absent or undefined option is always right. */
+/** Rules by option name. An omitted or undefined option is valid. */
 export type Rules = Readonly<Record<string, Rule>>;
-/** One for every option that there is, so that others are noticed. */
+/** Requires a rule for every option of a type, so that unknown options can be detected. */
 export type RulesOf<Options> = { readonly [Name in keyof Required<Options>]: Rule };
-/** For what is checked where it is used. */
+/** The rule for an option that is validated where it is used. */
 export const checkedLater: Rule = () => undefined;
 
 const SHOWN_LENGTH_MAX = 60;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
-/** A value as its writer would recognise it, short. */
+/** Formats a value briefly for an error message. */
 export function shown(value: unknown): string {
   if (typeof value === "string") {
     const isLong = value.length > SHOWN_LENGTH_MAX;
@@ -33,7 +33,7 @@ export function shown(value: unknown): string {
   return "an object";
 }
 
-/** `name is value; it must be right`. */
+/** Creates the error "NAME is VALUE; it must be EXPECTED". */
 export function wrong(
   name: string,
   value: unknown,
@@ -43,12 +43,15 @@ export function wrong(
   return new KQueueyError(code, `${name} is ${shown(value)}; it must be ${right}`);
 }
 
-/** An object that is none of the usual mistakes for one. */
+/** Whether the value is an object other than null or an array. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Throws for a value that breaks its rule, or for one that is `needed` and absent. `prefix` stands before the names. */
+/**
+ * Throws if a value breaks its rule, or if `required` is set and a value is missing. `prefix` is prepended to option
+ * names in errors.
+ */
 export function checkValues(
   values: Readonly<Record<string, unknown>>,
   rules: Rules,
@@ -66,7 +69,7 @@ export function checkValues(
   }
 }
 
-/** Throws unless `options` is an object whose options follow the rules, and warns of those without one. */
+/** Throws unless `options` is an object that satisfies the rules. Warns about options that have no rule. */
 export function checkOptions(call: string, options: unknown, rules: Rules): void {
   if (!isRecord(options)) {
     throw wrong(`the last argument of ${call}`, options, "an object of options, or left out");
@@ -75,14 +78,19 @@ export function checkOptions(call: string, options: unknown, rules: Rules): void
   tellUnknown(call, options, rules);
 }
 
-/** Throws for options that do nothing where they stand: what they were meant to do would be missed in production. */
+/**
+ * Throws if `options` has an option that belongs elsewhere. Ignoring it silently would hide the mistake until
+ * production.
+ */
 export function checkPlaces(options: object, names: readonly string[], place: string): void {
   const lost = names.find((name) => name in options && Reflect.get(options, name) !== undefined);
   if (lost === undefined) return;
   throw new KQueueyError("INVALID_ARGUMENT", `${lost} does nothing here: write ${place}`);
 }
 
-/** A number; times may have fractions, as differences of clocks do. */
+/**
+ * Accepts a number in a range. Fractions are allowed, because durations are often differences between clock readings.
+ */
 function from(min: number, max: number): Rule {
   return (value) =>
     typeof value === "number" && value >= min && value <= max
@@ -90,6 +98,7 @@ function from(min: number, max: number): Rule {
       : `a number from ${min} to ${max}`;
 }
 
+/** Accepts an integer in a range. */
 export function whole({ min, max }: { readonly min: number; readonly max: number }): Rule {
   return (value) =>
     Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max
@@ -97,20 +106,24 @@ export function whole({ min, max }: { readonly min: number; readonly max: number
       : `a whole number from ${min} to ${max}`;
 }
 
+/** Accepts one of the given values. */
 export function oneOf(...values: readonly (string | boolean)[]): Rule {
   const list = values.map((value) => JSON.stringify(value)).join(" or ");
   return (value) => (values.some((one) => one === value) ? undefined : list);
 }
 
+/** Accepts a string. */
 export const isText: Rule = (value) => (typeof value === "string" ? undefined : "a text");
+/** Accepts a function. */
 export const isFunction: Rule = (value) => (typeof value === "function" ? undefined : "a function");
 
-/** Of a group, a deduplication or an attempt. */
+/** Accepts a message group id, a deduplication id or a receive attempt id. */
 export const isId: Rule = (value) =>
   typeof value === "string" && /^[!-~]{1,128}$/.test(value)
     ? undefined
     : "a text of 1 to 128 characters from ! to ~, so without spaces and accents";
 
+/** Accepts a trace header. */
 export const isTraceHeader: Rule = (value) =>
   typeof value === "string" && value.length <= TRACE_HEADER_LENGTH_MAX
     ? undefined
@@ -124,21 +137,27 @@ const isSignal: Rule = (value) =>
 const isTimeout: Rule = (value) =>
   typeof value === "number" && value > 0 ? undefined : "a number above 0";
 
-/** What every call takes. */
+/** The rules for the options that every call accepts. */
 export const CALL: RulesOf<CallOptions> = {
   signal: isSignal,
   timeoutMs: isTimeout,
 };
 
 const { visibilityTimeoutMs, receiveWaitMs, delayMs } = RELAXED_LIMITS;
+/** Accepts a visibility timeout. */
 export const isLease: Rule = from(visibilityTimeoutMs.min, visibilityTimeoutMs.max);
+/** Accepts the wait time of a long poll. */
 export const isWait: Rule = from(receiveWaitMs.min, receiveWaitMs.max);
+/** The rules for the options of `release`. */
 export const RELEASE: RulesOf<CallOptions & { delayMs: number }> = {
   ...CALL,
   delayMs: from(delayMs.min, delayMs.max),
 };
 
-/** Messages for `sendBatch`. A text is iterable too, and surely meant as one message. */
+/**
+ * Validates the argument of `sendBatch`. A string or byte array is iterable, but is rejected because it is meant as one
+ * message.
+ */
 export function checkMany(messages: unknown): void {
   const isIterable =
     isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
@@ -147,13 +166,13 @@ export function checkMany(messages: unknown): void {
   throw wrong("the argument of sendBatch", messages, right);
 }
 
-/** The new length of a lease. */
+/** Validates the new visibility timeout of `extend`. */
 export function checkLease(visibilityTimeoutMs: unknown): void {
   const right = isLease(visibilityTimeoutMs);
   if (right !== undefined) throw wrong("visibilityTimeoutMs", visibilityTimeoutMs, right);
 }
 
-/** The name of a queue. Throws INVALID_QUEUE_NAME. */
+/** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */
 export function checkQueueName(name: unknown): string {
   if (typeof name !== "string") {
     throw wrong("the queue's name", name, 'a text, such as "orders"', "INVALID_QUEUE_NAME");
@@ -163,7 +182,7 @@ export function checkQueueName(name: unknown): string {
   throw new KQueueyError("INVALID_QUEUE_NAME", parsed.reason, { details: { queue: name } });
 }
 
-/** Checks a number that is an option of its own. Throws INVALID_ARGUMENT, which names it. */
+/** Validates and returns a numeric option. Throws INVALID_ARGUMENT with the option's name. */
 export function check(name: string, value: unknown, min: number, max: number): number {
   if (typeof value === "number" && value >= min && value <= max) return value;
   throw wrong(name, value, `${min} to ${max}`);

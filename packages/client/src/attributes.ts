@@ -1,4 +1,4 @@
-/** Attributes of queues as callers write them, checked, and as the schema has them, both ways. */
+/** Validates queue attributes and converts them between the public types and their protobuf messages. */
 import { create } from "@bufbuild/protobuf";
 import {
   type QueueAttributes as AttributesMessage,
@@ -41,13 +41,13 @@ const DEAD_LETTER: Rules = {
     typeof name === "string" && parseQueueName(name).ok ? undefined : "the name of a queue",
   maximumReceives: whole(RELAXED_LIMITS.maximumReceives),
 };
-/** By their names, with an example of those that are objects. */
+/** The attributes whose values are objects, each with an example for error messages. */
 const OBJECTS: Readonly<Record<string, string>> = {
   deadLetter: '{ queue: "orders-dead", maximumReceives: 5 }',
   fifo: '{ deduplicationScope: "queue", contentBasedDeduplication: true }',
   fairness: "{ inFlightMin: 30, inFlightPercent: 10 }",
 };
-/** Every attribute there is. */
+/** The names of all queue attributes. */
 export const ATTRIBUTE_NAMES: readonly string[] = [
   ...Object.keys(NUMBERS),
   ...Object.keys(OBJECTS),
@@ -58,7 +58,7 @@ const FIFO_DEFAULTS: FifoAttributes = {
   contentBasedDeduplication: false,
 };
 
-/** Throws INVALID_ATTRIBUTE for what no node would take. */
+/** Throws INVALID_ATTRIBUTE for attributes that the server would reject. */
 export function checkAttributes(queue: string, attributes: unknown): void {
   if (!isRecord(attributes)) {
     const right = "an object, such as { visibilityTimeoutMs: 60000 }";
@@ -88,7 +88,7 @@ function checkObject(name: string, value: Readonly<Record<string, unknown>>): vo
   else checkValues(value, DEAD_LETTER, { needed: true, ...options });
 }
 
-/** The message of new or changed attributes. */
+/** Converts new or changed attributes to their protobuf message. */
 export function attributesMessage(attributes: NewQueueAttributes): AttributesMessage {
   const { deadLetter, fifo, fairness, ...numbers } = attributes;
   return create(QueueAttributesSchema, {
@@ -99,7 +99,7 @@ export function attributesMessage(attributes: NewQueueAttributes): AttributesMes
   });
 }
 
-/** The message of a new queue's attributes: its name says whether it is FIFO, and what that needs has defaults. */
+/** Converts the attributes of a new queue, adding the default FIFO settings if its name ends with `.fifo`. */
 export function newAttributesMessage(
   queue: string,
   attributes: NewQueueAttributes,
@@ -108,7 +108,7 @@ export function newAttributesMessage(
   return attributesMessage(isBareFifo ? { ...attributes, fifo: FIFO_DEFAULTS } : attributes);
 }
 
-/** A message's attributes, as callers know them. */
+/** Converts a protobuf message to the public attributes, filling in defaults. */
 export function attributesOf(message: AttributesMessage | undefined): QueueAttributes {
   const defaults = QUEUE_ATTRIBUTE_DEFAULTS;
   const deadLetter = message?.deadLetter;

@@ -1,36 +1,40 @@
 /**
- * Gathers entries into batches: one that is not full is sent at the end of the current turn, unless another is
- * under way that began less than the linger ago; then as soon as that has ended or the linger is over. So callers that
- * come now and then wait for nothing, and many share frames. Where callers come one by one, with some time between
- * them, the next has nobody to wait for, either.
+ * Combines entries into batches.
  *
- * Entries that nobody waits for may be patient: a stream of them costs the cluster few log writes instead of one each,
- * and what somebody waits for finds the disks free.
+ * A partial batch is sent at the end of the current event-loop iteration, unless a batch that started less than
+ * `lingerMs` ago is still in flight. In that case it is sent when that batch completes or the linger time elapses. An
+ * occasional caller therefore never waits, while concurrent callers share frames. When entries arrive one at a time,
+ * far apart, they do not linger either, because no others are likely to join them.
+ *
+ * Entries that no caller awaits may be marked as deferrable. They wait a little longer, so that a stream of them costs
+ * the cluster a few WAL writes instead of one each, which keeps the disks free for calls that are awaited.
  */
 import { Spacing } from "./spacing.ts";
 import type { Timers } from "./transport.ts";
 
-/** When a batch is full, and how many may be under way. */
+/** The size and concurrency limits of a batcher. */
 export interface BatcherConfig {
   readonly maxEntries: number;
   readonly maxBytes: number;
   readonly lingerMs: number;
-  /** Whether also those linger who come one by one: false by default. */
+  /** Whether entries linger even when they arrive one at a time. Default: false. */
   readonly alwaysLingers?: boolean;
   readonly maxInFlight: number;
-  /** Bytes that may wait. */
+  /** The maximum number of bytes that may wait to be sent. */
   readonly maxPendingBytes: number;
-  /** How long after the last batch began the next one may begin with patient entries alone; 0 by default. */
+  /** How long after the start of the previous batch a batch of only deferrable entries may start. Default: 0. */
   readonly patienceMs?: number;
 }
 
-/** So many patient entries are sent at once: should the process be killed, their work is done again. */
+/**
+ * This many deferrable entries are sent without further delay, which bounds the work that is repeated after a crash.
+ */
 const PATIENT_MAX = 10;
 
-/** Begins one batch; `done` is called once, when it has ended in whatever way. */
+/** Sends one batch and calls `done` once when it has succeeded or failed. */
 export type StartBatch<E> = (entries: E[], done: () => void) => void;
 
-/** Batches of one kind for one queue. */
+/** Batches one kind of request for one queue. */
 export class Batcher<E> {
   readonly #timers: Timers;
   readonly #config: BatcherConfig;
@@ -42,10 +46,10 @@ export class Batcher<E> {
   #inFlight = 0;
   #turnEnds = false;
   #lastStartMs = Number.NEGATIVE_INFINITY;
-  /** Whether anything that waits is not patient. */
+  /** Whether a waiting entry must be sent without the delay for deferrable entries. */
   #isHurried = false;
   #lingerEndsMs = 0;
-  /** Entries of the last batch. */
+  /** The number of entries in the previous batch. */
   #lastCount = 0;
   #cancelLinger: (() => void) | undefined;
   #whenIdle: (() => void)[] = [];
@@ -56,12 +60,12 @@ export class Batcher<E> {
     this.#start = start;
   }
 
-  /** Entries that have not left yet. */
+  /** The entries that have not been sent yet. */
   get waiting(): readonly E[] {
     return this.#entries;
   }
 
-  /** Adds an entry of `bytes`; false, and nothing is added, when too much waits already. */
+  /** Adds an entry of the given size. Returns false, and adds nothing, if too many bytes are already waiting. */
   add(entry: E, bytes: number, isPatient = false): boolean {
     if (this.#bytes + bytes > this.#config.maxPendingBytes && this.#entries.length > 0) {
       return false;
@@ -81,7 +85,7 @@ export class Batcher<E> {
     return true;
   }
 
-  /** Resolves when nothing waits and nothing is under way. */
+  /** Flushes, and resolves when no entry is waiting or in flight. */
   idle(): Promise<void> {
     this.hurry();
     if (this.#inFlight === 0 && this.#entries.length === 0) return Promise.resolve();
@@ -100,14 +104,16 @@ export class Batcher<E> {
   #flushAtTurnEnd(): void {
     if (this.#turnEnds) return;
     this.#turnEnds = true;
-    // When its promises have run: callers whose batch has just ended share the next one.
+    // Flush after pending promises have run, so that the callers of a batch that just completed can join the next one.
     process.nextTick(() => {
       this.#turnEnds = false;
       this.hurry();
     });
   }
 
-  /** Until so long after the last batch's beginning; that may be over already. */
+  /**
+   * Schedules a flush for `ms` after the start of the previous batch, or for this iteration if that time has passed.
+   */
   #linger(ms: number): void {
     const endsMs = this.#lastStartMs + ms;
     if (this.#cancelLinger !== undefined && this.#lingerEndsMs <= endsMs) return;
@@ -128,7 +134,9 @@ export class Batcher<E> {
     while (this.#isFull() && this.#inFlight < this.#config.maxInFlight) this.#startOne();
   }
 
-  /** Sends what waits, patient or not, as far as it may; the rest leaves as batches end. */
+  /**
+   * Sends the waiting entries, including deferrable ones, up to `maxInFlight`. The rest is sent as batches complete.
+   */
   hurry(): void {
     this.#isHurried = this.#entries.length > 0;
     while (this.#entries.length > 0 && this.#inFlight < this.#config.maxInFlight) this.#startOne();
@@ -166,7 +174,7 @@ export class Batcher<E> {
 
   #ended(): void {
     this.#inFlight -= 1;
-    // What gathered while this batch was under way is the next one.
+    // The entries that arrived while this batch was in flight form the next one.
     if (this.#isHurried) this.#flushAtTurnEnd();
     if (this.#inFlight > 0 || this.#entries.length > 0) return;
     const waiting = this.#whenIdle;

@@ -1,9 +1,9 @@
 /**
- * Makes calls: waits for a turn and a connection, retries what may be retried, keeps the call's time.
+ * Executes RPC calls: waits for a permit and a connection, retries transient errors and enforces the timeout.
  *
- * A retry repeats the same request id, so that a call whose answer was lost is recognised and not done
- * twice. The cluster recognises an id for a time only: past most of it a lost answer is reported as
- * OUTCOME_UNKNOWN and left to the caller.
+ * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
+ * twice. The cluster remembers ids only for a limited window. Once most of that window has passed, a lost response is
+ * reported to the caller as OUTCOME_UNKNOWN.
  */
 
 import {
@@ -23,12 +23,12 @@ import { type StuckCall, StuckCalls } from "./stuck-calls.ts";
 import type { Timers, Transport } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Pauses between tries: drawn from 0 to a bound that doubles. */
+/** Backoff between attempts is random between 0 and a bound that doubles with each attempt. */
 const BACKOFF_FIRST_MS = 20;
 const BACKOFF_MAX_MS = 2_000;
-/** Tries that may follow a hint or a lost connection at once, before pauses begin. */
+/** How many retries may follow a leader hint or a closed connection immediately, before backoff starts. */
 const QUICK_TRIES_MAX = 3;
-/** A lost answer is asked for again within this time of the first try. */
+/** A call whose response was lost is retried only within this time of its first attempt. */
 const RETRY_WINDOW_MS = REQUEST_ID_WINDOW_MS * 0.75;
 
 const RETRIED: ReadonlySet<string> = new Set([
@@ -39,43 +39,43 @@ const RETRIED: ReadonlySet<string> = new Set([
   "STORAGE_FULL",
 ]);
 
-/** One call, as the caller sees it. */
+/** Describes one call: how to encode the request, decode the response and schedule it. */
 export interface Call<A> {
   readonly method: Method;
-  /** For the choice of the node; "" when the call is about no queue. */
+  /** Selects the node to call. It is "" if the call does not concern a queue. */
   readonly queue: string;
-  /** Whether a second execution would do something more. Such a call carries a request id. */
+  /** Whether executing the call twice would have an additional effect. Such a call carries a request id. */
   readonly mutates: boolean;
-  /** Whether the call may wait at the server: it then takes no turn of the others. */
+  /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
   readonly waits: boolean;
-  /** How long it may take from its turn on, unless its caller says how long it may take in all. */
+  /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly turnTimeoutMs?: number | undefined;
-  /** It has a turn: its first, or another after it left one to others. What is written from now on is a new request. */
+  /** Called each time the call gets a permit. The next `write` must encode a new request. */
   begin?(): void;
-  /** Whether it may leave its turn to others now, and begin again later. */
+  /** Whether the call may yield its permit to other calls now and start again later. */
   mayLeaveTurn?(): boolean;
   write(writer: WireWriter): void;
-  /** `sinceMs` is a time before which the node had not begun to answer; `roundTripMs` how old the answer may be. */
+  /** Decodes the response, whose payload is `bytes` from `start` on. */
   read(bytes: Uint8Array, start: number, facts: AnswerFacts): A;
-  /** Nobody waits any more for the answer to what was sent: `late` follows. */
+  /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
   abandoned?(): void;
-  /** Takes the answer to such a request, or undefined when none comes. */
+  /** Receives the response to a cancelled request, or undefined if none will arrive. */
   late?(answer: A | undefined): void;
 }
 
-/** When an answer's call was made. */
+/** Timing information about a response. */
 export interface AnswerFacts {
-  /** Monotonic ms: the first try was sent. */
+  /** The monotonic time at which the first attempt was sent. The node cannot have acted before it. */
   readonly firstSentMs: number;
-  /** How old the answer may be, in ms. */
+  /** An estimate of how long ago the node sent the response, in milliseconds. */
   readonly roundTripMs: number;
 }
 
-/** Makes calls. */
+/** Executes the calls of one client over its connection pool. */
 export class Caller {
   readonly #pool: Pool;
   readonly #transport: Transport;
-  /** How long a call may take that does not say so. */
+  /** The default timeout of a call. */
   readonly timeoutMs: number;
   readonly #turns: Limiter;
   readonly #pollTurns: PollTurns;
@@ -107,7 +107,7 @@ export class Caller {
     return this.#transport.timers;
   }
 
-  /** Throws what the table of errors says. `options.timeoutMs` takes the place of the client's. */
+  /** Executes a call. Rejects with a `KQueueyError`. `options.timeoutMs` overrides the default timeout. */
   call<A>(call: Call<A>, options: CallOptions): Promise<A> {
     return new Promise<A>((resolve, reject) => {
       if (this.#closed) throw new KQueueyError("CANCELLED", "the client is closed");
@@ -131,7 +131,7 @@ export class Caller {
     });
   }
 
-  /** Fails every call under way, and those to come, with CANCELLED. */
+  /** Rejects all current and future calls with CANCELLED. */
   close(): void {
     this.#closed = true;
     for (const running of [...this.#running]) {
@@ -140,7 +140,7 @@ export class Caller {
   }
 }
 
-/** Where a call stands in line. */
+/** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
 interface Turns {
   acquire(run: () => void, call: Poll): () => void;
   release(call: Poll): void;
@@ -148,7 +148,7 @@ interface Turns {
 
 interface RunningOptions<A> {
   readonly timeoutMs: number;
-  /** Whether that is the time of a turn, not of the whole call. */
+  /** Whether the timeout runs per permit instead of for the whole call. */
   readonly isTimedByTurn: boolean;
   readonly signal: AbortSignal | undefined;
   readonly turns: Turns;
@@ -158,7 +158,7 @@ interface RunningOptions<A> {
   readonly onEnd: () => void;
 }
 
-/** What is left of a call that has ended. */
+/** Replaces the call once it has ended, so that its payload can be garbage-collected. */
 const NO_CALL: Call<never> = {
   method: METHOD.send,
   queue: "",
@@ -180,7 +180,7 @@ const NO_OPTIONS: RunningOptions<unknown> = {
   onEnd: nothing,
 };
 
-/** One call on its way through tries. */
+/** The state of one call across its attempts. */
 class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   #call: Call<A>;
   readonly #pool: Pool;
@@ -195,7 +195,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   #lastError: KQueueyError | undefined;
   #connection: Connection | undefined;
   #id: number | undefined;
-  /** Ends what the call waits for at the moment: a turn, a connection, a pause. */
+  /** Cancels what the call is currently waiting for: a permit, a connection or a backoff timer. */
   #cancelWait: () => void = nothing;
   #cancelDeadline: () => void = nothing;
   #endAbort: () => void = nothing;
@@ -215,7 +215,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   }
 
   leaveTurn(): boolean {
-    // A lost answer is asked for until it comes.
+    // If a response may have been lost, the call must keep retrying the same request until it gets one.
     if (this.#id === undefined || this.#mayHaveHappened) return false;
     if (this.#call.mayLeaveTurn?.() !== true) return false;
     this.#abandon();
@@ -244,7 +244,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
         this.#call.begin?.();
         this.#try(undefined);
       }, this);
-      // With a turn at once the call waits for something else by now.
+      // If the permit was granted synchronously, `#cancelWait` already belongs to the next wait.
       if (!this.#hasTurn) this.#cancelWait = endWait;
     } catch (error) {
       this.fail(KQueueyError.from(error));
@@ -255,7 +255,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     return this.#lastError ?? unreachableCluster(this.#pool);
   }
 
-  /** Ends the call: what was sent is cancelled. */
+  /** Rejects the call and cancels its request if one is in flight. */
   fail(error: KQueueyError): void {
     if (this.#ended) return;
     this.#abandon();
@@ -308,7 +308,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   #try(avoid: Connection | undefined): void {
     if (this.#ended) return;
     if (this.#options.signal?.aborted === true) {
-      // Another call of the same signal ended first, and left its turn to this one.
+      // Another call with the same signal was aborted first, and its permit passed to this one.
       this.#onAbort();
       return;
     }
@@ -341,13 +341,13 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     this.#id = id;
     this.#tries += 1;
     this.#firstSentMs ??= this.#transport.timers.nowMs();
-    // What waits for a message now is as it should be.
+    // A long poll that has been sent is waiting for a message, not for the cluster.
     if (this.#call.waits) this.#options.stuck?.delete(this);
   }
 
   #backoff(atLeastMs: number): number {
     const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#tries, 16));
-    // What the node asked for, and jitter on top, so that its callers do not come back together.
+    // Add jitter to the delay that the node requested, so that its clients do not all retry at once.
     return atLeastMs + bound * this.#transport.random();
   }
 
@@ -361,7 +361,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   #facts(connection: Connection | undefined): AnswerFacts {
     const nowMs = this.#transport.timers.nowMs();
     const firstSentMs = this.#firstSentMs ?? nowMs;
-    // No answer is older than its call.
+    // A response cannot be older than its request.
     const roundTripMs = Math.min(connection?.answerAgeMs ?? 0, nowMs - firstSentMs);
     return { firstSentMs, roundTripMs };
   }
@@ -370,7 +370,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     const { timeoutMs } = this.#options;
     const last = this.#lastError;
     if (this.#id === undefined && !this.#mayHaveHappened && this.#hasTurn) {
-      // Nothing is on its way: what stood in the way says more than that time is over.
+      // No request is in flight, so the error that prevented it is more informative than a timeout.
       this.fail(last ?? unreachableCluster(this.#pool));
       return;
     }
@@ -387,7 +387,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     if (signal !== undefined) this.fail(cancelled(signal));
   };
 
-  /** Tells the node that nobody waits; its answer, should it cross, still goes to `late`. */
+  /** Cancels the request on the node. A response that is already on its way is passed to `late`. */
   #abandon(): void {
     const connection = this.#connection;
     if (this.#id === undefined || connection === undefined) return;
@@ -402,7 +402,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     this.#id = undefined;
   }
 
-  /** Gives who is to be told. */
+  /** Releases the call's resources and returns the functions that settle its promise. */
   #end(): Pick<RunningOptions<A>, "resolve" | "reject"> {
     const options = this.#options;
     this.#ended = true;
@@ -415,14 +415,14 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     }
     options.stuck?.delete(this);
     options.onEnd();
-    // Maps and sets that it was in keep it until a full collection: it must not keep its messages for as long.
+    // Maps and sets that held this object keep it alive until a full garbage collection, so drop its messages now.
     this.#call = NO_CALL;
     this.#options = NO_OPTIONS;
     return options;
   }
 }
 
-/** What a call fails with when its caller's signal ended it. */
+/** Creates the error for a call whose signal was aborted. */
 export function cancelled(signal: AbortSignal): KQueueyError {
   return new KQueueyError("CANCELLED", "the caller's signal ended the call", {
     cause: signal.reason,

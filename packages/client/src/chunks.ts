@@ -1,6 +1,6 @@
 /**
- * Reads a collection of messages and hands it on in chunks, a few at a time under way. An async source is
- * read no faster than its chunks are done; one that pauses has what it gave so far sent after the linger.
+ * Splits the input of `sendBatch` into chunks and sends them, with a limited number in flight. An async source is read
+ * no faster than its chunks complete. If the source pauses, the partial chunk is sent after the linger time.
  */
 
 import { KQueueyError } from "@kqueuey/contract";
@@ -13,16 +13,17 @@ import { nothing } from "./nothing.ts";
 import type { OutgoingMessage } from "./outgoing.ts";
 import type { Timers } from "./transport.ts";
 
+/** The callbacks that encode and send the messages of a `ChunkedSender`. */
 export interface ChunksOutside {
-  /** What is sent for an element of the collection. Throws why no node would take it. */
+  /** Converts one element of the input. Throws if the message is invalid. */
   read(input: NewMessage | UnfitMessage): OutgoingMessage;
-  /** Sends one chunk; `first` is the place of its first message in the collection. */
+  /** Sends one chunk. `first` is the index of its first message in the input. */
   send(messages: readonly OutgoingMessage[], first: number): Promise<void>;
-  /** Takes note of a message that no node would take; without it, such a one ends the pass. */
+  /** Records an invalid message. Without this callback, an invalid message ends the run. */
   readonly refuse?: (index: number, error: KQueueyError) => void;
 }
 
-/** One pass over one collection. */
+/** Sends one collection of messages in a single pass. */
 export class Chunks {
   readonly #timers: Timers;
   readonly #config: BatcherConfig;
@@ -40,14 +41,14 @@ export class Chunks {
     this.#outside = outside;
   }
 
-  /** Messages that were read. */
+  /** The number of messages read so far. */
   get count(): number {
     return this.#count;
   }
 
   /**
-   * Sends all of `source`; gives how many messages it had. Throws the first error of `send`, CANCELLED, what the
-   * source threw, or why a message cannot be sent, once nothing is under way any more.
+   * Sends all of `source` and returns the number of messages in it. On failure it waits for the chunks in flight and
+   * then throws the first error, which may come from `send`, the signal, the source or an invalid message.
    */
   async run(
     source: Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>,
@@ -92,13 +93,13 @@ export class Chunks {
         if (this.#error !== undefined) return;
       }
     } finally {
-      // A source that lets wait would let its end wait too: after a cancel nobody does.
+      // A blocked source would also block `return`, so do not await it after a cancellation.
       if (!ended && signal?.aborted === true) iterator.return?.().catch(nothing);
       else if (!ended) await iterator.return?.();
     }
   }
 
-  /** The source's next message; while it lets wait, the open chunk leaves after the linger. */
+  /** Awaits the source's next message, and flushes the partial chunk if that takes longer than the linger time. */
   async #nextOf(
     iterator: AsyncIterator<NewMessage | UnfitMessage>,
     signal: AbortSignal | undefined,
@@ -122,7 +123,7 @@ export class Chunks {
       const refused = KQueueyError.from(error);
       const { refuse } = this.#outside;
       if (refuse !== undefined) {
-        // What is open has places that follow each other.
+        // The messages of a chunk must have consecutive indexes.
         this.#flush();
         refuse(this.#count, refused);
         this.#count += 1;
@@ -171,7 +172,7 @@ export class Chunks {
   }
 }
 
-/** What `promise` gives, or CANCELLED as soon as the signal says so. */
+/** Returns the result of `promise`, or rejects with CANCELLED as soon as the signal is aborted. */
 function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {

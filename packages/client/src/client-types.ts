@@ -1,4 +1,4 @@
-/** A client: what it is made with, what it does with queues, and what it says of them and of the cluster. */
+/** Public types for the client, its options, queue administration and cluster status. */
 
 import type { AccessKey, KQueueyError } from "@kqueuey/contract";
 import type {
@@ -13,262 +13,340 @@ import type { OpenTelemetry } from "./tracing.ts";
 import type { Transport } from "./transport.ts";
 import type { CallOptions, Queue } from "./types.ts";
 
-/** How sends are gathered into batches. */
+/** Controls how concurrent sends are combined into batches. */
 export interface BatchOptions {
-  /** Messages in a batch: 1 to 1,000; 1,000 by default. */
+  /** The maximum number of messages in a batch, from 1 to 1,000. Default: 1,000. */
   readonly maxMessages?: number;
-  /** Body bytes in a batch: up to 4 MiB; 1 MiB by default. */
+  /** The maximum size of a batch in bytes, up to 4 MiB. Default: 1 MiB. */
   readonly maxBytes?: number;
-  /** How long a batch that is not full waits for those under way: 20 by default, 0 while sends come singly. */
+  /**
+   * How long a partial batch may wait for more messages while another batch is in flight, in milliseconds. Default: 20,
+   * and no wait while sends arrive one at a time.
+   */
   readonly lingerMs?: number;
-  /** Batches of one queue under way at a time: 1 to 64; 4 by default. */
+  /** The maximum number of batches in flight per queue, from 1 to 64. Default: 4. */
   readonly maxInFlight?: number;
-  /** Body bytes of one queue that may wait to be sent; past it `send` is refused with THROTTLED. 64 MiB by default. */
+  /**
+   * The maximum number of bytes per queue that may wait to be sent. Beyond it, `send` rejects with `THROTTLED`.
+   * Default: 64 MiB.
+   */
   readonly maxPendingBytes?: number;
 }
 
+/** Options of {@link createClient}. */
 export interface ClientOptions {
-  /** Client addresses of some nodes: `http://host:9324`, `https://…` or `host:9324`. One is enough. */
+  /** The client addresses of one or more nodes, as `http://host:9324`, `https://host` or `host:9324`. */
   readonly endpoints: readonly string[];
-  /** How long a call may take, retries included; 30,000 by default. */
+  /** The default time limit of a call in milliseconds, including retries. Default: 30,000. */
   readonly timeoutMs?: number;
-  /** Refuse to talk to nodes of another cluster. */
+  /** If set, the client refuses to use nodes with a different cluster id. */
   readonly clusterId?: string;
-  /** For nodes that ask who calls. It goes with every connection: use `https://` where others can listen. */
+  /**
+   * The credentials for a cluster that requires authentication. They are sent with every connection, so use `https://`
+   * endpoints on untrusted networks.
+   */
   readonly accessKey?: AccessKey;
-  /** Shown in the servers' logs; "kqueuey-js" by default. */
+  /** The client's name in the servers' log output. Default: `"kqueuey-js"`. */
   readonly name?: string;
-  /** Whether to connect to nodes that only the cluster names: true by default; false is for a proxy. */
+  /**
+   * Whether to connect to nodes that the cluster reports but `endpoints` does not list. Default: `true`. Set it to
+   * `false` behind a proxy.
+   */
   readonly discover?: boolean;
+  /** Controls how concurrent sends are batched. */
   readonly batch?: BatchOptions;
-  /** Calls under way at a time, receives that wait aside: 1 to 1,024; 256 by default. The others wait their turn. */
+  /**
+   * The maximum number of calls in flight, from 1 to 1,024. Further calls wait in a queue. Long polls are not counted.
+   * Default: 256.
+   */
   readonly maxCallsInFlight?: number;
   /**
-   * Told when a call has waited for the cluster for a second, and why: no node can be reached, no leader is elected,
-   * too much is in hand. Again every ten seconds while calls wait. They go on by themselves until their `timeoutMs`.
+   * Called with the reason when a call has waited for the cluster for one second, for example because no node is
+   * reachable, no leader is elected or the node is overloaded. It is called again every ten seconds while calls wait.
+   * The calls keep retrying until their `timeoutMs` elapses.
    */
   readonly onWaiting?: (why: KQueueyError) => void;
   /**
-   * Traces sends and the work on messages: the module `@opentelemetry/api` itself. A worker's spans belong to the trace of
-   * whoever sent the message, which travels in its attributes `traceparent` and `tracestate`.
+   * Pass the `@opentelemetry/api` module to trace sends and handlers. A handler's span joins the sender's trace, which
+   * is propagated in the message attributes `traceparent` and `tracestate`.
    */
   readonly openTelemetry?: OpenTelemetry;
-  /** Sockets, clock and randomness of one's own, for tests; WebSockets by default. */
+  /** Replaces the sockets, clock and random numbers, for tests. Default: WebSockets and the host's clock. */
   readonly transport?: Transport;
 }
 
-/** Attributes of a queue. */
+/** The configuration of a queue. */
 export interface QueueAttributes {
-  /** 0 to 43,200,000; 30,000 by default. */
+  /** How long a received message is hidden from other consumers, from 0 to 43,200,000 ms. Default: 30,000. */
   readonly visibilityTimeoutMs: number;
-  /** 0 to 900,000; 0 by default. */
+  /** How long a new message waits before it can be received, from 0 to 900,000 ms. Default: 0. */
   readonly delayMs: number;
-  /** 60,000 to 4,294,967,295 (49.7 days); 345,600,000 by default. */
+  /** How long a message is kept, from 60,000 to 4,294,967,295 ms (49.7 days). Default: 345,600,000 (4 days). */
   readonly retentionMs: number;
-  /** 1,024 to 1,048,576; 1,048,576 by default. */
+  /** The maximum message size, from 1,024 to 1,048,576 bytes. Default: 1,048,576. */
   readonly maximumMessageBytes: number;
-  /** 0 to 20,000; 0 by default. */
+  /** How long a receive without its own `waitMs` waits for a message, from 0 to 20,000 ms. Default: 0. */
   readonly receiveWaitMs: number;
-  /** Where a message goes that was received `maximumReceives` times (1 to 1,000) without a tombstone. */
+  /** Where a message goes after too many receives without an acknowledgement. Default: no dead-letter queue. */
   readonly deadLetter: DeadLetterPolicy | undefined;
-  /** Of a FIFO queue, whose name ends with `.fifo`; undefined for a standard one. A queue stays what it is. */
+  /**
+   * The settings of a FIFO queue, whose name ends with `.fifo`. It is `undefined` for a standard queue. The type of a
+   * queue cannot be changed.
+   */
   readonly fifo: FifoAttributes | undefined;
-  /** Of a standard queue; undefined for the defaults: 30 messages, and more than 10 %. */
+  /** The fairness thresholds of a standard queue. `undefined` means the defaults: 30 messages and 10 %. */
   readonly fairness: Fairness | undefined;
 }
 
-/** When a message group of a standard queue is noisy, so that messages of others are received first. */
+/**
+ * Defines when a message group of a standard queue counts as noisy. Messages of other groups are then delivered first.
+ * A group must reach both thresholds.
+ */
 export interface Fairness {
-  /** Messages in flight, at least: 1 to 1,000,000. */
+  /** The group has at least this many messages in flight, from 1 to 1,000,000. */
   readonly inFlightMin: number;
-  /** More than this part of all in flight: 1 to 100. With 100 no group is noisy ever. */
+  /**
+   * The group has more than this percentage of all messages in flight, from 1 to 100. The value 100 disables fairness.
+   */
   readonly inFlightPercent: number;
 }
 
+/** The deduplication settings of a FIFO queue. */
 export interface FifoAttributes {
-  /** Where a deduplication id counts. Fixed with the queue. */
+  /** Whether a deduplication id applies to the whole queue or to one message group. It cannot be changed. */
   readonly deduplicationScope: "queue" | "messageGroup";
-  /** Messages without a deduplication id get the SHA-256 of their body for one. */
+  /** Whether a message without a deduplication id uses the SHA-256 hash of its body as one. */
   readonly contentBasedDeduplication: boolean;
 }
 
+/** Moves messages that keep failing to a dead-letter queue. */
 export interface DeadLetterPolicy {
+  /** The name of the dead-letter queue. */
   readonly queue: string;
+  /** How many times a message may be received before it is dead-lettered, from 1 to 1,000. */
   readonly maximumReceives: number;
 }
 
-/** Attributes to give a new queue; an absent one takes its default. */
+/** The attributes of a new queue. Omitted attributes take their defaults. */
 export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };
 
-/** Attributes to change; an absent one stays. `deadLetter: null` removes the dead-letter queue. */
+/**
+ * The attributes to change. Omitted attributes keep their values. `deadLetter: null` removes the dead-letter policy.
+ */
 export type QueueAttributeChanges = {
   readonly [K in Exclude<keyof QueueAttributes, "deadLetter">]?: QueueAttributes[K];
 } & { readonly deadLetter?: DeadLetterPolicy | null };
 
+/** Options of {@link Client.createQueue}. */
 export interface CreateQueueOptions extends CallOptions {
+  /** The queue's configuration. Omitted attributes take their defaults. */
   readonly attributes?: NewQueueAttributes;
+  /** Labels for the queue, as names and values. */
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** How a queue is to be. What is absent stays, or takes its default in a new queue. `deadLetter: null` is none. */
+/**
+ * The desired attributes of a queue. An omitted attribute keeps its value, or takes its default in a new queue.
+ * `deadLetter: null` means no dead-letter queue.
+ */
 export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter"> & {
   readonly deadLetter?: DeadLetterPolicy | null | undefined;
 };
 
+/** Options of {@link Client.ensureQueue}. */
 export interface EnsureQueueOptions extends CallOptions {
+  /** The attributes that the queue should have. */
   readonly attributes?: WantedQueueAttributes;
 }
 
-/** What had to be done for a queue to be as it was wanted. */
+/** The result of {@link Client.ensureQueue}. */
 export interface EnsuredQueue {
+  /** Whether this call created the queue. */
   readonly created: boolean;
-  /** Attributes that the queue had otherwise. */
+  /** The names of the attributes that this call changed. */
   readonly changed: readonly (keyof QueueAttributes)[];
 }
 
+/** The configuration and message counts of a queue, from {@link Client.describeQueue}. */
 export interface QueueDescription {
   readonly name: string;
   readonly attributes: QueueAttributes;
   readonly tags: Readonly<Record<string, string>>;
-  /** Messages that can be received now. */
+  /** The number of messages that can be received now. */
   readonly available: number;
-  /** Messages that are leased to a worker. */
+  /** The number of messages that are leased to consumers. */
   readonly inFlight: number;
-  /** Messages whose delay has not ended. */
+  /** The number of messages whose delay has not elapsed. */
   readonly delayed: number;
-  /** Message groups of a standard queue that are noisy. */
+  /** The number of noisy message groups in a standard queue. See {@link Fairness}. */
   readonly noisyGroups: number;
-  /** Messages that can be received now and are of no noisy group. */
+  /** The number of available messages that do not belong to a noisy group. */
   readonly availableQuiet: number;
-  /** Wall clock, ms since 1970. */
+  /** When the queue was created, as a Unix timestamp in milliseconds. */
   readonly createdAtMs: number;
+  /** When the attributes were last changed, as a Unix timestamp in milliseconds. */
   readonly modifiedAtMs: number;
-  /** Since when receives get nothing; undefined: the queue is not paused. */
+  /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
   readonly pausedAtMs: number | undefined;
 }
 
+/** Options of {@link Client.listQueues}. */
 export interface ListQueuesOptions extends CallOptions {
-  /** Only names that begin with it. */
+  /** Lists only the names that start with this prefix. */
   readonly prefix?: string;
-  /** Only names after it: `nextAfter` of the page before. */
+  /** Lists only the names after this one. Pass `nextAfter` of the previous page. */
   readonly after?: string;
-  /** 1 to 1,000; 1,000 by default. */
+  /** The page size, from 1 to 1,000. Default: 1,000. */
   readonly limit?: number;
 }
 
+/** One page of queue names. */
 export interface QueuePage {
-  /** Names in byte order. */
+  /** The queue names, in byte order. */
   readonly queues: readonly string[];
-  /** Undefined on the last page. */
+  /** The value of `after` for the next page, or `undefined` on the last page. */
   readonly nextAfter: string | undefined;
 }
 
+/** The status of one cluster member. */
 export interface NodeStatus {
+  /** The node id. */
   readonly id: number;
-  /** leader, follower, candidate, learner, probation or unknown. */
+  /** One of `leader`, `follower`, `candidate`, `learner`, `probation` and `unknown`. */
   readonly role: string;
+  /** The URL at which clients reach the node. */
   readonly clientUrl: string;
+  /** The address at which other nodes reach the node. */
   readonly peerAddress: string;
+  /** The index of the last Raft log entry that the node is known to have applied. */
   readonly appliedIndex: number;
   readonly healthy: boolean;
-  /** What is wrong with it though it goes on, such as `disk.full`; none where it does not say. */
+  /** Problems that the node reports while it keeps running, such as `disk.full`. Empty if it reports none. */
   readonly conditions: readonly string[];
 }
 
-/** Where the messages of a queue go, and how fast. */
+/** Options of {@link Client.startMoveTask}. */
 export interface StartMoveTaskOptions extends CallOptions {
-  /** Absent: each message goes back to the queue that it came from as a dead letter. */
+  /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
   readonly destination?: string;
-  /** Absent: as fast as tasks usually are. */
+  /** The maximum number of messages to move per second. By default the server chooses the rate. */
   readonly messagesPerSecond?: number;
 }
 
-/** A task that moves the messages of a queue. */
+/** A background task that moves the messages of a queue, for example to redrive dead letters. */
 export interface MoveTask {
-  /** A UUID. */
+  /** The task id, a UUID. */
   readonly taskId: string;
   readonly status: MoveTaskStatus;
-  /** "no-source" (a message came from no queue), "queue-gone", "too-long" (36 hours); undefined: it did not fail. */
+  /**
+   * Why the task failed, or `undefined` if it did not: `"no-source"` (a message has no source queue to return to),
+   * `"queue-gone"` (a queue was deleted) or `"too-long"` (the task ran for 36 hours).
+   */
   readonly failure: string | undefined;
-  /** Undefined: each message goes back to where it came from; or the queue is gone. */
+  /**
+   * The destination queue. It is `undefined` if each message returns to its source queue, or if the destination was
+   * deleted.
+   */
   readonly destination: string | undefined;
+  /** The rate limit that the task was started with, if any. */
   readonly messagesPerSecond: number | undefined;
+  /** The number of messages moved so far. */
   readonly moved: number;
-  /** Messages that could be received when it began. */
+  /** The number of messages that were available when the task started. */
   readonly toMove: number;
+  /** When the task started, as a Unix timestamp in milliseconds. */
   readonly startedAtMs: number;
 }
 
+/** The state of a {@link MoveTask}. */
 export type MoveTaskStatus = "running" | "completed" | "cancelled" | "failed";
 
+/** The members and the leader of a cluster, from {@link Client.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
-  /** Node id of the leader, or undefined while there is none. */
+  /** The node id of the leader, or `undefined` while there is none. */
   readonly leader: number | undefined;
+  /** The current Raft term. */
   readonly term: number;
   readonly nodes: readonly NodeStatus[];
-  /** Queues whose receives get nothing until they are resumed, by name. */
+  /** The names of the queues that are paused. */
   readonly pausedQueues: readonly string[];
 }
 
-/** A connection to a cluster. Make one per process; it connects when first used and reconnects by itself. */
+/** A client of one cluster. Create one per process. It connects on first use and reconnects automatically. */
 export interface Client extends AsyncDisposable {
   /**
-   * The queue of that name, whether it exists or not. Throws INVALID_QUEUE_NAME. `queue<Order>("orders")` takes your word for
-   * what its data is; a schema checks it.
+   * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
+   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that.
    */
   queue<Data = unknown>(name: string): Queue<Data>;
   /**
-   * With a Standard Schema (of Zod, Valibot, ArkType …): `send({ data })` takes what fits, and `message.data` is what the
-   * schema made of it. Both ends check.
+   * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
+   * })` rejects data that does not match, and `message.data` is the schema's output.
    */
   queue<S extends StandardSchema>(
     name: string,
     options: { readonly schema: S },
   ): Queue<InputOf<S>, OutputOf<S>, never>;
-  /** Creates a queue. `created: false` when it was there with the same attributes; with others it is QUEUE_EXISTS. */
+  /**
+   * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
+   * `QUEUE_EXISTS` if it exists with different ones.
+   */
   createQueue(name: string, options?: CreateQueueOptions): Promise<{ readonly created: boolean }>;
   /**
-   * Sees to it that the queue is there with these attributes, whoever made it: creates it, changes what differs, or
-   * does nothing. Many processes may ask for it at once, at every start. A queue is FIFO when its name ends with
-   * `.fifo`. Throws QUEUE_EXISTS for what can't be changed.
+   * Makes sure that the queue exists with the given attributes: creates it, changes the attributes that differ, or does
+   * nothing. The call is idempotent, so every process may make it at startup. A name that ends with `.fifo` creates a
+   * FIFO queue. Rejects with `QUEUE_EXISTS` if an attribute that cannot be changed differs.
    */
   ensureQueue(name: string, options?: EnsureQueueOptions): Promise<EnsuredQueue>;
+  /** Returns the queue's attributes, tags and message counts. */
   describeQueue(name: string, options?: CallOptions): Promise<QueueDescription>;
+  /** Returns one page of queue names. */
   listQueues(options?: ListQueuesOptions): Promise<QueuePage>;
+  /** Changes the given attributes of a queue and keeps the others. */
   setQueueAttributes(
     name: string,
     changes: QueueAttributeChanges,
     options?: CallOptions,
   ): Promise<void>;
-  /** Deletes the queue with its messages. */
+  /** Deletes the queue and all its messages. */
   deleteQueue(name: string, options?: CallOptions): Promise<void>;
-  /** Deletes every message that is in the queue now. */
+  /** Deletes all messages that are in the queue now. */
   purgeQueue(name: string, options?: CallOptions): Promise<void>;
   /**
-   * Receives get nothing from the queue until it is resumed, as if it were empty; sends go on. False: it was paused
-   * already.
+   * Pauses delivery: until the queue is resumed, receives return nothing, as if it were empty. Sends still succeed.
+   * Resolves to `changed: false` if the queue was already paused.
    */
   pauseQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
-  /** Ends a pause: workers that wait have messages at once. */
+  /**
+   * Resumes delivery, including to receives that are already waiting. Resolves to `changed: false` if the queue was not
+   * paused.
+   */
   resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
-  /** Messages as they are: none is taken, no receive is counted. */
+  /** Returns messages without leasing them or increasing their receive counts. */
   peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
-  /** Why a message isn't delivered now. */
+  /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
-  /** What all queues hold and how fast that changes, sorted, a page at a time. */
+  /** Returns one sorted page of per-queue message counts and rates. */
   listQueueFigures(options?: ListQueueFiguresOptions): Promise<QueueFiguresPage>;
-  /** Begins to move the messages that are in the queue now, in the background. TASK_RUNNING while another task does. */
+  /**
+   * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
+   * `TASK_RUNNING` if the queue already has a running task.
+   */
   startMoveTask(name: string, options?: StartMoveTaskOptions): Promise<{ readonly taskId: string }>;
-  /** The ten newest, newest first. */
+  /** Returns the queue's ten most recent move tasks, newest first. */
   listMoveTasks(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
-  /** Ends a running task; what it moved stays moved. */
+  /** Cancels a running move task and returns how many messages it moved. Those messages are not moved back. */
   cancelMoveTask(
     name: string,
     taskId: string,
     options?: CallOptions,
   ): Promise<{ readonly moved: number }>;
+  /** Returns the cluster's members, leader and paused queues. */
   clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
-  /** Stops the workers, sends what waits to be sent, closes the connections. Other calls fail with CANCELLED. */
+  /**
+   * Stops the client's workers, flushes pending sends and acknowledgements, and closes the connections. Other calls,
+   * including later ones, reject with `CANCELLED`.
+   */
   close(): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** The client: wires connections, calls and queues together and closes them in order. */
+/**
+ * Creates the client: wires the connection pool, the RPC layer and the queue handles together, and closes them in
+ * order.
+ */
 import {
   ACCESS_KEY_RULE,
   authorizationOf,
@@ -93,11 +96,12 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
   messagesPerSecond: whole(RELAXED_LIMITS.moveMessagesPerSecond),
 };
 
-/** Queue handles that a client keeps; one that is asked for again later is made anew. */
+/** The maximum number of cached queue handles. Beyond it, each request for a handle creates a new one. */
 const QUEUES_MAX = 10_000;
 
 /**
- * A client of the cluster at `endpoints`. It connects when first used. Throws INVALID_ARGUMENT.
+ * Creates a client for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT` for invalid
+ * options.
  *
  * ```ts
  * import { createClient } from "@kqueuey/client";
@@ -114,7 +118,7 @@ const QUEUES_MAX = 10_000;
  * ```
  */
 export function createClient(options: ClientOptions): Client {
-  // Programs in JavaScript leave out what types ask for.
+  // JavaScript callers may omit the options.
   const given: Partial<ClientOptions> | undefined = options;
   return new ClusterClient({ ...given, endpoints: checkEndpoints(given?.endpoints) });
 }
@@ -132,7 +136,7 @@ class ClusterClient implements Client {
 
   constructor(options: ClientOptions) {
     checkValues({ ...options }, CLIENT);
-    // A test's cluster is passed on as it is, with all that it has besides.
+    // Tests may pass a whole test cluster as the options, so its extra properties must not cause warnings.
     if (options.transport === undefined) tellUnknown("createClient", options, CLIENT);
     checkAccessKey(options.accessKey);
     const authorization = options.accessKey && authorizationOf(options.accessKey);
@@ -147,7 +151,7 @@ class ClusterClient implements Client {
       },
       transport,
     );
-    // Who brings sockets of his own has a cluster that another thread may not reach.
+    // The renewal thread uses HTTP, which may not reach the cluster behind a custom transport.
     if (options.transport === undefined) {
       this.#guard = new LeaseGuard(transport.timers, () => this.#pool.urls(), authorization);
     }
@@ -298,9 +302,9 @@ class ClusterClient implements Client {
   }
 
   async #close(): Promise<void> {
-    // Also those of queues whose handles were too many to keep.
+    // This set includes the workers of queue handles that are not cached.
     const { workers } = this.#queueParts;
-    // And those that begin while others stop.
+    // Repeat, because new workers may start while others are stopping.
     while (workers.size > 0) await Promise.all([...workers].map((worker) => worker.stop()));
     await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
     this.#guard?.close();
@@ -318,7 +322,7 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
   throw wrong("openTelemetry", api, right);
 }
 
-/** What is wrong is never shown: it may be a secret. */
+/** Validates the access key. The error never shows the value, which may be a secret. */
 function checkAccessKey(accessKey: unknown): void {
   if (accessKey === undefined) return;
   const { id, secret } = isRecord(accessKey) ? accessKey : {};
@@ -327,7 +331,7 @@ function checkAccessKey(accessKey: unknown): void {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** Of a queue that is created or ensured. */
+/** Validates the arguments of `createQueue` and `ensureQueue`. */
 function checkCreation(
   call: string,
   name: unknown,

@@ -1,8 +1,8 @@
 /**
- * One stream to one node: handshake, pipelined calls, and the watch that finds out when it is dead.
+ * One stream connection to one node: the handshake, pipelined calls and a ping-based liveness check.
  *
- * States: connecting (until the welcome) → ready → closed. A connection that ends fails what was in
- * flight with OUTCOME_UNKNOWN: the caller tries again with the same request id, on this node or another.
+ * The states are connecting (until the welcome frame), ready and closed. When a connection closes, its calls in flight
+ * fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -24,53 +24,53 @@ import {
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "./transport.ts";
 
-/** How often a connection is looked at. */
+/** The interval of the liveness check. */
 const WATCH_MS = 1_000;
-/** Silence after which a ping is sent: while calls are in flight, and while none is. */
+/** How long the node may be silent before it is pinged, with and without calls in flight. */
 const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
-/** A ping that is not answered within this time: the connection is dead. */
+/** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
-/** How long a node that said it goes away may take to finish what it has in hand. */
+/** How long a node that announced its shutdown may take to finish the calls in flight. */
 const GOING_MS = 15_000;
-/** Cancelled calls whose late answer is still of interest. */
+/** The maximum number of cancelled calls that are tracked for a late response. */
 const ABANDONED_MAX = 1_024;
-/** Bytes that the host may hold unsent before the connection takes no more calls. */
+/** The connection accepts no more calls while the socket has more unsent bytes than this. */
 const UNSENT_BYTES_MAX = 16_777_216;
 
-/** Who waits for the answer of one call. Exactly one of the two is called, once, unless the call is cancelled. */
+/** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
 export interface AnswerSink {
-  /** The payload is `bytes` from `start` on; `leaderUrl` when the node forwarded the call. */
+  /** The payload is `bytes` from `start` on. `leaderUrl` is set if the node forwarded the call to the leader. */
   response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void;
-  /** `mayHaveHappened`: the call may have taken effect although it failed. */
+  /** `mayHaveHappened` is true if the call may have taken effect despite the error. */
   failed(error: KQueueyError, mayHaveHappened: boolean): void;
 }
 
-/** Takes the answer of a call that was cancelled before, or undefined when it is sure that none comes. */
+/** Receives the response to a cancelled call, or undefined once it is certain that none will arrive. */
 export type LateAnswer = (bytes: Uint8Array | undefined, start: number) => void;
 
-/** What the pool learns of its connection. */
+/** The events that a connection reports to its pool. */
 export interface ConnectionEvents {
   ready(connection: Connection): void;
-  /** The node will close soon: new calls go elsewhere. */
+  /** The node is shutting down, so new calls must use another node. */
   goingAway(connection: Connection, leaderUrl: string | undefined): void;
-  /** The node asks for an access key, or for another one; `closed` follows. */
+  /** The node requires a valid access key. A `closed` event follows. */
   refused(): void;
-  /** `wasReady` tells a node that went from one that could not be reached. */
+  /** `wasReady` distinguishes a lost connection from a failed connection attempt. */
   closed(connection: Connection, reason: string, wasReady: boolean): void;
 }
 
-/** What the connection says of itself. */
+/** The address of a connection and the values that it sends in the handshake. */
 export interface ConnectionConfig {
   readonly url: string;
   readonly clientName: string;
-  /** Undefined: any cluster. */
+  /** The expected cluster id, or undefined to accept any cluster. */
   readonly clusterId: string | undefined;
-  /** The header of that name. */
+  /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
 }
 
-/** One stream to one node. */
+/** A connection to one node, which multiplexes calls by frame id. */
 export class Connection {
   readonly url: string;
   readonly #config: ConnectionConfig;
@@ -81,22 +81,24 @@ export class Connection {
   readonly #calls = new Map<number, AnswerSink>();
   readonly #abandoned = new Map<number, LateAnswer | undefined>();
   #state: "connecting" | "ready" | "closed" = "connecting";
-  /** When the node said that it goes away. */
+  /** When the node announced its shutdown. */
   #goingSinceMs: number | undefined;
   #nextId = 1;
   #maxInFlight = REQUESTS_IN_FLIGHT_MAX;
   #cancelTimer: () => void;
   #lastReceivedMs: number;
   #lastWatchMs = 0;
-  /** Until the next watch: what came before is still being read. */
+  /**
+   * When a stall of this process began. It is set until the next liveness check, while old frames are still being read.
+   */
   #stoodStillSinceMs: number | undefined;
   #pingSentMs: number | undefined;
   #roundTripMs = 0;
-  /** Known from the welcome on. */
+  /** The following fields are set by the welcome frame. */
   nodeId = 0;
   clusterId = "";
   leaderUrl: string | undefined;
-  /** What all nodes of the cluster know; it may grow. */
+  /** The feature level that all nodes of the cluster support. It may increase. */
   featureLevel = 0;
 
   constructor(config: ConnectionConfig, transport: Transport, events: ConnectionEvents) {
@@ -120,7 +122,7 @@ export class Connection {
     this.#socket = transport.connect(config.url, socketEvents, config.authorization);
   }
 
-  /** Whether calls may be made. */
+  /** Whether the connection accepts new calls. */
   get usable(): boolean {
     return this.#state === "ready" && this.#goingSinceMs === undefined;
   }
@@ -133,7 +135,7 @@ export class Connection {
     return this.#calls.size;
   }
 
-  /** How old an answer may be that arrives now: what a ping took lately, or as long as this process stood still. */
+  /** Estimates the age of a response that arrives now: the last ping's round trip, or the length of a recent stall. */
   get answerAgeMs(): number {
     const nowMs = this.#transport.timers.nowMs();
     const sinceMs = this.#stoodStillSinceMs ?? this.#lastWatchMs;
@@ -141,7 +143,9 @@ export class Connection {
     return silentMs > WATCH_MS * 2 ? silentMs : this.#roundTripMs;
   }
 
-  /** Makes a call and gives its id, or undefined, and nothing was sent, when the connection has no room or is gone. */
+  /**
+   * Sends a request and returns its id. Returns undefined, and sends nothing, if the connection is full or unusable.
+   */
   request(
     method: Method,
     write: (writer: WireWriter) => void,
@@ -163,7 +167,7 @@ export class Connection {
     return id;
   }
 
-  /** Nobody waits for the call any more; `late` is told once whether its response comes all the same. */
+  /** Cancels a call. `late` is called once, with the response if one still arrives. */
   cancel(id: number, late: LateAnswer | undefined): void {
     if (!this.#calls.delete(id) || this.#state === "closed") return;
     this.#abandoned.set(id, late);
@@ -178,7 +182,7 @@ export class Connection {
     this.#socket.send(this.#writer.take());
   }
 
-  /** Ends the connection; calls in flight fail. */
+  /** Closes the connection and fails its calls in flight. */
   terminate(reason: string): void {
     this.#close(reason);
   }
@@ -211,7 +215,7 @@ export class Connection {
     try {
       this.#dispatch(decodeFrame(bytes));
     } catch (error) {
-      // A peer that sends broken frames cannot be understood from here on.
+      // After a malformed frame the rest of the stream cannot be trusted.
       this.#close(error instanceof Error ? error.message : String(error));
     }
   }
@@ -230,7 +234,7 @@ export class Connection {
         }
         this.#abandoned.get(requestId)?.(undefined, 0);
         const sink = this.#take(requestId);
-        // An error says that the call did not happen, unless it says that nobody knows.
+        // Only these two errors leave open whether the call took effect.
         const unknown = error.code === "OUTCOME_UNKNOWN" || error.code === "DEADLINE_EXCEEDED";
         sink?.failed(error, unknown);
         return;
@@ -268,7 +272,7 @@ export class Connection {
   #welcome(payload: Uint8Array): void {
     const welcome = fromBinary(StreamWelcomeSchema, payload);
     this.featureLevel = welcome.featureLevel;
-    // It comes again when the level has grown.
+    // The node repeats the welcome frame when the feature level increases.
     if (this.#state !== "connecting") return;
     const expected = this.#config.clusterId;
     if (expected !== undefined && welcome.clusterId !== expected) {
@@ -293,11 +297,11 @@ export class Connection {
 
   #watch(): void {
     const nowMs = this.#transport.timers.nowMs();
-    // When this process itself stood still, what the node sent is still unread: judge at the next turn.
+    // If this process stalled, the node's frames may still be unread, so skip the ping check this time.
     const stoodStill = nowMs - this.#lastWatchMs > WATCH_MS * 2;
     this.#stoodStillSinceMs = stoodStill ? this.#lastWatchMs : undefined;
     if (this.#hasGone(nowMs)) {
-      // It need not wait for the node, which may have changed its mind: a new connection shows.
+      // Do not wait for the node to close the connection. It may stay up after all, which a reconnect will show.
       this.#close("the node said that it goes away");
       return;
     }
@@ -313,7 +317,7 @@ export class Connection {
     this.#watchLater();
   }
 
-  /** Nothing is left that a node which goes away could still answer, or it had its time. */
+  /** Whether a node that is shutting down has no calls left to finish, or has run out of time for them. */
   #hasGone(nowMs: number): boolean {
     if (this.#goingSinceMs === undefined) return false;
     const idle = this.#calls.size === 0 && this.#abandoned.size === 0;

@@ -1,21 +1,24 @@
 /**
- * Messages whose body is JSON: data in, data out, and with a schema checked at both ends. A sender checks what a worker
- * will read, so after JSON has had its way with it: a Date arrives as a text.
+ * Serialises message data as JSON and validates it against a schema, both when sending and when receiving. The sender
+ * validates the data after a JSON round trip, because that is what consumers will see: a Date, for example, arrives as
+ * a string.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { wrong } from "./arguments.ts";
 import { isPromiseLike } from "./promise-like.ts";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard-schema.ts";
 
-/** One thing that is wrong with the data of a message. */
+/** One way in which a message's data fails to match its schema. */
 export interface DataIssue {
-  /** Where, such as `items.0.price`; "" is the whole. */
+  /** The path of the offending value, such as `items.0.price`, or `""` for the data as a whole. */
   readonly path: string;
+  /** The schema's description of the problem. */
   readonly message: string;
 }
 
-/** Data that does not fit the schema of its queue. Its code is INVALID_MESSAGE. */
+/** The error for data that does not match the queue's schema. Its `code` is `INVALID_MESSAGE`. */
 export class InvalidDataError extends KQueueyError {
+  /** All problems that the schema reported. */
   readonly issues: readonly DataIssue[];
 
   constructor(what: string, issues: readonly DataIssue[], details: KQueueyError["details"]) {
@@ -27,10 +30,10 @@ export class InvalidDataError extends KQueueyError {
   }
 }
 
-/** What became of a body: the data in it, or why there is none. */
+/** The parsed data of a body, or the error that prevented parsing or validating it. */
 export type ReadData = { readonly value: unknown } | { readonly misfit: KQueueyError };
 
-/** Stands in a batch for a message whose data does not fit, so that the others keep their places. */
+/** A placeholder for a message that failed validation, which keeps the indexes of the other messages in a batch. */
 export class UnfitMessage {
   readonly error: unknown;
 
@@ -39,7 +42,7 @@ export class UnfitMessage {
   }
 }
 
-/** `data` as JSON. Throws INVALID_MESSAGE for what JSON does not have. */
+/** Serialises `data` as JSON. Throws INVALID_MESSAGE if that is impossible. */
 export function jsonOf(data: unknown): string {
   let text: string | undefined;
   try {
@@ -52,12 +55,12 @@ export function jsonOf(data: unknown): string {
   throw wrong("data", data, "something that JSON has", "INVALID_MESSAGE");
 }
 
-/** The schema of one queue. */
+/** Applies a Standard Schema to the messages of one queue. */
 export class DataSchema {
   readonly #queue: string;
   readonly #schema: StandardSchema;
 
-  /** Throws INVALID_ARGUMENT when `schema` is none. */
+  /** Throws INVALID_ARGUMENT if `schema` is not a Standard Schema. */
   constructor(queue: string, schema: unknown) {
     if (!isSchema(schema)) {
       const right = "a Standard Schema, such as one of Zod 3.24, Valibot 1 or ArkType 2 or later";
@@ -67,7 +70,7 @@ export class DataSchema {
     this.#schema = schema;
   }
 
-  /** `data` as JSON if it fits. Throws, or rejects with, INVALID_MESSAGE. */
+  /** Validates `data` and returns it as JSON. Throws, or rejects with, INVALID_MESSAGE. */
   write(data: unknown): string | Promise<string> {
     const text = jsonOf(data);
     const judge = (result: SchemaResult<unknown>): string => {
@@ -79,7 +82,7 @@ export class DataSchema {
     return isPromiseLike(result) ? Promise.resolve(result).then(judge) : judge(result);
   }
 
-  /** The data of a received message. Never throws. */
+  /** Parses and validates the body of a received message. Errors are returned, never thrown. */
   async read(message: { readonly id: string; json(): unknown }): Promise<ReadData> {
     try {
       const result = await this.#schema["~standard"].validate(message.json());
@@ -93,7 +96,7 @@ export class DataSchema {
   }
 }
 
-/** Some libraries make functions of their schemas. */
+/** Accepts functions too, because some libraries' schemas are callable. */
 function isSchema(value: unknown): value is StandardSchema {
   const isHolder = typeof value === "function" || (typeof value === "object" && value !== null);
   if (!isHolder || !("~standard" in value)) return false;

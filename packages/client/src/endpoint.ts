@@ -1,4 +1,4 @@
-/** Addresses of nodes, as people write them. */
+/** Parses the endpoints that users configure into WebSocket URLs. */
 import { KQueueyError, STREAM_PATH } from "@kqueuey/contract";
 
 const SCHEMES: Readonly<Record<string, string>> = {
@@ -10,8 +10,8 @@ const SCHEMES: Readonly<Record<string, string>> = {
 const DEFAULT_PORT = 9_324;
 
 /**
- * The URL of the stream at an endpoint (`http://host:9324`, `https://host`, `host:9324`, `host`), or undefined
- * when it is no endpoint. Equal endpoints give equal URLs.
+ * Returns the stream URL of an endpoint (`http://host:9324`, `https://host`, `host:9324` or `host`), or undefined if
+ * the endpoint is invalid. Equivalent endpoints yield the same URL.
  */
 export function streamUrl(endpoint: string): string | undefined {
   const trimmed = endpoint.trim();
@@ -20,7 +20,7 @@ export function streamUrl(endpoint: string): string | undefined {
     const url = new URL(hasScheme ? trimmed : `http://${trimmed}`);
     const scheme = SCHEMES[url.protocol];
     if (scheme === undefined || url.hostname === "") return undefined;
-    // Without a scheme and a port it is the default port; with a scheme, the scheme's.
+    // A bare host uses KQueuey's default port. A URL with a scheme uses the scheme's default port.
     const bare = !hasScheme && url.port === "" && !/^[^/]*:\d+(\/|$)/.test(trimmed);
     const host = bare ? `${url.hostname}:${DEFAULT_PORT}` : url.host;
     return `${scheme}//${host}${url.pathname.replace(/\/+$/, "")}${STREAM_PATH}`;
@@ -29,7 +29,7 @@ export function streamUrl(endpoint: string): string | undefined {
   }
 }
 
-/** The endpoints when they are a list of texts. Throws INVALID_ARGUMENT. */
+/** Returns `endpoints` if it is an array of strings. Throws INVALID_ARGUMENT otherwise. */
 export function checkEndpoints(endpoints: unknown): readonly string[] {
   const given: readonly unknown[] = Array.isArray(endpoints) ? endpoints : [];
   const texts = given.filter((endpoint) => typeof endpoint === "string");
@@ -38,7 +38,7 @@ export function checkEndpoints(endpoints: unknown): readonly string[] {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** The stream URLs of a client's endpoints, each once. Throws INVALID_ARGUMENT. */
+/** Returns the distinct stream URLs of a client's endpoints. Throws INVALID_ARGUMENT. */
 export function streamUrls(endpoints: readonly string[]): string[] {
   if (endpoints.length === 0) {
     throw new KQueueyError("INVALID_ARGUMENT", "endpoints is empty; name at least one node");

@@ -1,6 +1,6 @@
 /**
- * A queue that is there with the attributes that its users want, whoever made it. The first look costs the cluster no
- * write, so every process of a deployment may ask at its start.
+ * Implements `ensureQueue`, which idempotently creates or updates a queue. It starts with a read, which costs the
+ * cluster no write, so every process of a deployment can call it at startup.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Admin } from "./admin.ts";
@@ -15,17 +15,17 @@ import type {
 import type { Timers } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Noisy groups are judged by these where a queue says nothing. */
+/** The fairness thresholds that apply to a queue without its own. */
 const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
-/** What the steps need: `timeoutMs` is for all of them together. */
+/** `timeoutMs` limits all steps together. */
 interface Parts {
   readonly admin: Admin;
   readonly timers: Timers;
   readonly timeoutMs: number;
 }
 
-/** Makes or changes the queue where it is not as `options` want it. Throws QUEUE_EXISTS for what can't be changed. */
+/** Creates the queue or changes the attributes that differ. Throws QUEUE_EXISTS if an immutable attribute differs. */
 export async function ensureQueue(
   { admin, timers, timeoutMs }: Parts,
   name: string,
@@ -35,12 +35,12 @@ export async function ensureQueue(
   const endsMs = timers.nowMs() + timeoutMs;
   const step = (): CallOptions => ({ signal, timeoutMs: Math.max(1, endsMs - timers.nowMs()) });
   let created = false;
-  // Ends with the time of the steps at the latest: somebody may delete the queue in between, again and again.
+  // Another client may delete the queue between steps any number of times. The timeout bounds this loop.
   for (;;) {
     const found = await unless("QUEUE_NOT_FOUND", () => admin.describeQueue(name, step()));
     if (found === undefined) {
       const attributes = withoutNull(wanted);
-      // Who creates it at the same time may want it otherwise: the next look tells.
+      // A concurrent creator may use different attributes. The next iteration detects that.
       const answer = await unless("QUEUE_EXISTS", () =>
         admin.createQueue(name, { attributes, ...step() }),
       );
@@ -58,7 +58,7 @@ export async function ensureQueue(
   }
 }
 
-/** What `call` gives, or undefined when it fails with `code`. */
+/** Returns the result of `call`, or undefined if it fails with `code`. */
 async function unless<T>(
   code: KQueueyError["code"],
   call: () => Promise<T>,
@@ -75,7 +75,7 @@ function withoutNull({ deadLetter, ...others }: WantedQueueAttributes): NewQueue
   return deadLetter === undefined || deadLetter === null ? others : { ...others, deadLetter };
 }
 
-/** The wanted attributes that the queue has otherwise. Throws for one that stays as it is for good. */
+/** Returns the wanted attributes that differ from the current ones. Throws if an immutable attribute differs. */
 function differences(
   queue: string,
   has: QueueAttributes,
@@ -106,7 +106,7 @@ function attributeOf(has: QueueAttributes, name: string): unknown {
   return values[name];
 }
 
-/** Attributes are numbers, or objects of a few plain values. */
+/** Compares attribute values, which are numbers or flat objects. */
 function isSame(current: unknown, value: unknown): boolean {
   if (typeof value !== "object" || value === null) return current === value;
   if (typeof current !== "object" || current === null) return false;

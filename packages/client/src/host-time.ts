@@ -1,26 +1,28 @@
 /**
- * The host's time with its suspensions. Linux stops the monotonic clock and all timers while a machine sleeps, and the
- * nodes' leases run on: a worker would begin messages that others have by now. With this, a suspended machine is what a
- * paused process is.
+ * A monotonic clock that also counts the time during which the machine was suspended.
+ *
+ * Linux stops the monotonic clock and all timers during a suspension, but leases keep running on the cluster. Without
+ * this correction a worker that wakes up would start on messages that have already been redelivered. With it, a
+ * suspended machine behaves like a paused process.
  */
 import os from "node:os";
 import type { Timers } from "./transport.ts";
 
-/** Where the host's times come from, ms. */
+/** The host's three clocks, in milliseconds. */
 export interface TimeSources {
   /** May stop while the machine is suspended. */
   monotonicMs(): number;
-  /** Goes on then, and may be set. */
+  /** Keeps running during a suspension, but can be set. */
   wallMs(): number;
-  /** Goes on then, and is dear to ask; NaN where nobody tells. */
+  /** Keeps running during a suspension, but is expensive to read. NaN if it is unavailable. */
   uptimeMs(): number;
 }
 
-/** Clocks that came apart by less did not stop: some hosts tell their uptime in coarse steps. */
+/** A smaller drift between clocks is not treated as a suspension, because some hosts report a coarse uptime. */
 const APART_MS = 500;
 /**
- * A longer wait is made of such steps, so that it ends soon after a suspension that outlasted it; and Node ends at once
- * what is to wait for more than 24 days.
+ * Long timers are split into steps of this length, so that they fire soon after a suspension that outlasted them. This
+ * also avoids Node's behaviour of firing timers longer than 24 days immediately.
  */
 const STEP_MS = 1_000;
 
@@ -36,10 +38,11 @@ const HOST: TimeSources = {
   },
 };
 
+/** The production implementation of `Timers`. */
 export class HostTime implements Timers {
   readonly #sources: TimeSources;
   #suspendedMs = 0;
-  /** What the two other clocks were ahead of the monotonic one when they were compared last. */
+  /** The offsets of the other two clocks from the monotonic clock at the last comparison. */
   #wallAheadMs: number;
   #uptimeAheadMs: number;
 
@@ -64,7 +67,7 @@ export class HostTime implements Timers {
         return;
       }
       const beganMs = this.nowMs();
-      // At least a step: the tests of users may have timers that run ahead of the clock.
+      // Count at least one step, because fake timers in users' tests may run ahead of the clock.
       const passedMs = (): number => Math.max(STEP_MS, this.nowMs() - beganMs);
       timer = setTimeout(() => wait(Math.max(0, leftMs - passedMs())), STEP_MS);
     };
@@ -72,13 +75,16 @@ export class HostTime implements Timers {
     return () => clearTimeout(timer);
   }
 
-  /** What both gained was a suspension: a wall clock that was set gains alone. Returns the monotonic time. */
+  /**
+   * Adds the time that both other clocks gained to the suspended time. If only the wall clock gained, it was set.
+   * Returns the monotonic time.
+   */
   #compare(): number {
     const sources = this.#sources;
     const countedMs = sources.monotonicMs();
     const wallAheadMs = sources.wallMs() - countedMs;
     const uptimeAheadMs = sources.uptimeMs() - countedMs;
-    // A pause between the readings would look like a suspension, and count twice.
+    // A pause between the readings would look like a suspension and be counted twice.
     if (sources.monotonicMs() - countedMs > APART_MS) return this.#compare();
     const gainedMs = Math.min(wallAheadMs - this.#wallAheadMs, uptimeAheadMs - this.#uptimeAheadMs);
     if (gainedMs > APART_MS) this.#suspendedMs += gainedMs;

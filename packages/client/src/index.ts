@@ -1,4 +1,4 @@
-/** The KQueuey client: queues, batches, workers. */
+/** The KQueuey client for Node.js. Start with {@link createClient}. */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
 export { createClient } from "./client.ts";

@@ -1,24 +1,24 @@
-/** A bound on how many calls are under way: the others wait their turn, first come first served. */
+/** A counting semaphore that limits the calls in flight. Waiting calls get permits in arrival order. */
 
 import { KQueueyError } from "@kqueuey/contract";
 import { nothing } from "./nothing.ts";
 
-/** Calls that may wait at a time before more are refused. */
+/** The maximum number of waiting calls. Further calls are rejected. */
 const WAITING_MAX = 65_536;
 
-/** Someone in line; who does not wait any more is passed over. */
+/** An entry of the wait queue. Cancelled entries stay in the queue and are skipped. */
 interface Waiter {
   readonly run: () => void;
   waits: boolean;
 }
 
-/** Hands out `limit` turns. Whoever got one gives it back with `release`. */
+/** Hands out up to `limit` permits. The holder of a permit returns it with `release`. */
 export class Limiter {
   readonly #limit: number;
   #taken = 0;
   #isHandingOut = false;
   #waiting: Waiter[] = [];
-  /** Place of the first waiter: the list is cut when half of it is passed. */
+  /** The index of the first waiter. The array is compacted when half of it has been consumed. */
   #head = 0;
   #waitingCount = 0;
 
@@ -26,19 +26,19 @@ export class Limiter {
     this.#limit = limit;
   }
 
-  /** Turns handed out. */
+  /** The number of permits in use. */
   get taken(): number {
     return this.#taken;
   }
 
-  /** How many wait for a turn. */
+  /** The number of calls that are waiting for a permit. */
   get waiting(): number {
     return this.#waitingCount;
   }
 
   /**
-   * Runs `run` at once when there is a turn, else when one is given back. The returned function ends the wait;
-   * it does nothing once `run` was called. Throws THROTTLED when too many wait.
+   * Calls `run` as soon as a permit is available, possibly synchronously. Returns a function that cancels the wait and
+   * does nothing once `run` has been called. Throws THROTTLED if too many calls are waiting.
    */
   acquire(run: () => void): () => void {
     if (this.#taken < this.#limit) {
@@ -61,10 +61,10 @@ export class Limiter {
     };
   }
 
-  /** Gives a turn back: the next in line gets it. */
+  /** Returns a permit, which goes to the next waiter. */
   release(): void {
     this.#taken -= 1;
-    // A loop, not a recursion: thousands that give their turns back at once would pile up on the stack.
+    // Loop instead of recursing: thousands of waiters that release synchronously would overflow the stack.
     if (this.#isHandingOut) return;
     this.#isHandingOut = true;
     try {
@@ -85,7 +85,7 @@ export class Limiter {
     this.#waitingCount -= 1;
   }
 
-  /** While no turn is given back nobody passes those over who wait no more: they must not become many. */
+  /** Removes cancelled waiters, which would otherwise accumulate for as long as no permit is released. */
   #forgetGone(): void {
     const gone = this.#waiting.length - this.#head - this.#waitingCount;
     if (gone <= 64 + this.#waitingCount) return;

@@ -1,19 +1,21 @@
 /**
- * The lines of a stream, as people and their programs save them. Bytes stay bytes: a line in a legacy code page
- * arrives as it is. What says what it is (a byte-order mark) is read by it: UTF-8 and UTF-16.
+ * Splits a byte stream into lines. The bytes are not decoded, so a line in a legacy code page is preserved. Input with
+ * a byte-order mark is the exception: a UTF-8 mark is removed, and UTF-16 is converted to UTF-8.
  */
 import { KQueueyError } from "@kqueuey/contract";
 
 const LF = 0x0a;
 const CR = 0x0d;
-/** A longer line is no message of anybody; past it memory would grow with the file. */
+/** The maximum line length. It exceeds any valid message and keeps memory from growing with the file. */
 export const LINE_BYTES_MAX = 67_108_864;
-/** So much without a line feed, but with carriage returns: a file of an old Mac, whose lines end so. */
+/**
+ * After this many bytes with carriage returns but no line feed, the file is assumed to use classic Mac OS line endings.
+ */
 const UNDECIDED_BYTES_MAX = 1_048_576;
 
 /**
- * The lines of a file or another stream of bytes, without their ends: LF, CR LF, or CR in a file that has no LF. Throws
- * INVALID_MESSAGE for what can't be read as lines.
+ * Yields the lines of a file or other byte stream, without their line endings. Lines end with LF or CR LF, or with CR
+ * in a file that has no LF. Throws `INVALID_MESSAGE` for an unsupported encoding or a line longer than 64 MiB.
  *
  * ```ts
  * import { createReadStream } from "node:fs";
@@ -33,7 +35,7 @@ export async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator
       end = LF;
       yield* cut(chunk, end, open);
     } else {
-      // The line feed that belongs to the first carriage return may come next.
+      // If the first carriage return ends this chunk, its line feed may start the next one.
       const isOpen = !open.hasCr && chunk.indexOf(CR) === chunk.length - 1;
       open.add(chunk);
       if (open.bytes <= UNDECIDED_BYTES_MAX || !open.hasCr || isOpen) continue;
@@ -50,7 +52,7 @@ type LineEnd = typeof LF | typeof CR;
 
 const EMPTY = Buffer.alloc(0);
 
-/** What came since the last end of a line. */
+/** Accumulates the bytes since the last line ending. */
 class OpenLine {
   #pieces: Buffer[] = [];
   #number = 1;
@@ -75,7 +77,7 @@ class OpenLine {
     return bytes;
   }
 
-  /** The whole line, which ends with `piece`. */
+  /** Completes the line with `piece` and returns it. */
   end(piece: Buffer): Buffer {
     this.#number += 1;
     if (this.bytes === 0) return piece;
@@ -98,7 +100,7 @@ function withoutCr(line: Buffer): Buffer {
   return line.at(-1) === CR ? line.subarray(0, -1) : line;
 }
 
-/** The bytes without their byte-order mark, in UTF-8 when the mark says UTF-16. */
+/** Yields the input without its byte-order mark, converted to UTF-8 if the mark indicates UTF-16. */
 async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let start = EMPTY;
   let decode: ((chunk: Uint8Array) => Buffer) | undefined;
@@ -109,7 +111,7 @@ async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer
       continue;
     }
     start = Buffer.concat([start, chunk]);
-    // The longest mark has four bytes, and a line can be shorter.
+    // Wait for four bytes, the length of the longest mark, unless a shorter line is already complete.
     if (start.length < 4 && !start.includes(LF)) continue;
     const { skip, decoder } = encodingOf(start);
     decode = decoder;
@@ -121,7 +123,7 @@ async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer
 }
 
 interface Encoding {
-  /** Bytes of the mark. */
+  /** The length of the byte-order mark. */
   readonly skip: number;
   readonly decoder: (chunk: Uint8Array) => Buffer;
 }

@@ -1,74 +1,84 @@
-/** What the calls that look answer: they take no message and count no receive. */
+/** Public types of the read-only inspection calls, which never lease a message or count a receive. */
 import type { CallOptions } from "./types.ts";
 
+/** Selects the messages that {@link Client.peekMessages} returns. See {@link PeekOptions.state}. */
 export type PeekState = "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters";
 
+/** Options of {@link Client.peekMessages}. */
 export interface PeekOptions extends CallOptions {
   /**
-   * `next` (default): what receives would get now, in that order. `ready`, `delayed`, `in_flight`, `all`: what is in this
-   * state, oldest first. `dead_letters`: what is in the queue's dead-letter queue.
+   * Which messages to return.
+   *
+   * - `"next"` (default): the messages that receives would get now, in delivery order.
+   * - `"ready"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
+   * - `"dead_letters"`: the messages in the queue's dead-letter queue.
    */
   readonly state?: PeekState;
-  /** Only messages after this sequence: `nextAfter` of the page before. Not for `next`. */
+  /** Returns only messages after this sequence. Pass `nextAfter` of the previous page. Not allowed with `"next"`. */
   readonly after?: number;
-  /** 1 to 100; 10 by default. */
+  /** The page size, from 1 to 100. Default: 10. */
   readonly limit?: number;
-  /** How much of each body is shown: 0 to 1,048,576; 1,024 by default. */
+  /** How many bytes of each body to return, from 0 to 1,048,576. Default: 1,024. */
   readonly bodyBytes?: number;
 }
 
+/** One page of messages from {@link Client.peekMessages}. */
 export interface PeekedPage {
   readonly messages: readonly PeekedMessage[];
-  /** Undefined on the last page. Others may be short, or empty. */
+  /** The value of `after` for the next page, or `undefined` on the last page. Any page may be short or empty. */
   readonly nextAfter: number | undefined;
-  /** Where the messages are: the queue itself, or its dead-letter queue. */
+  /** The queue that holds the messages: the requested queue or its dead-letter queue. */
   readonly queue: string;
 }
 
+/** A message that was inspected without being received. */
 export interface PeekedMessage {
+  /** The message id, a UUID. */
   readonly id: string;
-  /** Its place in the order in which the queue took messages in. */
+  /** The message's position in the order in which the queue stored its messages. */
   readonly sequence: number;
-  /** `ready`, `delayed`, `in_flight`, or `moving`: on its way to another queue. */
+  /** One of `ready`, `delayed`, `in_flight` and `moving` (being moved to another queue). */
   readonly state: string;
-  /** What is shown of the body: shorter than `bodyLength` when it was cut. */
+  /** The body, truncated to `bodyBytes`. */
   readonly body: Uint8Array;
-  /** The same as text; undefined when the body is no UTF-8. */
+  /** `body` as a string, or `undefined` if it is not valid UTF-8. */
   readonly text: string | undefined;
+  /** The length of the complete body in bytes. */
   readonly bodyLength: number;
   readonly attributes: Readonly<Record<string, string | Uint8Array>>;
   readonly traceHeader: string | undefined;
   readonly sender: string;
-  /** Wall clock, ms since 1970. */
+  /** When the message was sent, as a Unix timestamp in milliseconds. */
   readonly sentAtMs: number;
+  /** When the message was first received, or `undefined` if it never was. */
   readonly firstReceivedAtMs: number | undefined;
   readonly receiveCount: number;
-  /** How long its delay or its lease still lasts. */
+  /** The milliseconds until the message's delay or lease ends. */
   readonly remainingMs: number | undefined;
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
-  /** Of a dead letter: the queue that it came from. */
+  /** For a dead letter, the name of the queue that it came from. */
   readonly deadLetterSource: string | undefined;
-  /** No disk has its body any more. */
+  /** Whether the body has been lost on every replica. */
   readonly isLost: boolean;
-  /** Why the worker that had it last failed; undefined when it didn't say. */
+  /** Why the last attempt to process the message failed, or `undefined` if the consumer gave no reason. */
   readonly lastFailure: string | undefined;
 }
 
-/** Why a message isn't delivered now. */
+/** Why a message is not being delivered right now, from {@link Client.explainMessage}. */
 export interface Explanation {
-  /** One sentence for people. */
+  /** A human-readable sentence. */
   readonly text: string;
   /**
-   * For programs: `ready`, `behind` (others come first), `delayed`, `in_flight`, `blocked` (by another message of its
-   * group), `paused`, `full`, `moving`, `dead_letter` or `gone`.
+   * A machine-readable reason: `ready`, `behind` (other messages come first), `delayed`, `in_flight`, `blocked` (by
+   * another message of its group), `paused`, `full`, `moving`, `dead_letter` or `gone`.
    */
   readonly reason: string;
   readonly sequence: number | undefined;
   readonly receiveCount: number;
-  /** How long what holds it back still lasts. */
+  /** The milliseconds until the delay or lease that holds the message back ends. */
   readonly remainingMs: number | undefined;
-  /** The id of the message that its group waits for. */
+  /** The id of the message that blocks this message's group. */
   readonly blockedBy: string | undefined;
   readonly deadLetterQueue: string | undefined;
 }
@@ -84,31 +94,36 @@ export type QueueFigureSort =
   | "deleted";
 
 export interface ListQueueFiguresOptions extends CallOptions {
-  /** Only queues with this text in their names; upper and lower case are one. */
+  /** Lists only queues whose names contain this text, ignoring case. */
   readonly search?: string;
-  /** Only these queues, by their whole names. */
+  /** Lists only the queues with exactly these names. */
   readonly queues?: readonly string[];
-  /** `name` by default. */
+  /** The sort key. Default: `"name"`. */
   readonly sort?: QueueFigureSort;
+  /** Whether to sort in descending order. Default: `false`. */
   readonly descending?: boolean;
-  /** Queues to pass over. */
+  /** The number of queues to skip. Default: 0. */
   readonly offset?: number;
-  /** 1 to 1,000; 100 by default. */
+  /** The page size, from 1 to 1,000. Default: 100. */
   readonly limit?: number;
 }
 
 export interface QueueFigures {
-  /** Messages that can be received now, that are leased, and whose delay has not ended. */
+  /** The number of messages that can be received now. */
   readonly available: number;
+  /** The number of messages that are leased to consumers. */
   readonly inFlight: number;
+  /** The number of messages whose delay has not elapsed. */
   readonly delayed: number;
-  /** Age of the first message that is still there; 0 when there is none. */
+  /** The age of the oldest message in milliseconds, or 0 if there is none. */
   readonly oldestMs: number;
-  /** Messages that came in, were given to workers, and went, over the last 5 to 10 seconds. */
+  /** Messages sent per second, averaged over the last 5 to 10 seconds. */
   readonly sentPerSecond: number;
+  /** Messages received per second, averaged over the same period. */
   readonly receivedPerSecond: number;
+  /** Messages deleted per second, averaged over the same period. */
   readonly deletedPerSecond: number;
-  /** Receives that wait for a message now. */
+  /** The number of long polls that are waiting for a message. */
   readonly receivesWaiting: number;
 }
 
@@ -118,9 +133,10 @@ export interface QueueFiguresPage {
     readonly isPaused: boolean;
     readonly deadLetterQueue: string | undefined;
   })[];
-  /** Queues that the search found. */
+  /** The number of queues that match the filters, across all pages. */
   readonly found: number;
-  /** Of all queues, whatever the search was. */
+  /** The totals of all queues, regardless of the filters. */
   readonly total: QueueFigures;
+  /** The number of queues, regardless of the filters. */
   readonly queueCount: number;
 }

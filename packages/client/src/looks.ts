@@ -1,4 +1,4 @@
-/** Calls that look at queues and messages and take nothing. */
+/** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
 import { create } from "@bufbuild/protobuf";
 import {
   ExplainMessageRequestSchema,
@@ -50,6 +50,7 @@ const FIGURES: RulesOf<ListQueueFiguresOptions> = {
   limit: whole(RELAXED_LIMITS.listLimit),
 };
 
+/** Implements the client's inspection calls, none of which leases a message. */
 export class Looks {
   readonly #admin: Admin;
 

@@ -1,51 +1,59 @@
-/** What callers send. */
+/** Public types for messages to send. */
 
-/** A message attribute: a text, bytes, or a value with an explicit type as Amazon SQS has them. */
+/** The value of a message attribute: a string, bytes, or a value with an explicit Amazon SQS data type. */
 export type AttributeValue =
   | string
   | Uint8Array
   | { readonly type: string; readonly value: string | Uint8Array };
 
-/** What belongs to a message besides its body. */
+/** The properties of a new message other than its body. */
 export interface MessageOptions {
   /**
-   * How long it waits before it can be received: up to 4,294,967,295 (49.7 days), and less than the queue keeps it
-   * (`retentionMs`). The queue's delay by default.
+   * How long the message waits before it can be received. The delay may be up to 4,294,967,295 ms (49.7 days) and must
+   * be shorter than the queue's `retentionMs`. Default: the queue's `delayMs`.
    */
   readonly delayMs?: number | undefined;
-  /** When it can be received at the earliest, by this machine's clock: in the place of `delayMs`. */
+  /** The earliest delivery time, by this machine's clock. Use either this option or `delayMs`. */
   readonly at?: Date | undefined;
-  /** At most 10. */
+  /** Up to 10 message attributes. */
   readonly attributes?: Readonly<Record<string, AttributeValue>> | undefined;
+  /** A tracing header of up to 1,024 characters that is delivered with the message. */
   readonly traceHeader?: string | undefined;
-  /** 1 to 128 characters from ! to ~. FIFO queues need it: messages of one group are received in order. */
+  /**
+   * The message group, as 1 to 128 printable ASCII characters without spaces. FIFO queues require it and deliver the
+   * messages of a group in order.
+   */
   readonly groupId?: string | undefined;
   /**
-   * What is sent under the same key within a day is the first message: it is not stored again, and its id is answered,
-   * also when that was handled or purged meanwhile. 1 to 128 characters from ! to ~. Each key takes 30 bytes of memory
-   * on every node. On a FIFO queue it is the deduplication id, which counts for five minutes.
+   * A deduplication key of 1 to 128 printable ASCII characters without spaces. For 24 hours, another send with the same
+   * key stores nothing and returns the id of the first message, even if that message has since been acknowledged or
+   * purged. Each key uses 30 bytes of memory on every node. On a FIFO queue the key is the SQS deduplication id, which
+   * lasts five minutes.
    */
   readonly key?: string | undefined;
-  /** The name of `key` in Amazon SQS. */
+  /** An alias of `key`, under its Amazon SQS name. */
   readonly deduplicationId?: string | undefined;
 }
 
-/** A message with a body of its own making. */
+/** A message whose body is a string or bytes. */
 export interface BodyMessage extends MessageOptions {
-  /** At least one byte. */
+  /** The body, which must not be empty. */
   readonly body: string | Uint8Array;
   readonly data?: undefined;
 }
 
-/** A message whose body is JSON. */
+/** A message whose body is a value serialised as JSON. */
 export interface DataMessage<Data> extends MessageOptions {
-  /** Whatever JSON has; a worker reads it as `message.data`. */
+  /** Any JSON-serialisable value. Consumers read it as `message.data`. */
   readonly data: Data;
   readonly body?: undefined;
 }
 
-/** A message whose body is no matter of a schema. */
+/** A raw message, which is neither serialised nor validated. */
 export type RawMessage = string | Uint8Array | BodyMessage;
 
-/** A message to send: its body alone, or with what belongs to it. For a queue with a schema it is always `{ data }`. */
+/**
+ * A message to send: a bare body, or an object with a body or data and options. A queue handle with a schema accepts
+ * only `{ data }`.
+ */
 export type NewMessage<Data = unknown, Raw = RawMessage> = DataMessage<Data> | Raw;

@@ -1,2 +1,2 @@
-/** For what has to be called though there is nothing to do. */
+/** An empty callback. */
 export function nothing(): void {}

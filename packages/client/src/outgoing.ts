@@ -1,4 +1,4 @@
-/** Messages on their way out: what users write, in the shape that the codec takes. */
+/** Validates the messages that users send and converts them to the form that the codec encodes. */
 import { type HotAttribute, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import {
   checkedLater,
@@ -21,7 +21,7 @@ import type {
 import { isPromiseLike } from "./promise-like.ts";
 import { tellUnknown } from "./unknown-options.ts";
 
-/** A message as the codec takes it, and its size as the limits count it. */
+/** A message ready for encoding, with its size as the size limits count it. */
 export interface OutgoingMessage {
   readonly body: Uint8Array | string;
   readonly delayMs: number | undefined;
@@ -34,7 +34,7 @@ export interface OutgoingMessage {
 
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
-/** What a message depends on besides itself. */
+/** The properties of a queue that affect message validation. */
 export interface QueueTraits {
   readonly name: string;
   readonly isFifo: boolean;
@@ -51,7 +51,7 @@ const OPTIONS: RulesOf<MessageOptions> = {
 };
 const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, ...OPTIONS };
 
-/** Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE for what no node would take. */
+/** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
 export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): OutgoingMessage {
   if (typeof input === "string" || input instanceof Uint8Array) {
     if (queue.isFifo) throw needsGroup(queue);
@@ -118,7 +118,7 @@ function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Ui
   throw wrong("a message's body", body, right, "INVALID_MESSAGE");
 }
 
-/** Programs in JavaScript send what types would refuse. */
+/** JavaScript callers can pass values that the types forbid. */
 function checkIsObject(input: unknown): void {
   if (isRecord(input) && !isPromiseLike(input)) {
     if (!("receiptHandle" in input)) return;
@@ -130,7 +130,7 @@ function checkIsObject(input: unknown): void {
   throw wrong("a message", input, right, "INVALID_MESSAGE");
 }
 
-/** A node would refuse all that travels with such a message. */
+/** Checked here because the server would reject the whole batch for one such message. */
 function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
   if (groupId === undefined) throw needsGroup(queue);
   if (delayMs === 0) return;

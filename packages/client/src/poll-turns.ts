@@ -1,28 +1,29 @@
 /**
- * Turns of the receives that wait at the nodes. While others stand in line, whoever has waited longest leaves its turn
- * to them and stands in line anew: every queue is asked again and again, however many there are.
+ * Limits the number of concurrent long polls and rotates their permits. While polls are waiting for a permit, the
+ * oldest holders yield theirs and queue again, so that every queue is polled regularly however many there are.
  */
 import { Limiter } from "./limiter.ts";
 import { nothing } from "./nothing.ts";
 import type { Timers } from "./transport.ts";
 
-/** Receives that wait at the nodes at a time. */
+/** The maximum number of long polls in flight. */
 const TURNS_MAX = 512;
-/** A turn that others wait for is no shorter: an answer must have the time to come, also from a busy node. */
+/** A poll keeps its permit at least this long, so that even a busy node has time to respond. */
 const TURN_MIN_MS = 1_000;
-/** How often it looks whose turn is over, while somebody stands in line. */
+/** How often permits are rotated while polls are waiting for one. */
 const LOOK_MS = 250;
 
-/** A receive that has a turn. */
+/** A long poll that holds a permit. */
 export interface Poll {
-  /** Stands in line anew; false when it has to keep its turn for now. */
+  /** Yields the permit and queues for a new one. Returns false if the poll must keep its permit for now. */
   leaveTurn(): boolean;
 }
 
+/** Hands out the permits for one client's long polls. */
 export class PollTurns {
   readonly #timers: Timers;
   readonly #limiter = new Limiter(TURNS_MAX);
-  /** Monotonic ms since when each has its turn, oldest first. */
+  /** The monotonic time at which each poll got its permit, oldest first. */
   readonly #since = new Map<Poll, number>();
   #endWatch: () => void = nothing;
   #isWatching = false;
@@ -31,7 +32,7 @@ export class PollTurns {
     this.#timers = timers;
   }
 
-  /** As a limiter's. */
+  /** Works like `Semaphore.acquire`. */
   acquire(run: () => void, poll: Poll): () => void {
     const endWait = this.#limiter.acquire(() => {
       this.#since.set(poll, this.#timers.nowMs());
@@ -60,7 +61,7 @@ export class PollTurns {
     });
   }
 
-  /** A timer would keep a process that is done. */
+  /** Cancels the rotation timer, which would otherwise keep the process alive. */
   #unwatch(): void {
     this.#endWatch();
     this.#isWatching = false;
@@ -68,7 +69,7 @@ export class PollTurns {
 
   #look(): void {
     const nowMs = this.#timers.nowMs();
-    // Whoever leaves stands in line itself: no more may leave than waited before.
+    // A poll that yields joins the queue, so rotate only as many as were waiting beforehand.
     let wanted = this.#limiter.waiting;
     for (const [poll, sinceMs] of this.#since) {
       if (wanted === 0 || nowMs - sinceMs < TURN_MIN_MS) return;

@@ -1,28 +1,28 @@
 /**
- * The nodes of the cluster and the connections to them: one each, made when first needed, kept, and made
- * again with a back-off. Which node to ask is a matter of hints: the leader of the queue if one was
- * named, else any node, which forwards.
+ * The connection pool: one connection per known node, opened on first use and reopened with backoff. A call goes to its
+ * queue's leader if a node has named one, and otherwise to any node, which forwards it.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { Connection } from "./connection.ts";
 import { streamUrl } from "./endpoint.ts";
 import type { Transport } from "./transport.ts";
 
-/** Back-off between attempts to reach a node. */
+/** The bounds of the backoff between connection attempts. */
 const RECONNECT_FIRST_MS = 100;
 const RECONNECT_MAX_MS = 5_000;
-/** Nodes that a client knows at most, named and learned. */
+/** The maximum number of known nodes, configured or discovered. */
 const NODES_MAX = 64;
-/** Queues whose leader is remembered; past it all are forgotten and learned anew. */
+/** The maximum number of queues whose leader is cached. A full cache is cleared. */
 const LEADERS_MAX = 10_000;
 
+/** The settings of a connection pool. */
 export interface PoolConfig {
-  /** Stream URLs. */
+  /** The stream URLs of the configured endpoints. */
   readonly urls: readonly string[];
   readonly clientName: string;
   readonly clusterId: string | undefined;
   readonly discover: boolean;
-  /** What shows the nodes who calls. */
+  /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
 }
 
@@ -30,18 +30,18 @@ interface Node {
   readonly url: string;
   connection: Connection | undefined;
   failures: number;
-  /** Not tried again before. */
+  /** The earliest time of the next connection attempt. */
   retryAtMs: number;
   cancelRetry: (() => void) | undefined;
-  /** Why the last attempt failed. */
+  /** Why the last connection attempt failed. */
   reason: string;
-  /** It was reached, and asks for an access key. */
+  /** Whether the node is reachable but requires a valid access key. */
   refuses: boolean;
-  /** Another URL of a node that is connected already. */
+  /** Set if this URL is an alias of a node that is already connected. */
   sameAs: Node | undefined;
 }
 
-/** Connections to a cluster. */
+/** Holds the connections to a cluster and routes calls to leaders. */
 export class Pool {
   readonly #config: PoolConfig;
   readonly #transport: Transport;
@@ -50,7 +50,7 @@ export class Pool {
   readonly #waiting = new Set<() => void>();
   #leader: string | undefined;
   #clusterId: string | undefined;
-  /** As connections had it that are gone. */
+  /** The highest feature level reported on connections that have since closed. */
   #featureLevel = 0;
   #started = false;
   #closed = false;
@@ -59,15 +59,15 @@ export class Pool {
     this.#config = config;
     this.#transport = transport;
     this.#clusterId = config.clusterId;
-    // Every client begins elsewhere in the list, so that many do not all ask the first node.
+    // Start at a random endpoint, so that clients do not all call the first node.
     const { urls } = config;
     const first = Math.floor(transport.random() * urls.length);
     for (const url of [...urls.slice(first), ...urls.slice(0, first)]) this.#add(url);
   }
 
   /**
-   * A connection for a call about `queue`, or undefined while there is none: then one is being made, and
-   * `whenUsable` tells. `avoid` is taken only if there is no other.
+   * Returns a connection for a call about `queue`, or undefined while none is usable, in which case the caller waits
+   * with `whenUsable`. `avoid` is returned only if no other connection is usable.
    */
   pick(queue: string, avoid: Connection | undefined): Connection | undefined {
     this.#start();
@@ -84,13 +84,13 @@ export class Pool {
     return last;
   }
 
-  /** What all nodes of the cluster know, as far as they have said so. It never becomes less. */
+  /** The highest feature level that the cluster has reported. It never decreases. */
   get featureLevel(): number {
     const levels = [...this.#nodes.values()].map(({ connection }) => connection?.featureLevel ?? 0);
     return Math.max(this.#featureLevel, ...levels);
   }
 
-  /** Why waiting for a connection is in vain: nodes ask for an access key, and no other can be reached. */
+  /** Returns UNAUTHENTICATED if waiting is pointless: some nodes rejected the access key and no other is reachable. */
   refusal(): KQueueyError | undefined {
     const nodes = [...this.#nodes.values()].filter(({ sameAs }) => sameAs === undefined);
     if (!nodes.some(({ refuses }) => refuses)) return undefined;
@@ -104,15 +104,15 @@ export class Pool {
   }
 
   /**
-   * Calls `run` once, when a connection has become usable or `refusal` says why none will; the returned function ends
-   * the wait.
+   * Calls `run` once, when a connection becomes usable or `authenticationError` starts returning an error. Returns a
+   * function that cancels the wait.
    */
   whenUsable(run: () => void): () => void {
     this.#waiting.add(run);
     return () => this.#waiting.delete(run);
   }
 
-  /** A node named the leader of a queue's group. */
+  /** Records the leader that a node named for a queue, or for the whole cluster if `queue` is "". */
   learnLeader(queue: string, leaderUrl: string): void {
     if (this.#closed) return;
     const url = streamUrl(leaderUrl);
@@ -129,7 +129,7 @@ export class Pool {
     }
   }
 
-  /** The node that was thought to lead the queue's group does not, and does not know who does. */
+  /** Drops the cached leader after that node reported that it does not lead and knows no leader. */
   forgetLeader(queue: string, connection: Connection): void {
     const url = this.#leaderOfQueue.get(queue);
     if (url !== undefined && this.#find(url)?.connection === connection) {
@@ -138,7 +138,7 @@ export class Pool {
     if (this.#find(this.#leader)?.connection === connection) this.#leader = undefined;
   }
 
-  /** The nodes' streams, the leader's first if it is known, and those that can't be reached last. */
+  /** Returns the nodes' stream URLs, with the leader first and unreachable nodes last. */
   urls(): string[] {
     const leader = this.#find(this.#leader);
     const rank = (node: Node): number => {
@@ -149,7 +149,7 @@ export class Pool {
     return nodes.sort((a, b) => rank(a) - rank(b)).map(({ url }) => url);
   }
 
-  /** Why no node can be reached, for people. */
+  /** Describes the connection state of each node, for error messages. */
   describe(): string {
     const parts = [...this.#nodes.values()].map(({ url, reason, connection }) => {
       if (connection?.usable === true) return `${url}: connected`;
@@ -158,7 +158,7 @@ export class Pool {
     return parts.join("; ");
   }
 
-  /** Ends every connection; calls in flight fail. */
+  /** Closes all connections and fails their calls in flight. */
   close(): void {
     this.#closed = true;
     for (const node of this.#nodes.values()) {
@@ -191,7 +191,10 @@ export class Pool {
     return node;
   }
 
-  /** Makes room for one more. Clusters get other nodes over the years; false: none of those learned is gone. */
+  /**
+   * Evicts one discovered node that is unreachable, since members get replaced over time. Returns false if there is
+   * none.
+   */
   #forgetGone(): boolean {
     for (const node of this.#nodes.values()) {
       const isGone = node.connection === undefined && node.failures > 0;
@@ -233,7 +236,7 @@ export class Pool {
     node.failures = 0;
     node.reason = "";
     node.refuses = false;
-    // The first node that answers says which cluster this is; a node of another one is refused from then on.
+    // The first node to respond fixes the cluster id. Nodes of other clusters are rejected from then on.
     this.#clusterId ??= connection.clusterId;
     if (connection.clusterId !== this.#clusterId) {
       connection.terminate(`it belongs to another cluster, ${connection.clusterId}`);
@@ -255,7 +258,7 @@ export class Pool {
     for (const run of waiting) run();
   }
 
-  /** A node may be named twice, as localhost and by its address: one connection is enough. */
+  /** Finds another URL of the same node, such as localhost and its IP address. One connection is enough. */
   #twinOf(node: Node, connection: Connection): Node | undefined {
     for (const other of this.#nodes.values()) {
       if (other === node || other.connection?.usable !== true) continue;
@@ -272,13 +275,13 @@ export class Pool {
     if (this.#closed) return;
     if (connection !== undefined) this.#forgetEverywhere(node);
     if (node.sameAs !== undefined) return;
-    // Whoever is another URL of this node must stand on its own again.
+    // Aliases of this node need their own connections again.
     for (const other of this.#nodes.values()) {
       if (other.sameAs !== node) continue;
       other.sameAs = undefined;
       this.#connect(other);
     }
-    // A node that was there a moment ago is tried at once; the pause doubles from failure to failure.
+    // Reconnect quickly to a node that was just connected. The backoff doubles with each consecutive failure.
     const pause = Math.min(RECONNECT_MAX_MS, RECONNECT_FIRST_MS * 2 ** node.failures);
     node.failures = wasReady ? 0 : node.failures + 1;
     const delayMs = pause * (0.5 + this.#transport.random() / 2);
@@ -294,7 +297,7 @@ export class Pool {
   }
 }
 
-/** What a call fails with when no node could be reached in its time. */
+/** Creates the error for a call that could not reach any node before its timeout. */
 export function unreachableCluster(pool: Pool): KQueueyError {
   return new KQueueyError(
     "UNAVAILABLE",

@@ -1,6 +1,7 @@
 /**
- * Promises of whatever kind. Query builders and older libraries have their own, and a test runner that gives each file
- * its own globals has another `Promise` than Node's modules: `instanceof` would take work for done that has not begun.
+ * Detects any thenable. `instanceof Promise` would miss those of query builders and older libraries, and those of test
+ * runners that give each file its own globals. A worker would then acknowledge a message before its handler had
+ * finished.
  */
 export function isPromiseLike<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
   const mayBe = typeof value === "function" || (typeof value === "object" && value !== null);

@@ -1,4 +1,4 @@
-/** The handle of one queue: puts its senders, receivers and workers together. */
+/** The handle of one queue, which combines its sender, receiver, receipt batches and workers. */
 
 import { isFifoQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
 import {
@@ -52,7 +52,7 @@ import type {
 } from "./types.ts";
 import { LAST_POLL_MS, QueueWorker, type WorkerParts } from "./worker.ts";
 
-/** How long tombstones of workers may wait for others. */
+/** How long a worker's tombstones may be deferred so that they can share a batch. */
 const PATIENCE_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
 const SEND_BATCH: RulesOf<SendBatchOptions> = {
@@ -95,27 +95,27 @@ const MESSAGE_OPTIONS = [
   "traceHeader",
 ];
 
-/** What the queues of a client share. */
+/** What the queue handles of one client share. */
 export interface QueueParts {
   readonly batch: BatcherConfig;
-  /** Undefined: no other thread can reach the cluster. */
+  /** Undefined with a custom transport, whose cluster another thread may not be able to reach. */
   readonly guard: LeaseGuard | undefined;
-  /** A number in [0, 1). */
+  /** Returns a number in [0, 1). */
   random(): number;
-  /** Undefined: nobody asked for traces. */
+  /** Undefined if tracing is off. */
   readonly tracing: Tracing | undefined;
-  /** Those that have not stopped. */
+  /** The workers that have not stopped yet. */
   readonly workers: Set<QueueWorker>;
-  /** What all nodes of the cluster know. */
+  /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
   describe(queue: string): Promise<QueueDescription>;
   send(queue: string, message: NewMessage): Promise<unknown>;
 }
 
-/** Does something about messages before anybody sees them. */
+/** Prepares received messages, for example by validating them, before the application sees them. */
 export type ReadMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
 
-/** A queue as it is; `TypedQueue` stands on one. */
+/** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
 export class ClientQueue implements Queue {
   readonly name: string;
   readonly #sender: Sender;
@@ -124,7 +124,7 @@ export class ClientQueue implements Queue {
   readonly #parts: WorkerParts;
   readonly #tracing: Tracing | undefined;
   readonly #workers: Set<QueueWorker>;
-  /** Those that have not ended. */
+  /** The `messages()` iterations that are still active. */
   readonly #loops = new Set<Loop>();
 
   constructor(
@@ -137,7 +137,8 @@ export class ClientQueue implements Queue {
     this.#workers = workers;
     this.#tracing = tracing;
     this.#sender = new Sender(name, caller, ids, batch);
-    // The next message of a FIFO group waits for them; and a test moves time on by itself.
+    // Do not defer tombstones on a FIFO queue, where the group's next message waits for them, or under a test's virtual
+    // clock.
     const isFifo = isFifoQueueName(name);
     const isPatient = guard !== undefined && !isFifo;
     this.#receipts = new Receipts(name, caller, ids, isPatient ? PATIENCE_MS : 0);
@@ -227,7 +228,7 @@ export class ClientQueue implements Queue {
     return outcomes;
   }
 
-  /** `read` sees messages before the handler does. */
+  /** `prepare` processes received messages before the handler sees them. */
   work(handler: Handler, options: WorkOptions = {}, read?: ReadMessages): Worker {
     if (typeof handler !== "function") {
       throw wrong("the handler", handler, "a function, such as async (message) => { … }");
@@ -255,30 +256,30 @@ export class ClientQueue implements Queue {
     const reader: WorkerParts["receiver"] = {
       receive: (terms, isApart) => {
         const messages = receiver.receive(terms, isApart).then(read);
-        // Without their values, or the last would hold every message that ever came.
+        // Discard the results, or this promise chain would retain every message ever received.
         reading = Promise.all([reading, messages.catch(nothing)]).then(nothing);
         return messages;
       },
-      // What was received and is still read has not reached the worker yet.
+      // Also wait for messages that are still being prepared and have not reached the worker yet.
       quiet: async () => void (await Promise.all([receiver.quiet(), reading])),
     };
     return { ...others, receiver: reader };
   }
 
-  /** Sends what waits to be sent, and gives back what nobody waits for any more: of loops, and of polls. */
+  /** Flushes pending requests, and releases messages that iterations prefetched or that cancelled polls received. */
   async drain(): Promise<void> {
     for (const loop of this.#loops) loop.leave();
     if (!this.#receiver.isQuiet) {
       const { timers } = this.#parts;
       const whenQuiet = (resolve: () => void): void => void this.#receiver.quiet().then(resolve);
-      // Where no node has a last word on such a poll, its messages come back by their deadlines.
+      // If no node confirms the cancellation in time, such messages are redelivered when their leases expire.
       await settleWithin<void>(timers, { timeoutMs: LAST_POLL_MS }, whenQuiet).catch(nothing);
     }
     await Promise.all([this.#sender.idle(), this.#receipts.idle()]);
   }
 }
 
-/** Messages whose lease is kept must know what became of it. */
+/** Calls `notify` for each message object whose operation took effect, so that its lease tracking stays correct. */
 function tellEffective(
   receipts: readonly Receipt[],
   outcomes: readonly ReceiptOutcome[],

@@ -1,11 +1,13 @@
-/** Request ids: one for each mutating call, the same over its retries, never used again. */
+/**
+ * Generates request ids. Each mutating call gets a unique id and keeps it across retries, which makes them idempotent.
+ */
 import type { Transport } from "./transport.ts";
 
 const ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyz";
-/** 36^16 names: two clients of a cluster do not meet. */
+/** With 36^16 possible prefixes, two clients of a cluster will not collide in practice. */
 const NAME_LENGTH = 16;
 
-/** Makes the ids of one client. */
+/** Generates one client's ids from a random prefix and a counter. */
 export class RequestIds {
   readonly #name: string;
   #count = 0;
@@ -18,7 +20,7 @@ export class RequestIds {
     this.#name = name;
   }
 
-  /** A new id: at most 28 ASCII characters. */
+  /** Returns a new id of at most 28 ASCII characters. */
   next(): string {
     this.#count += 1;
     return `${this.#name}-${this.#count.toString(36)}`;

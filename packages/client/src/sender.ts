@@ -1,4 +1,6 @@
-/** Sends of one queue: single messages gathered into batches, and whole collections cut into them. */
+/**
+ * Sends messages to one queue. Single sends are combined into batches, and large collections are split into batches.
+ */
 
 import {
   decodeSendResponse,
@@ -24,9 +26,12 @@ import type { RequestIds } from "./request-ids.ts";
 import { noAnswerWithin, settleWithin, timeLeft } from "./settle-within.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, SendFailure, Sent } from "./types.ts";
 
-/** Two halves in turns, each with a log write of its own, would take longer than waiting for the batch under way. */
+/**
+ * The default linger time. Waiting for the batch in flight is faster than alternating half-size batches, each with its
+ * own WAL write.
+ */
 const LINGER_MS = 20;
-/** How often it looks whose time is over in line, while a batch goes on for longer than calls usually do. */
+/** How often queued sends are checked for timeouts while a batch with a longer timeout is in flight. */
 const LOOK_MS = 250;
 const BATCH: RulesOf<BatchOptions> = {
   maxMessages: checkedLater,
@@ -36,20 +41,20 @@ const BATCH: RulesOf<BatchOptions> = {
   maxPendingBytes: checkedLater,
 };
 
-/** A message of a batch and who waits for it. */
+/** A message in a batch, with the callbacks of its caller. */
 interface SendEntry {
   readonly message: OutgoingMessage;
   readonly resolve: (sent: Sent) => void;
   readonly reject: (error: unknown) => void;
-  /** Monotonic ms: the caller waits no longer. */
+  /** The caller's deadline, in monotonic milliseconds. */
   readonly endsMs: number;
-  /** Whether the caller named that time, and has a timer of its own. */
+  /** Whether the caller set its own timeout, in which case it also has its own timer. */
   readonly isTimed: boolean;
-  /** The caller went before the batch left: the message stays behind. */
+  /** Whether the caller has stopped waiting. If the batch has not been sent yet, it leaves the message out. */
   givenUp: boolean;
 }
 
-/** Sends of one queue. */
+/** Implements `send` and `sendBatch` for one queue. */
 export class Sender {
   readonly #queue: string;
   readonly #caller: Caller;
@@ -117,7 +122,7 @@ export class Sender {
         messages.forEach((_, index) => {
           failures.push({ index: first + index, error });
         });
-        // The rest would meet the same fate; what was not read stays with the caller.
+        // The remaining chunks would fail in the same way, so leave the rest of the source unread.
         if (options.failures !== "return" || error.code === "CANCELLED") throw error;
       }
     };
@@ -134,7 +139,7 @@ export class Sender {
     try {
       count = await chunks.run(source, options.signal);
     } catch (thrown) {
-      // What the source threw is its own.
+      // Pass on an error from the source unchanged.
       if (!KQueueyError.is(thrown)) throw thrown;
       const firstFailed = failures.reduce(
         (least, { index }) => Math.min(least, index),
@@ -150,7 +155,7 @@ export class Sender {
     return { sent, failures, ids: wantIds ? ids : undefined };
   }
 
-  /** Resolves when nothing waits and nothing is under way. */
+  /** Flushes, and resolves when no send is waiting or in flight. */
   idle(): Promise<void> {
     return this.#batcher.idle();
   }
@@ -179,7 +184,7 @@ export class Sender {
           else entry?.reject(result.error);
         }
         if (results.length >= live.length) return;
-        // An answer must have a result for each; a caller without one must not wait for ever.
+        // A response must have a result for every message. If it does not, no caller may be left waiting forever.
         const error = new KQueueyError("INTERNAL", "the node's answer left out some messages");
         for (const entry of live) entry.reject(error);
       },
@@ -188,7 +193,7 @@ export class Sender {
         const needy = needsId(thrown) ? live.filter(({ message }) => !hasId(message)) : live;
         const error = this.#inOurWords(thrown);
         for (const entry of needy) entry.reject(error);
-        // A FIFO queue refuses a call for one of its messages: the others are not to blame.
+        // A FIFO queue rejects the whole request if one message lacks a deduplication id, so resend the others.
         const blamed = new Set(needy);
         this.#runBatch(
           live.filter((entry) => !blamed.has(entry)),
@@ -198,7 +203,9 @@ export class Sender {
     );
   }
 
-  /** Whoever named no time waits no longer than the client's, though the batch goes on for somebody who did. */
+  /**
+   * Applies the default timeout to sends in a batch that runs longer because another send in it has a longer timeout.
+   */
   #endInTime(entries: readonly SendEntry[], batchMs: number): () => void {
     if (!entries.some(({ isTimed }) => isTimed)) return nothing;
     const others = entries.filter(({ isTimed }) => !isTimed);
@@ -210,7 +217,7 @@ export class Sender {
     });
   }
 
-  /** The same for those who stand in line until such a batch ends. */
+  /** Applies the default timeout to sends that are queued behind such a batch. */
   #endLineInTime(batchMs: number): () => void {
     const { timers, timeoutMs } = this.#caller;
     if (batchMs <= timeoutMs) return nothing;
@@ -228,7 +235,7 @@ export class Sender {
     return () => end();
   }
 
-  /** The nodes speak to every SDK; these are the words of this one. */
+  /** Rephrases the server's SQS-style error about a missing deduplication id in terms of this client's API. */
   #inOurWords(thrown: unknown): unknown {
     if (!needsId(thrown)) return thrown;
     const text =
@@ -260,7 +267,7 @@ export class Sender {
   }
 }
 
-/** What a batcher of sends is by default, with the user's wishes within the limits. */
+/** Validates the user's batch options and fills in the defaults. */
 export function senderConfig(wishes: BatchOptions): BatcherConfig {
   checkOptions("batch", wishes, BATCH);
   const { batchEntries, batchBytes } = RELAXED_LIMITS;
@@ -279,7 +286,7 @@ export function senderConfig(wishes: BatchOptions): BatcherConfig {
   };
 }
 
-/** Each chunk after the one before it: what had to be sent again would else be stored behind what came later. */
+/** Sends chunks strictly in sequence. Otherwise a retried chunk could be stored after a later one. */
 function oneByOne(send: ChunksOutside["send"]): ChunksOutside["send"] {
   let last: Promise<void> = Promise.resolve();
   return (messages, first) => {
@@ -288,7 +295,7 @@ function oneByOne(send: ChunksOutside["send"]): ChunksOutside["send"] {
   };
 }
 
-/** A body alone can be packed with others. */
+/** Whether a message has only a body, so that it can use the packed encoding. */
 function isPlain(message: OutgoingMessage): boolean {
   const { delayMs, attributes, traceHeader, groupId, deduplicationId } = message;
   if (groupId !== undefined || deduplicationId !== undefined) return false;
@@ -307,7 +314,7 @@ function packedWriter(
   return (writer) => encodePackedSendRequest(writer, { bodies, bodyBytes, ...head });
 }
 
-/** What a FIFO queue without ids of its own answers. */
+/** Whether this is the error of a FIFO queue without content-based deduplication for a message without an id. */
 function needsId(error: unknown): boolean {
   if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") return false;
   return error.message.includes("ContentBasedDeduplication");
@@ -321,7 +328,7 @@ function sentOf(result: { readonly messageId: string; readonly sequence: number 
   return { messageId: result.messageId, sequence: result.sequence };
 }
 
-/** Why not all was read, or sent: and how far it came, so that the caller can go on from there. */
+/** Adds the progress so far to the error that ended `sendBatch`, so that the caller can resume from there. */
 function endedEarly(
   error: KQueueyError,
   reached: { readonly sent: number; readonly firstFailed: number },

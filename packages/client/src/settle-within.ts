@@ -1,25 +1,25 @@
-/** A caller's own signal and time for something that goes on in a batch with others. */
+/** Applies one caller's signal and timeout to an operation that shares a batch with other callers. */
 import { KQueueyError } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
 import { cancelled } from "./caller.ts";
 import type { Timers } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
-/** What a call in a batch fails with when its time is over. */
+/** Creates the error for a batched operation that timed out. */
 export function noAnswerWithin(timeoutMs: number): KQueueyError {
   const details = { timeoutMs, mayHaveHappened: true };
   return new KQueueyError("DEADLINE_EXCEEDED", `no answer within ${timeoutMs} ms`, { details });
 }
 
-/** How long the most patient caller of a batch still waits: a moment at least, to learn what stands in the way. */
+/** Returns the time until the latest deadline in a batch. It is at least 1 ms, so that the call can report a cause. */
 export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs: number): number {
   const endsMs = entries.reduce((latest, entry) => Math.max(latest, entry.endsMs), nowMs);
   return Math.max(1, Math.ceil(endsMs - nowMs));
 }
 
 /**
- * A promise of what `start` settles, or of CANCELLED or DEADLINE_EXCEEDED when the caller's signal or time ends
- * first: the batch goes on without the caller. `onGiveUp` is told then.
+ * Returns a promise that `start` settles. If the caller's signal is aborted or its timeout elapses first, this calls
+ * `onAbandon` and rejects with CANCELLED or DEADLINE_EXCEEDED, while the batch continues without the caller.
  */
 export function settleWithin<T>(
   timers: Timers,

@@ -1,21 +1,21 @@
 /**
- * Whether things come one by one, or so closely that the cluster takes them at less cost together. Those that come
- * alone are hurried along; were the others, each would cost a log write and an answer of its own, and all would be
- * slower.
+ * Estimates whether items arrive one at a time or densely enough to be worth batching. Sparse items are handled
+ * immediately. Doing that for dense items would cost a WAL write and a response for each, and slow all of them down.
  */
 
-/** On average further from one another than this: one by one. */
+/** Arrivals are sparse if the average gap between them is at least this long. */
 const APART_MS = 1;
-/** A pause counts for no more, so that a burst after it is soon known for one. */
+/** Longer gaps are capped at this value, so that a burst after an idle period is recognised quickly. */
 const PAUSE_MS = 10;
-/** How much the newest counts. */
+/** The weight of the newest sample in the moving average. */
 const SHARE = 1 / 8;
 
+/** Keeps an exponential moving average of the gaps between arrivals. */
 export class Spacing {
   #lastMs = Number.NEGATIVE_INFINITY;
   #meanMs = PAUSE_MS;
 
-  /** So many came now. */
+  /** Records that `count` items arrived at `nowMs`. */
   note(count: number, nowMs: number): void {
     const gapMs = Math.min(PAUSE_MS, nowMs - this.#lastMs) / count;
     this.#lastMs = nowMs;

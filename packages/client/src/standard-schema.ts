@@ -1,26 +1,31 @@
-/** The interface that Zod, Valibot, ArkType and others share (standardschema.dev, version 1), as far as it is used. */
+/**
+ * The part of Standard Schema version 1 (standardschema.dev) that the client uses. Zod, Valibot and ArkType implement
+ * it.
+ */
 
-/** A schema: what goes in, and what it makes of it. */
+/** A schema that validates an `Input` and converts it to an `Output`. */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly "~standard": {
     readonly version: 1;
     readonly vendor: string;
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
-    /** For the compiler alone. */
+    /** Used only for type inference. */
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
 
+/** The result of validation: the output value, or the issues that were found. */
 export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
+/** One validation problem, with the path of the offending value. */
 export interface SchemaIssue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** What a sender passes. */
+/** The input type of a schema, which senders pass as `data`. */
 export type InputOf<S extends StandardSchema> = NonNullable<S["~standard"]["types"]>["input"];
-/** What a worker gets. */
+/** The output type of a schema, which consumers read as `message.data`. */
 export type OutputOf<S extends StandardSchema> = NonNullable<S["~standard"]["types"]>["output"];

@@ -1,23 +1,26 @@
-/** Calls that wait for the cluster: whoever wants to know is told when one did for a second, and why. */
+/**
+ * Tracks calls that are waiting for the cluster, and reports the reason to `onWaiting` once one has waited a second.
+ */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Timers, Transport } from "./transport.ts";
 import { warn } from "./warning.ts";
 
-/** For how long a call may wait in silence. */
+/** How long a call may wait before it is reported. */
 const SILENCE_MS = 1_000;
-/** Between two words about calls that still wait. */
+/** The interval between reports while calls keep waiting. */
 const AGAIN_MS = 10_000;
 
-/** A call that can say what it waits for. */
+/** A call that can report why it is waiting. */
 export interface StuckCall {
   why(): KQueueyError;
 }
 
+/** The waiting calls of one client. It also keeps the transport informed of their number. */
 export class StuckCalls {
   readonly #timers: Timers;
   readonly #transport: Transport;
   readonly #listener: ((why: KQueueyError) => void) | undefined;
-  /** Since when, oldest first. */
+  /** When each call started waiting, oldest first. */
   readonly #since = new Map<StuckCall, number>();
   #endWatch: (() => void) | undefined;
   #silentUntilMs = 0;
@@ -40,7 +43,7 @@ export class StuckCalls {
     if (!this.#since.delete(call)) return;
     this.#transport.stuckCalls?.(-1);
     if (this.#since.size > 0) return;
-    // It would keep a process that is done.
+    // The timer would otherwise keep the process alive.
     this.#endWatch?.();
     this.#endWatch = undefined;
   }
@@ -68,7 +71,7 @@ export class StuckCalls {
     try {
       this.#listener?.(oldest[0].why());
     } catch (thrown) {
-      // Nobody would catch it here: it would end the process.
+      // This runs in a timer, where an exception would crash the process.
       warn(thrown);
     }
   }

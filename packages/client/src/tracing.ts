@@ -1,6 +1,7 @@
 /**
- * Traces by OpenTelemetry: a span for each send and one for each handler, which go on with the sender's trace. The
- * context travels in message attributes with the names that W3C gives its headers, as AWS's own SDKs are traced, too.
+ * OpenTelemetry tracing: one span for each send, and one for each handler, which continues the sender's trace. The
+ * context is propagated in message attributes named after the W3C Trace Context headers, as in the instrumentation of
+ * the AWS SDKs.
  */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { isRecord } from "./arguments.ts";
@@ -10,7 +11,7 @@ import { isPromiseLike } from "./promise-like.ts";
 import { isAbort } from "./running.ts";
 import type { Handler, SendBatchResult, Sent } from "./types.ts";
 
-/** What the client does with a span. */
+/** The methods of an OpenTelemetry span that the client uses. */
 export interface TelemetrySpan {
   setAttribute(name: string, value: string | number): unknown;
   setStatus(status: { readonly code: number; readonly message?: string }): unknown;
@@ -18,7 +19,7 @@ export interface TelemetrySpan {
   end(): void;
 }
 
-/** What the client does with a tracer. */
+/** The methods of an OpenTelemetry tracer that the client uses. */
 export interface TelemetryTracer {
   startSpan(
     name: string,
@@ -30,7 +31,7 @@ export interface TelemetryTracer {
   ): TelemetrySpan;
 }
 
-/** The part of `@opentelemetry/api` that the client uses: the module itself is one. */
+/** The part of `@opentelemetry/api` that the client uses. The module itself satisfies this type. */
 export interface OpenTelemetry {
   readonly ROOT_CONTEXT: object;
   readonly SpanKind: { readonly PRODUCER: number; readonly CONSUMER: number };
@@ -52,13 +53,13 @@ export interface OpenTelemetry {
 /** A collection of messages to send. */
 type Messages = Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>;
 
-/** Text attributes that say to which trace a message belongs. */
+/** The string attributes that carry a message's trace context. */
 type TraceHeaders = Readonly<Record<string, string>>;
 
 const TRACER = "@kqueuey/client";
 const ATTRIBUTES_MAX = RELAXED_LIMITS.attributesPerMessage.max;
 
-/** The traces of a client. */
+/** Wraps the sends and handlers of one client in spans. */
 export class Tracing {
   readonly #api: OpenTelemetry;
 
@@ -66,7 +67,7 @@ export class Tracing {
     this.#api = api;
   }
 
-  /** One message. */
+  /** Traces the send of one message. */
   send(
     queue: string,
     message: NewMessage,
@@ -79,7 +80,7 @@ export class Tracing {
     });
   }
 
-  /** A whole collection: one span, to which all its messages belong. */
+  /** Traces `sendBatch` with a single span, which becomes the parent for all its messages. */
   sendMany(
     queue: string,
     messages: Messages,
@@ -99,7 +100,7 @@ export class Tracing {
     });
   }
 
-  /** A handler whose work belongs to the trace of whoever sent the message. */
+  /** Wraps a handler in a span that continues the sender's trace. */
   handler(handler: Handler): Handler {
     const { context, propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
@@ -117,7 +118,7 @@ export class Tracing {
           await handler(message, running);
         } catch (error) {
           const { aborted, reason } = running.signal;
-          // A deployment is no fault.
+          // A handler that is aborted by a graceful shutdown has not failed.
           if (!aborted || !isAbort(reason, undefined)) this.#fail(span, error);
           throw error;
         } finally {
@@ -154,7 +155,7 @@ export class Tracing {
   }
 }
 
-/** By OpenTelemetry's names for messaging. */
+/** Returns span attributes that follow OpenTelemetry's semantic conventions for messaging. */
 function about(queue: string, operation: "send" | "process"): Record<string, string> {
   return {
     "messaging.system": "kqueuey",
@@ -180,7 +181,10 @@ async function* withHeadersLater(
   }
 }
 
-/** The message's own attributes come first, and what is no message stays as it is, for whoever says so. */
+/**
+ * Adds the trace headers unless that would exceed the attribute limit. The message's own attributes take precedence. An
+ * invalid message is returned unchanged, so that validation can report it.
+ */
 function withHeaders(message: NewMessage, headers: TraceHeaders): NewMessage {
   if (typeof message === "string" || message instanceof Uint8Array) {
     return { body: message, attributes: headers };

@@ -1,51 +1,57 @@
 /**
- * The client's ports: sockets, time, randomness. In production they are WebSockets and the host's; the
- * testing entry has an in-process cluster behind the same ports.
+ * The client's I/O ports: sockets, time and random numbers. Production uses WebSockets and the host's clock. The test
+ * clusters implement the same ports in memory.
  */
 
-/** What carries a client's frames, and what it measures time with. */
+/** Provides the client's connections, clock and random numbers. */
 export interface Transport {
   /**
-   * Begins to connect to a node's stream; events follow, never during the call. `authorization` is the header of that
-   * name, for nodes that ask who calls.
+   * Starts connecting to a node's stream endpoint. Events are delivered later, never during this call. `authorization`
+   * is the value of the HTTP `Authorization` header, if the client has an access key.
    */
   connect(url: string, events: SocketEvents, authorization?: string): StreamSocket;
+  /** The clock that times calls and leases. */
   readonly timers: Timers;
-  /** A number in [0, 1): jitter and the client's own name in request ids. */
+  /** Returns a number in [0, 1), which is used for jitter and for the prefix of request ids. */
   random(): number;
   /**
-   * Told when one more call waits for the cluster (for a connection, a leader, its next try), and when one fewer does.
-   * A clock that stands still otherwise has to move on for them.
+   * Called with 1 when a call starts waiting for a connection, a leader or its next retry, and with -1 when it stops. A
+   * virtual clock must advance while any call waits.
    */
   stuckCalls?(change: 1 | -1): void;
 }
 
-/** One connection, or an attempt at one. */
+/** One connection or connection attempt. */
 export interface StreamSocket {
-  /** Sends one binary frame; the socket owns the bytes from here on. Only between `opened` and `closed`. */
+  /** Sends one binary frame and takes ownership of its bytes. It may be called only between `opened` and `closed`. */
   send(bytes: Uint8Array): void;
-  /** Sends a ping of the WebSocket protocol. */
+  /** Sends a WebSocket ping. */
   ping(): void;
-  /** Ends the connection at once; `closed` follows. */
+  /** Closes the connection immediately. A `closed` event follows. */
   terminate(): void;
-  /** Bytes handed over that the host has not sent yet. */
+  /** Returns the number of bytes that were passed to `send` but not yet written to the network. */
   bufferedBytes(): number;
 }
 
-/** What a socket tells its owner. After `closed` nothing follows. */
+/** The callbacks of a {@link StreamSocket}. No event follows `closed`. */
 export interface SocketEvents {
+  /** The connection is established. */
   opened(): void;
-  /** One binary frame. Its bytes are the receiver's from here on. */
+  /** A binary frame arrived. The callee takes ownership of its bytes. */
   received(bytes: Uint8Array): void;
+  /** The response to a ping arrived. */
   ponged(): void;
-  /** The connection ended, or could not be made; `reason` is for people. `refused`: the node asks for an access key. */
+  /**
+   * The connection ended or could not be established. `reason` is human-readable. `refused` is true if the node
+   * rejected the connection for lack of a valid access key.
+   */
   closed(reason: string, refused?: boolean): void;
 }
 
-/** Time as the client measures it. */
+/** The client's clock and timers. */
 export interface Timers {
-  /** Monotonic ms that go on while the machine is suspended; only differences mean something. */
+  /** Returns monotonic milliseconds, including time during which the machine was suspended. */
   nowMs(): number;
-  /** Calls `callback` once, after `delayMs`; the returned function prevents it. */
+  /** Calls `callback` once after `delayMs`. Returns a function that cancels the timer. */
   schedule(delayMs: number, callback: () => void): () => void;
 }

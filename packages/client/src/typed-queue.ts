@@ -1,4 +1,4 @@
-/** A queue with a schema: what is sent fits it, and what is received says whether it does. */
+/** A queue handle with a schema, which validates data when it is sent and when it is received. */
 import { KQueueyError } from "@kqueuey/contract";
 import { checkMany, shown } from "./arguments.ts";
 import { type DataSchema, UnfitMessage } from "./data.ts";
@@ -21,7 +21,7 @@ import type {
   WorkOptions,
 } from "./types.ts";
 
-/** Light: it shares everything but the schema with the plain handle of its queue. */
+/** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
 export class TypedQueue implements Queue {
   readonly name: string;
   readonly #queue: ClientQueue;

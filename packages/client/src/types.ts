@@ -1,273 +1,345 @@
-/** The public types. Times are in ms, sizes in bytes; every call throws `KQueueyError` and nothing else. */
+/**
+ * Public types for queues, messages and workers. Times are in milliseconds and sizes in bytes. Calls fail with a
+ * `KQueueyError`.
+ */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { NewMessage, RawMessage } from "./new-message.ts";
 
-/** What every call takes. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** Ends the call with CANCELLED. */
+  /** Aborting the signal rejects the call with `CANCELLED`. */
   readonly signal?: AbortSignal | undefined;
-  /** How long the call may take, retries included; the client's `timeoutMs` by default. */
+  /** The time limit of the call in milliseconds, including retries. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** A message that was stored. */
+/** Identifies a message that the cluster has stored. */
 export interface Sent {
-  /** A UUID. */
+  /** The message id, a UUID. */
   readonly messageId: string;
-  /** Grows along the queue. */
+  /** The message's position in its queue. Later messages have higher numbers. */
   readonly sequence: number;
 }
 
 /** A message of a batch that was not stored. */
 export interface SendFailure {
-  /** Its place in the batch, from 0. */
+  /** The zero-based index of the message in the batch. */
   readonly index: number;
+  /** The reason why the message was not stored. */
   readonly error: KQueueyError;
 }
 
+/** Options of {@link Queue.sendBatch}. */
 export interface SendBatchOptions extends CallOptions {
-  /** Whether to answer the ids of all messages; false by default, which is faster. */
+  /** Whether the result includes the id of every message. Default: `false`, which is faster. */
   readonly ids?: boolean;
-  /** `throw` (default): any failure fails the call with the first one's error. `return`: failures are in the result. */
+  /**
+   * How failures are reported. With `"throw"` (the default), any failure rejects the call with the first error. With
+   * `"return"`, the call resolves and lists the failures in its result.
+   */
   readonly failures?: "throw" | "return";
 }
 
+/** The result of {@link Queue.sendBatch}. */
 export interface SendBatchResult {
-  /** How many messages were stored. */
+  /** The number of messages that were stored. */
   readonly sent: number;
-  /** Empty unless `failures: "return"`. */
+  /** The messages that were not stored. Always empty unless the call had `failures: "return"`. */
   readonly failures: readonly SendFailure[];
-  /** With `ids: true`: one per message in their order; undefined where the message failed. */
+  /** With `ids: true`, one entry per message in input order. The entry of a failed message is `undefined`. */
   readonly ids: readonly (Sent | undefined)[] | undefined;
 }
 
+/** Options of {@link Queue.receive}. */
 export interface ReceiveOptions extends CallOptions {
-  /** 1 to 1,000; 1 by default. */
+  /** The maximum number of messages to return, from 1 to 1,000. Default: 1. */
   readonly maxMessages?: number;
-  /** How long the messages are leased: 0 to 43,200,000; the queue's visibility timeout by default. */
+  /**
+   * How long the messages stay hidden from other consumers (their lease), from 0 to 43,200,000 ms. Default: the queue's
+   * `visibilityTimeoutMs`.
+   */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** How long to wait for a first message: 0 to 20,000; the queue's receive wait by default. */
+  /**
+   * How long to wait for the first message (long polling), from 0 to 20,000 ms. Default: the queue's `receiveWaitMs`.
+   */
   readonly waitMs?: number | undefined;
-  /** Ends the answer after the message with which its bodies reach this size: up to 4 MiB, which is the default. */
+  /**
+   * Limits the response size: the response ends with the message that brings the total of the bodies to this many
+   * bytes. The default and maximum is 4 MiB.
+   */
   readonly maxBytes?: number | undefined;
-  /** FIFO queues: the same for all tries of one receive, which then get the same messages. 1 to 128 characters. */
+  /**
+   * FIFO queues only. Receives that repeat an attempt id get the same messages, which makes it safe to retry a receive.
+   * It has 1 to 128 characters.
+   */
   readonly attemptId?: string | undefined;
 }
 
-/** A received message. It is yours until its lease ends; tombstone it (`ack`) when the work is done. */
+/**
+ * A received message. It is hidden from other consumers until its lease expires. Call {@link Message.ack} when it has
+ * been processed, or it is redelivered.
+ */
 export interface Message<Data = unknown> {
-  /** A UUID; stays the same over deliveries. */
+  /** The message id, a UUID. It is the same in every delivery of the message. */
   readonly id: string;
+  /** The name of the queue that the message was received from. */
   readonly queue: string;
+  /** The body as bytes. */
   readonly body: Uint8Array;
-  /** The body as UTF-8; bytes that are not become U+FFFD. */
+  /** The body decoded as UTF-8. Invalid bytes become U+FFFD. */
   readonly text: string;
   /**
-   * What was sent as `data`: the body parsed as JSON and, where the queue was given a schema, what that made of it.
-   * Throws INVALID_MESSAGE when it is no JSON, and an InvalidDataError when it does not fit.
+   * The body parsed as JSON. If the queue handle has a schema, this is the schema's output. Reading it throws
+   * `INVALID_MESSAGE` if the body is not JSON, and an {@link InvalidDataError} if it does not match the schema.
    */
   readonly data: Data;
-  /** The body parsed as JSON, unchecked. Throws INVALID_MESSAGE when it is none. */
+  /** Parses the body as JSON without validating it. Throws `INVALID_MESSAGE` if the body is not JSON. */
   json(): unknown;
-  /** Values are texts, or bytes for the type Binary. */
+  /** The message attributes. Values of type `Binary` are bytes, and all others are strings. */
   readonly attributes: Readonly<Record<string, string | Uint8Array>>;
+  /** The trace header that the message was sent with, if any. */
   readonly traceHeader: string | undefined;
-  /** Who sent it. */
+  /** The identity of the sender, or `"anonymous"` if the sender was not authenticated. */
   readonly sender: string;
-  /** Wall clock, ms since 1970. */
+  /** When the message was sent, as a Unix timestamp in milliseconds. */
   readonly sentAtMs: number;
+  /** When the message was first received, as a Unix timestamp in milliseconds. */
   readonly firstReceivedAtMs: number;
-  /** This delivery included: 1 or more. */
+  /** How many times the message has been received, including this delivery. */
   readonly receiveCount: number;
   /**
-   * Why the worker failed that had it before, in up to 256 bytes; in the dead-letter queue, too. Undefined for a first
-   * try, a worker that was killed, and in a cluster that an older version began (`kqueuey cluster upgrade`).
+   * Why the previous attempt to process the message failed, in up to 256 bytes. The text is kept when the message is
+   * dead-lettered. It is `undefined` on the first attempt, after a worker was killed, and in a cluster created by
+   * version 0.1.0 until `kqueuey cluster upgrade` has been run.
    */
   readonly lastError?: string | undefined;
-  /** Grows with every lease of the queue: give it to the storage you write to, so that it can refuse an older one. */
+  /**
+   * A number that increases with every lease that the queue grants. Pass it to the storage that you write to, so that
+   * the storage can reject writes from a consumer whose lease has expired.
+   */
   readonly fencingToken: number;
-  /** For a dead letter: the queue it came from. */
+  /** For a dead letter, the name of the queue that it came from. */
   readonly deadLetterSource: string | undefined;
-  /** Its message group, if it was sent with one. */
+  /** The message group, if the message was sent with one. */
   readonly groupId: string | undefined;
-  /** Of a FIFO queue: 20 digits, growing. */
+  /** FIFO queues only: the sequence number, 20 decimal digits that increase with each message. */
   readonly sequenceNumber: string | undefined;
-  /** Of a FIFO queue: what it was sent under, given or made of its content. */
+  /** FIFO queues only: the deduplication id, either given by the sender or derived from the body. */
   readonly deduplicationId: string | undefined;
-  /** Names this delivery. */
+  /** Identifies this delivery of the message when it is acknowledged, extended or released. */
   readonly receiptHandle: string;
-  /** Ms until the lease ends, as far as this process knows; 0 when it is over. */
+  /** Returns the milliseconds until the lease expires, as far as this process knows, or 0 if it has expired. */
   remainingMs(): number;
-  /** Deletes the message for good. True: deleted by this call. False: the lease was over, and nothing was changed. */
+  /**
+   * Acknowledges the message, which deletes it permanently. Resolves to `true` if this call deleted it, and to `false`
+   * if the lease had already ended, in which case nothing changes.
+   */
   ack(options?: CallOptions): Promise<boolean>;
-  /** The lease then lasts this long from now. False: it was over already. */
+  /** Sets the lease to expire `visibilityTimeoutMs` from now. Resolves to `false` if the lease had already ended. */
   extend(visibilityTimeoutMs: number, options?: CallOptions): Promise<boolean>;
-  /** Gives the message back, to be received again after `delayMs` (0 by default). False: the lease was over already. */
+  /**
+   * Returns the message to the queue, where it becomes available after `delayMs` (default: 0). Resolves to `false` if
+   * the lease had already ended.
+   */
   release(options?: CallOptions & { readonly delayMs?: number }): Promise<boolean>;
 }
 
-/** What became of a receipt in a batch. */
+/** The result for one receipt in a call to {@link Queue.tombstone}, {@link Queue.extend} or {@link Queue.release}. */
 export type ReceiptOutcome =
-  /** Done. */
+  /** The operation took effect. */
   | { readonly outcome: "effective" }
-  /** Nothing was changed: the message was deleted before (gone), or the lease is over (stale). */
+  /** Nothing changed, because the message was already deleted (`gone`) or the lease had ended (`stale`). */
   | { readonly outcome: "gone" | "stale" }
   | { readonly outcome: "error"; readonly error: KQueueyError };
 
-/** A message, or the receipt handle of one. */
+/** A received message or its receipt handle. */
 export type Receipt = string | { readonly receiptHandle: string };
 
-/** What a worker's handler is told besides the message. */
+/** The second argument of a {@link Handler}. */
 export interface HandlerContext {
   /**
-   * Aborted shortly before the lease is lost (it could not be renewed), when `handlerTimeoutMs` is over, or
-   * when the worker stops and its patience ends. The reason is a KQueueyError. Stop then: the message may become
-   * someone else's.
+   * Aborted when the handler should stop, because the message may soon be delivered to another worker. That happens
+   * shortly before a lease that could not be renewed expires, when `handlerTimeoutMs` elapses, and shortly before
+   * `stopTimeoutMs` elapses while the worker stops. The abort reason is a `KQueueyError`.
    */
   readonly signal: AbortSignal;
 }
 
-/** Does the work of one message: returning tombstones it, throwing gives it back, or ends its tries (`DeadLetter`). */
+/**
+ * Processes one message. If the handler returns, the worker acknowledges the message. If it throws, the message is
+ * retried after a delay, or dead-lettered at once if the error is a {@link DeadLetter}.
+ */
 export type Handler<Data = unknown> = (
   message: Message<Data>,
   context: HandlerContext,
 ) => Promise<void> | void;
 
+/** Options of {@link Queue.work}. */
 export interface WorkOptions {
-  /** Handlers that run at a time: 1 to 10,000; 10 by default. */
+  /** The maximum number of handlers that run at once, from 1 to 10,000. Default: 10. */
   readonly concurrency?: number;
   /**
-   * Messages fetched ahead of a free handler: 0 to 10,000. By default as many as `concurrency`, and while handlers are
-   * quick up to 1,000: what they get done in 50 ms.
+   * How many messages the worker fetches before a handler is free for them, from 0 to 10,000. By default this is tuned
+   * automatically: at least `concurrency`, and with fast handlers as many as they finish in 50 ms, up to 1,000.
    */
   readonly prefetch?: number;
   /**
-   * How long a lease is, first and when renewed: 1,000 to 43,200,000. By default the queue's visibility timeout, and at
-   * most 10,000 as long as it can be kept while the handler computes: when the process is killed, messages are back
-   * after that.
+   * The length of a lease, both initially and at each renewal, from 1,000 to 43,200,000 ms. The default is the queue's
+   * visibility timeout, shortened to at most 10,000 ms once the renewal thread has connected, so that the messages of a
+   * killed process are redelivered quickly.
    */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** How long one poll waits: 0 to 20,000; 20,000 by default. */
+  /** How long each long poll waits, from 0 to 20,000 ms. Default: 20,000. */
   readonly waitMs?: number;
   /**
-   * How long a handler may run. Then it has failed: `onError` is told, its signal is aborted, and its lease is renewed no
-   * more. Unlimited by default.
+   * The time limit of a handler in milliseconds. When it elapses, the attempt counts as failed: the worker calls
+   * `onError`, aborts the handler's signal and stops renewing the lease. Default: no limit.
    */
   readonly handlerTimeoutMs?: number | undefined;
   /**
-   * How long a handler may compute without a pause: a thread of the client's own keeps the leases meanwhile. Past it
-   * the process is taken for hung and its messages go to others. 600,000 by default; 0: no thread.
+   * How long a handler may block the event loop, in milliseconds. A background thread renews the leases during that
+   * time. After it, the process is considered hung and its messages are redelivered. Default: 600,000. The value 0
+   * disables the thread.
    */
   readonly blockedMaxMs?: number;
-  /** When a message whose handler threw comes back: by default after 1 s, doubled with each delivery, up to 5 min. */
+  /** The backoff before a failed message is retried. Default: 1 s, doubling with each delivery up to 5 minutes. */
   readonly retry?: RetryDelays;
-  /** The same as a function, in place of `retry`. */
+  /** Returns the retry delay in milliseconds for a failed message. Use either this option or `retry`. */
   readonly retryDelayMs?: (message: Message, error: unknown) => number;
   /**
-   * What becomes of a message whose `data` is no JSON or does not fit the queue's schema. `retry` (default): the handler is
-   * called, fails when it reads `data`, and the message is tried again: a newer worker may know such data already.
-   * `dead-letter`: it goes to the dead-letter queue at once, with the reason; with a schema no handler is called for it.
+   * What happens to a message whose body is not JSON or does not match the queue's schema.
+   *
+   * - `"retry"` (default): the handler is called and fails when it reads `data`. The message is retried, because a
+   *   newer worker may understand it.
+   * - `"dead-letter"`: the message moves to the dead-letter queue at once, with the reason. If the queue handle has a
+   *   schema, the handler is not called.
    */
   readonly invalidData?: "retry" | "dead-letter";
   /**
-   * What the next worker reads of an error as `message.lastError`. It is stored with the message: by default the error's name,
-   * text and cause, without stack, passwords and tokens. `() => undefined` keeps nothing.
+   * Converts a handler's error to the text that is stored with the message as `message.lastError`. The default text has
+   * the error's name, message and cause, without the stack and with passwords and tokens redacted. Return `undefined`
+   * to store nothing.
    */
   readonly errorText?: (error: unknown) => string | undefined;
   /**
-   * Told what a handler threw, leases that were lost while a handler ran, errors of polls, tombstones and releases,
-   * and work that was done after its lease was over. By default a process warning. A handler that ends because the
-   * worker stops is no error: also one that passes on an abort of yours.
+   * Called when a handler throws, when a lease is lost while its handler runs, when a receive, acknowledgement or
+   * release fails, and when a handler finishes after its lease has expired. It is not called for a handler that is
+   * aborted because the worker stops, including one that rethrows the abort reason of your own signal. By default
+   * errors are emitted as process warnings.
    */
   readonly onError?: (error: unknown, message: Message | undefined) => void;
-  /** Stops the worker, as `stop` does. */
+  /** Aborting the signal stops the worker, like {@link Worker.stop}. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * How long `stop` may take; 30,000 by default. Handlers that still run are told by their signals a tenth of it before, a
-   * second at most.
+   * The time limit of {@link Worker.stop} in milliseconds. Default: 30,000. The signals of handlers that are still
+   * running are aborted shortly before the limit: by a tenth of it, and at most by one second.
    */
   readonly stopTimeoutMs?: number;
 }
 
-/** Delays from try to try: `first`, then each `factor` times as long, at most `max`. */
+/**
+ * Exponential backoff for retries. The first delay is `first`, and each later one is `factor` times as long, up to
+ * `max`.
+ */
 export interface RetryDelays {
-  /** In ms: 0 to 900,000; 1,000 by default. */
+  /** The first delay, from 0 to 900,000 ms. Default: 1,000. */
   readonly first?: number;
-  /** 1 to 1,000; 2 by default. */
+  /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
   readonly factor?: number;
-  /** In ms: `first` to 900,000; 300,000 by default. */
+  /** The longest delay, from `first` to 900,000 ms. Default: 300,000, or `first` if that is larger. */
   readonly max?: number;
-  /** Which part of a delay is left to chance, so that what failed together comes back apart: 0 (default) to 1. */
+  /**
+   * The largest fraction by which a delay is randomly shortened, from 0 to 1, so that messages that failed together are
+   * not retried together. Default: 0.
+   */
   readonly jitter?: number;
 }
 
-/** A worker: polls, runs handlers, renews leases, tombstones, until it is stopped. */
+/**
+ * A running worker. It receives messages, runs the handler, renews leases and acknowledges messages until it is
+ * stopped.
+ */
 export interface Worker extends AsyncDisposable {
-  /** Polls no more, gives back what no handler began, waits for the handlers that run. Resolves when all is done. */
+  /**
+   * Stops the worker gracefully: it stops receiving, releases prefetched messages and waits for running handlers.
+   * Resolves when that is done, and at the latest after `stopTimeoutMs`.
+   */
   stop(): Promise<void>;
-  /** Resolves when the worker has stopped. Never rejects. */
+  /** Resolves when the worker has stopped. It never rejects. */
   readonly finished: Promise<void>;
+  /** Returns the worker's current counters. */
   stats(): WorkerStats;
 }
 
+/** The counters of a worker. Totals count from the worker's start. */
 export interface WorkerStats {
-  /** Handlers that run now. */
+  /** The number of handlers that are running now. */
   readonly running: number;
-  /** Messages that wait for a handler. */
+  /** The number of received messages that are waiting for a handler. */
   readonly waiting: number;
-  /** Handlers that returned, handlers that threw, leases that were lost: since the start. */
+  /** The total number of handlers that returned. */
   readonly completed: number;
+  /** The total number of handlers that threw or timed out. */
   readonly failed: number;
+  /** The total number of leases that were lost. */
   readonly lost: number;
 }
 
+/** Options of {@link Queue.messages}. */
 export interface MessagesOptions {
-  /** Messages fetched ahead: 1 to 1,000; 10 by default. */
+  /** How many messages are fetched ahead of the loop, from 1 to 1,000. Default: 10. */
   readonly prefetch?: number;
-  /** As a worker's. */
+  /** The length of a lease in milliseconds, initially and at each renewal. Default: the queue's visibility timeout. */
   readonly visibilityTimeoutMs?: number | undefined;
-  /** How long one poll waits: 0 to 20,000; 20,000 by default. */
+  /** How long each long poll waits, from 0 to 20,000 ms. Default: 20,000. */
   readonly waitMs?: number;
-  /** Ends the iteration without an error. */
+  /** Aborting the signal ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * One queue of a cluster: with a schema, one of `Data` in and `Received` out, and without `Raw` messages. Making one asks
- * nothing of the cluster.
+ * A handle for one queue. Creating a handle sends no request.
+ *
+ * @typeParam Data - The type of `data` in sent messages.
+ * @typeParam Received - The type of `data` in received messages. With a schema, this is the schema's output.
+ * @typeParam Raw - The messages that may be sent without `data`. With a schema, there are none.
  */
 export interface Queue<Data = unknown, Received = Data, Raw = RawMessage> {
+  /** The name of the queue. */
   readonly name: string;
-  /** Stores one message; concurrent sends travel in batches. Resolves once a majority has it on disk. */
+  /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */
   send(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
   /**
-   * Stores many messages, in as many batches as needed; an async iterable is read no faster than it is sent.
-   * The fastest way to send: there is no promise per message.
+   * Sends many messages in as many batches as needed. An async iterable is read no faster than its messages are sent.
+   * This is the fastest way to send, because it creates no promise per message.
    */
   sendBatch(
     messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
     options?: SendBatchOptions,
   ): Promise<SendBatchResult>;
-  /** Leases up to `maxMessages` messages; an empty list is not an error. */
+  /** Receives and leases up to `maxMessages` messages. Resolves to an empty array if none is available. */
   receive(options?: ReceiveOptions): Promise<Message<Received>[]>;
-  /** Deletes deliveries for good; answers in the order of the receipts. */
+  /** Acknowledges (deletes) received messages. Resolves to one outcome per receipt, in the same order. */
   tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]>;
-  /** The leases then last `visibilityTimeoutMs` from now. */
+  /** Sets the leases to expire `visibilityTimeoutMs` from now. Resolves to one outcome per receipt. */
   extend(
     receipts: readonly Receipt[],
     visibilityTimeoutMs: number,
     options?: CallOptions,
   ): Promise<ReceiptOutcome[]>;
-  /** Gives deliveries back, to be received again after `delayMs` (0 by default). */
+  /**
+   * Returns received messages to the queue, where they become available after `delayMs` (default: 0). Resolves to one
+   * outcome per receipt.
+   */
   release(
     receipts: readonly Receipt[],
     options?: CallOptions & { readonly delayMs?: number },
   ): Promise<ReceiptOutcome[]>;
-  /** Starts a worker. */
+  /** Starts a worker that calls `handler` for each message. */
   work(handler: Handler<Received>, options?: WorkOptions): Worker;
   /**
-   * Messages as they come, one at a time. The lease of the message in the loop's body is renewed until the next
-   * is asked for; leaving the loop gives back what was fetched and not seen.
+   * Iterates over messages as they arrive. The lease of the current message is renewed until the loop requests the next
+   * one, and the loop must acknowledge messages itself. Leaving the loop releases prefetched messages.
    */
   messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
 }

@@ -1,16 +1,16 @@
 /**
- * Options that a call does not have. Types refuse most of them; a program in JavaScript would miss in production what
- * they were meant to do. They are told, once each, and not refused: some programs pass on objects with more in them.
+ * Warns about unknown options. TypeScript catches most of them, but in JavaScript a misspelled option would be ignored
+ * silently. Each is reported once and not rejected, because some programs pass objects with extra properties.
  */
 
-/** Slips that are told in one process. */
+/** The maximum number of such warnings per process. */
 const TOLD_MAX = 100;
-/** Letters that may be wrong or missing in what was meant. */
+/** How many letters may differ from a known option for it to be suggested. */
 const WRONG_LETTERS_MAX = 2;
 
 const told = new Set<string>();
 
-/** Warns of what `given` has and `known` has not; `owner` is "work" or "a message". */
+/** Warns about properties of `given` that are not in `known`. `owner` names the call or object, such as "work". */
 export function tellUnknown(owner: string, given: object, known: object): void {
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
@@ -24,7 +24,7 @@ export function tellUnknown(owner: string, given: object, known: object): void {
   }
 }
 
-/** `delay` for delayMs, `max` for maxMessages, `concurency` for concurrency. */
+/** Matches prefixes and typos: `delay` for delayMs, `max` for maxMessages, `concurency` for concurrency. */
 function isNear(written: string, known: string): boolean {
   const [a, b] = [written.toLowerCase(), known.toLowerCase()];
   if (a.length > 2 && b.startsWith(a)) return true;

@@ -1,4 +1,4 @@
-/** How a failure is seen that nobody listens for, or whose listener failed itself: as a warning of the process. */
+/** Emits a process warning for an error that has no listener, or that a listener itself threw. */
 
 export function warn(error: unknown): void {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);

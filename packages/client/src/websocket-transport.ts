@@ -1,11 +1,11 @@
-/** The transport of production: WebSockets of the `ws` package, the host's clock and timers. */
+/** The production transport: WebSockets from the `ws` package, with the host's clock and timers. */
 import type { Socket } from "node:net";
 import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS } from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import { HostTime } from "./host-time.ts";
 import type { SocketEvents, StreamSocket, Transport } from "./transport.ts";
 
-/** WebSockets and the host's clock. */
+/** The default value of `ClientOptions.transport`. */
 export const webSocketTransport: Transport = {
   connect: connectWebSocket,
   timers: new HostTime(),
@@ -18,8 +18,8 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
     perMessageDeflate: false,
     maxPayload: FRAME_BYTES_MAX,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-    // Masks guard caches of proxies against scripts in browsers (RFC 6455, 10.3). Here no stranger chooses the
-    // bytes, and a mask of zeros spares both sides a pass over every frame.
+    // Masking protects proxy caches from scripts in browsers (RFC 6455, section 10.3). No untrusted script runs here,
+    // and an all-zero mask saves both sides a pass over every frame.
     generateMask: (mask) => mask.fill(0),
   });
   let reason = "";
@@ -59,9 +59,9 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
 }
 
 /**
- * Frames that are sent in one turn of the event loop leave in one write: the socket below is corked at the first and
- * uncorked when the turn's promises have run and the batches that end with them are on their way. So the node meets
- * them together and can store them in one log entry.
+ * Combines the frames of one event-loop iteration into one write. The socket is corked at the first frame and uncorked
+ * after the iteration's promises and batch flushes have run. The node then receives the frames together and can store
+ * them in one Raft log entry.
  */
 class Corking {
   #socket: Socket | undefined;
@@ -77,7 +77,7 @@ class Corking {
     this.#corked = true;
     socket.cork();
     process.nextTick(() => {
-      // Batches leave at the turn's end, too: what gathered until now comes first.
+      // Batchers also flush on the next tick, so wait one more tick for their frames.
       process.nextTick(() => {
         this.#corked = false;
         socket.uncork();
@@ -86,11 +86,11 @@ class Corking {
   }
 }
 
-/** A write that fails is followed by `close`, which says all there is to say. */
+/** A failed write is followed by a `close` event, which reports the error. */
 function ignoreError(): void {}
 
 function describe(error: Error): string {
-  // Node tries several addresses of a name and reports them together, without a message.
+  // Node tries several addresses for a host name and reports their errors together, without a message.
   if (error instanceof AggregateError && error.message === "") {
     return error.errors.map((part: unknown) => String(part)).join(", ");
   }
