@@ -3,12 +3,12 @@
  */
 import { nothing } from "./nothing.ts";
 
-interface Shared {
+interface SharedListener {
   readonly runs: Set<() => void>;
   readonly listener: () => void;
 }
 
-const SHARED = new WeakMap<AbortSignal, Shared>();
+const SHARED = new WeakMap<AbortSignal, SharedListener>();
 
 /** Calls `run` when the signal is aborted. Returns a function that unsubscribes it. */
 export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
@@ -23,13 +23,13 @@ export function whenAborted(signal: AbortSignal | undefined, run: () => void): (
   };
 }
 
-function share(signal: AbortSignal): Shared {
-  const runs = new Set<() => void>();
+function share(signal: AbortSignal): SharedListener {
+  const callbacks = new Set<() => void>();
   const listener = (): void => {
     SHARED.delete(signal);
-    for (const run of [...runs]) if (runs.delete(run)) run();
+    for (const run of [...callbacks]) if (callbacks.delete(run)) run();
   };
-  const shared = { runs, listener };
+  const shared = { runs: callbacks, listener };
   SHARED.set(signal, shared);
   signal.addEventListener("abort", listener, { once: true });
   return shared;

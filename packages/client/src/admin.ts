@@ -63,11 +63,11 @@ export interface Exchange<Q extends DescMessage, A extends DescMessage> {
 
 /** Implements the client's calls that manage queues, move tasks and the cluster. */
 export class Admin {
-  readonly #caller: Caller;
+  readonly #rpc: Caller;
   readonly #ids: RequestIds;
 
-  constructor(caller: Caller, ids: RequestIds) {
-    this.#caller = caller;
+  constructor(rpc: Caller, ids: RequestIds) {
+    this.#rpc = rpc;
     this.#ids = ids;
   }
 
@@ -78,7 +78,7 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     });
-    const answer = this.exchange(
+    const result = this.exchange(
       {
         method: "createQueue",
         queue,
@@ -88,14 +88,16 @@ export class Admin {
       },
       options,
     );
-    const { created } = await answer.catch((error: unknown) => {
-      throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS" ? exists(queue, error) : error;
+    const { created } = await result.catch((error: unknown) => {
+      throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
+        ? queueExistsError(queue, error)
+        : error;
     });
     return { created };
   }
 
   async describeQueue(queue: string, options: CallOptions): Promise<QueueDescription> {
-    const answer = await this.exchange(
+    const result = await this.exchange(
       {
         method: "describeQueue",
         queue,
@@ -106,17 +108,17 @@ export class Admin {
       options,
     );
     return {
-      name: answer.queue,
-      attributes: attributesOf(answer.attributes),
-      tags: { ...answer.tags },
-      available: answer.available,
-      inFlight: answer.inFlight,
-      delayed: answer.delayed,
-      createdAtMs: Number(answer.createdAtMs),
-      noisyGroups: answer.noisyGroups,
-      availableQuiet: answer.availableQuiet,
-      modifiedAtMs: Number(answer.modifiedAtMs),
-      pausedAtMs: answer.pausedAtMs === undefined ? undefined : Number(answer.pausedAtMs),
+      name: result.queue,
+      attributes: attributesOf(result.attributes),
+      tags: { ...result.tags },
+      available: result.available,
+      inFlight: result.inFlight,
+      delayed: result.delayed,
+      createdAtMs: Number(result.createdAtMs),
+      noisyGroups: result.noisyGroups,
+      availableQuiet: result.availableQuiet,
+      modifiedAtMs: Number(result.modifiedAtMs),
+      pausedAtMs: result.pausedAtMs === undefined ? undefined : Number(result.pausedAtMs),
     };
   }
 
@@ -205,10 +207,10 @@ export class Admin {
       request: [ResumeQueueRequestSchema, create(ResumeQueueRequestSchema, { queue })],
       response: ResumeQueueResponseSchema,
     } as const;
-    const answer = isPaused
+    const result = isPaused
       ? await this.exchange(pausing, options)
       : await this.exchange(resuming, options);
-    return answer.changed;
+    return result.changed;
   }
 
   async startMoveTask(queue: string, options: StartMoveTaskOptions): Promise<{ taskId: string }> {
@@ -267,7 +269,7 @@ export class Admin {
   }
 
   async clusterStatus(options: CallOptions): Promise<ClusterStatus> {
-    const answer = await this.exchange(
+    const result = await this.exchange(
       {
         method: "clusterStatus",
         queue: "",
@@ -278,11 +280,11 @@ export class Admin {
       options,
     );
     return {
-      clusterId: answer.clusterId,
-      leader: answer.leader,
-      term: Number(answer.term),
-      pausedQueues: answer.pausedQueues,
-      nodes: answer.nodes.map((node) => ({
+      clusterId: result.clusterId,
+      leader: result.leader,
+      term: Number(result.term),
+      pausedQueues: result.pausedQueues,
+      nodes: result.nodes.map((node) => ({
         id: node.id,
         role: node.role,
         clientUrl: node.clientUrl,
@@ -301,7 +303,7 @@ export class Admin {
   ): Promise<MessageShape<A>> {
     const { method, queue, mutates, request, response } = exchange;
     const payload = toBinary(...request);
-    return this.#caller.call(
+    return this.#rpc.call(
       {
         method: METHOD[method],
         queue,
@@ -316,10 +318,10 @@ export class Admin {
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */
-function exists(queue: string, cause: KQueueyError): KQueueyError {
+function queueExistsError(queue: string, cause: KQueueyError): KQueueyError {
   const { details } = cause;
-  const what = details["attribute"] ?? "attributes";
-  const text = `queue ${queue} exists with another value of ${what}: ensureQueue changes what can be changed`;
+  const what = details["attribute"] ?? "configuration";
+  const text = `queue ${queue} already exists with a different ${what}: ensureQueue updates an existing queue`;
   return new KQueueyError("QUEUE_EXISTS", text, { details, cause });
 }
 

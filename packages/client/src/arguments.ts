@@ -25,7 +25,7 @@ export function shown(value: unknown): string {
     const isLong = value.length > SHOWN_LENGTH_MAX;
     return JSON.stringify(isLong ? `${value.slice(0, SHOWN_LENGTH_MAX)}…` : value);
   }
-  if (Array.isArray(value)) return "a list";
+  if (Array.isArray(value)) return "an array";
   if (isPromiseLike(value)) return "a promise (await it)";
   if (typeof value === "function") return "a function";
   if (typeof value === "symbol") return "a symbol";
@@ -37,10 +37,10 @@ export function shown(value: unknown): string {
 export function wrong(
   name: string,
   value: unknown,
-  right: string,
+  expected: string,
   code: ErrorCode = "INVALID_ARGUMENT",
 ): KQueueyError {
-  return new KQueueyError(code, `${name} is ${shown(value)}; it must be ${right}`);
+  return new KQueueyError(code, `${name} is ${shown(value)}; it must be ${expected}`);
 }
 
 /** Whether the value is an object other than null or an array. */
@@ -61,18 +61,18 @@ export function checkValues(
     readonly needed?: boolean;
   } = {},
 ): void {
-  const { prefix = "", code, needed = false } = options;
+  const { prefix = "", code, needed: required = false } = options;
   for (const [name, rule] of Object.entries(rules)) {
     const value = values[name];
-    const right = value === undefined && !needed ? undefined : rule(value);
-    if (right !== undefined) throw wrong(`${prefix}${name}`, value, right, code);
+    const expected = value === undefined && !required ? undefined : rule(value);
+    if (expected !== undefined) throw wrong(`${prefix}${name}`, value, expected, code);
   }
 }
 
 /** Throws unless `options` is an object that satisfies the rules. Warns about options that have no rule. */
 export function checkOptions(call: string, options: unknown, rules: Rules): void {
   if (!isRecord(options)) {
-    throw wrong(`the last argument of ${call}`, options, "an object of options, or left out");
+    throw wrong(`the last argument of ${call}`, options, "an options object, or omitted");
   }
   checkValues(options, rules);
   tellUnknown(call, options, rules);
@@ -82,16 +82,18 @@ export function checkOptions(call: string, options: unknown, rules: Rules): void
  * Throws if `options` has an option that belongs elsewhere. Ignoring it silently would hide the mistake until
  * production.
  */
-export function checkPlaces(options: object, names: readonly string[], place: string): void {
-  const lost = names.find((name) => name in options && Reflect.get(options, name) !== undefined);
-  if (lost === undefined) return;
-  throw new KQueueyError("INVALID_ARGUMENT", `${lost} does nothing here: write ${place}`);
+export function checkPlaces(options: object, names: readonly string[], advice: string): void {
+  const misplaced = names.find(
+    (name) => name in options && Reflect.get(options, name) !== undefined,
+  );
+  if (misplaced === undefined) return;
+  throw new KQueueyError("INVALID_ARGUMENT", `${misplaced} has no effect here: write ${advice}`);
 }
 
 /**
  * Accepts a number in a range. Fractions are allowed, because durations are often differences between clock readings.
  */
-function from(min: number, max: number): Rule {
+function numberInRange(min: number, max: number): Rule {
   return (value) =>
     typeof value === "number" && value >= min && value <= max
       ? undefined
@@ -113,7 +115,7 @@ export function oneOf(...values: readonly (string | boolean)[]): Rule {
 }
 
 /** Accepts a string. */
-export const isText: Rule = (value) => (typeof value === "string" ? undefined : "a text");
+export const isText: Rule = (value) => (typeof value === "string" ? undefined : "a string");
 /** Accepts a function. */
 export const isFunction: Rule = (value) => (typeof value === "function" ? undefined : "a function");
 
@@ -121,13 +123,13 @@ export const isFunction: Rule = (value) => (typeof value === "function" ? undefi
 export const isId: Rule = (value) =>
   typeof value === "string" && /^[!-~]{1,128}$/.test(value)
     ? undefined
-    : "a text of 1 to 128 characters from ! to ~, so without spaces and accents";
+    : "a string of 1 to 128 printable ASCII characters without spaces";
 
 /** Accepts a trace header. */
 export const isTraceHeader: Rule = (value) =>
   typeof value === "string" && value.length <= TRACE_HEADER_LENGTH_MAX
     ? undefined
-    : `a text of at most ${TRACE_HEADER_LENGTH_MAX} characters`;
+    : `a string of at most ${TRACE_HEADER_LENGTH_MAX} characters`;
 
 const isSignal: Rule = (value) =>
   value instanceof AbortSignal || (isRecord(value) && "aborted" in value && "reason" in value)
@@ -145,13 +147,13 @@ export const CALL: RulesOf<CallOptions> = {
 
 const { visibilityTimeoutMs, receiveWaitMs, delayMs } = RELAXED_LIMITS;
 /** Accepts a visibility timeout. */
-export const isLease: Rule = from(visibilityTimeoutMs.min, visibilityTimeoutMs.max);
+export const isLease: Rule = numberInRange(visibilityTimeoutMs.min, visibilityTimeoutMs.max);
 /** Accepts the wait time of a long poll. */
-export const isWait: Rule = from(receiveWaitMs.min, receiveWaitMs.max);
+export const isWait: Rule = numberInRange(receiveWaitMs.min, receiveWaitMs.max);
 /** The rules for the options of `release`. */
 export const RELEASE: RulesOf<CallOptions & { delayMs: number }> = {
   ...CALL,
-  delayMs: from(delayMs.min, delayMs.max),
+  delayMs: numberInRange(delayMs.min, delayMs.max),
 };
 
 /**
@@ -162,20 +164,20 @@ export function checkMany(messages: unknown): void {
   const isIterable =
     isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
   if (Array.isArray(messages) || (isIterable && !(messages instanceof Uint8Array))) return;
-  const right = "a list of messages; send takes a single one";
-  throw wrong("the argument of sendBatch", messages, right);
+  const expected = "an array or iterable of messages; use send for a single message";
+  throw wrong("the argument of sendBatch", messages, expected);
 }
 
 /** Validates the new visibility timeout of `extend`. */
 export function checkLease(visibilityTimeoutMs: unknown): void {
-  const right = isLease(visibilityTimeoutMs);
-  if (right !== undefined) throw wrong("visibilityTimeoutMs", visibilityTimeoutMs, right);
+  const expected = isLease(visibilityTimeoutMs);
+  if (expected !== undefined) throw wrong("visibilityTimeoutMs", visibilityTimeoutMs, expected);
 }
 
 /** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */
 export function checkQueueName(name: unknown): string {
   if (typeof name !== "string") {
-    throw wrong("the queue's name", name, 'a text, such as "orders"', "INVALID_QUEUE_NAME");
+    throw wrong("the queue name", name, 'a string, such as "orders"', "INVALID_QUEUE_NAME");
   }
   const parsed = parseQueueName(name);
   if (parsed.ok) return parsed.value;

@@ -61,12 +61,12 @@ const FIFO_DEFAULTS: FifoAttributes = {
 /** Throws INVALID_ATTRIBUTE for attributes that the server would reject. */
 export function checkAttributes(queue: string, attributes: unknown): void {
   if (!isRecord(attributes)) {
-    const right = "an object, such as { visibilityTimeoutMs: 60000 }";
-    throw wrong("attributes", attributes, right, CODE.code);
+    const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
+    throw wrong("attributes", attributes, expected, CODE.code);
   }
   const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
   if (unknown !== undefined) {
-    const text = `a queue has no attribute ${unknown}; it has ${ATTRIBUTE_NAMES.join(", ")}`;
+    const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
     throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
   }
   checkValues(attributes, NUMBERS, CODE);
@@ -77,7 +77,7 @@ export function checkAttributes(queue: string, attributes: unknown): void {
     checkObject(name, value);
   }
   if (attributes["fifo"] === undefined || isFifoQueueName(queue)) return;
-  const text = `fifo is for FIFO queues, whose names end with .fifo: name it ${queue}.fifo, or leave fifo out`;
+  const text = `the fifo attribute requires a queue name that ends with .fifo: name it ${queue}.fifo, or omit fifo`;
   throw new KQueueyError("INVALID_QUEUE_NAME", text, { details: { queue } });
 }
 
@@ -129,8 +129,8 @@ export function attributesOf(message: AttributesMessage | undefined): QueueAttri
 
 function fifoOf(message: FifoMessage): FifoAttributes {
   const { contentBasedDeduplication } = message;
-  const isNarrow = message.deduplicationScope === "messageGroup";
-  return { deduplicationScope: isNarrow ? "messageGroup" : "queue", contentBasedDeduplication };
+  const isPerGroup = message.deduplicationScope === "messageGroup";
+  return { deduplicationScope: isPerGroup ? "messageGroup" : "queue", contentBasedDeduplication };
 }
 
 function fairnessOf(message: FairnessMessage | undefined): Fairness | undefined {

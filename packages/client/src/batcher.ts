@@ -29,7 +29,7 @@ export interface BatcherConfig {
 /**
  * This many deferrable entries are sent without further delay, which bounds the work that is repeated after a crash.
  */
-const PATIENT_MAX = 10;
+const DEFERRED_MAX = 10;
 
 /** Sends one batch and calls `done` once when it has succeeded or failed. */
 export type StartBatch<E> = (entries: E[], done: () => void) => void;
@@ -42,12 +42,12 @@ export class Batcher<E> {
   #entries: E[] = [];
   #sizes: number[] = [];
   #bytes = 0;
-  readonly #spacing = new Spacing();
+  readonly #arrivals = new Spacing();
   #inFlight = 0;
-  #turnEnds = false;
+  #isFlushScheduled = false;
   #lastStartMs = Number.NEGATIVE_INFINITY;
   /** Whether a waiting entry must be sent without the delay for deferrable entries. */
-  #isHurried = false;
+  #isUrgent = false;
   #lingerEndsMs = 0;
   /** The number of entries in the previous batch. */
   #lastCount = 0;
@@ -66,21 +66,21 @@ export class Batcher<E> {
   }
 
   /** Adds an entry of the given size. Returns false, and adds nothing, if too many bytes are already waiting. */
-  add(entry: E, bytes: number, isPatient = false): boolean {
+  add(entry: E, bytes: number, isDeferrable = false): boolean {
     if (this.#bytes + bytes > this.#config.maxPendingBytes && this.#entries.length > 0) {
       return false;
     }
     this.#entries.push(entry);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
-    const { lingerMs, patienceMs = 0 } = this.#config;
-    if (isPatient && patienceMs > 0 && !this.#isHurried && this.#entries.length < PATIENT_MAX) {
-      this.#linger(patienceMs);
+    const { lingerMs, patienceMs: deferMs = 0 } = this.#config;
+    if (isDeferrable && deferMs > 0 && !this.#isUrgent && this.#entries.length < DEFERRED_MAX) {
+      this.#linger(deferMs);
       return true;
     }
-    this.#isHurried = true;
-    if (this.#inFlight === 0 || this.#isAlone()) this.#flushAtTurnEnd();
-    else if (this.#isFull()) this.#flushWhatIsFull();
+    this.#isUrgent = true;
+    if (this.#inFlight === 0 || this.#isLoneEntry()) this.#flushOnNextTick();
+    else if (this.#isFull()) this.#sendFullBatches();
     else this.#linger(lingerMs);
     return true;
   }
@@ -96,17 +96,17 @@ export class Batcher<E> {
     return this.#entries.length >= this.#config.maxEntries || this.#bytes >= this.#config.maxBytes;
   }
 
-  #isAlone(): boolean {
+  #isLoneEntry(): boolean {
     if (this.#config.alwaysLingers === true) return false;
-    return this.#lastCount === 1 && this.#entries.length === 1 && this.#spacing.isWide;
+    return this.#lastCount === 1 && this.#entries.length === 1 && this.#arrivals.isWide;
   }
 
-  #flushAtTurnEnd(): void {
-    if (this.#turnEnds) return;
-    this.#turnEnds = true;
+  #flushOnNextTick(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     // Flush after pending promises have run, so that the callers of a batch that just completed can join the next one.
     process.nextTick(() => {
-      this.#turnEnds = false;
+      this.#isFlushScheduled = false;
       this.hurry();
     });
   }
@@ -119,7 +119,7 @@ export class Batcher<E> {
     if (this.#cancelLinger !== undefined && this.#lingerEndsMs <= endsMs) return;
     const delayMs = endsMs - this.#timers.nowMs();
     if (delayMs <= 0) {
-      this.#flushAtTurnEnd();
+      this.#flushOnNextTick();
       return;
     }
     this.#cancelLinger?.();
@@ -130,7 +130,7 @@ export class Batcher<E> {
     });
   }
 
-  #flushWhatIsFull(): void {
+  #sendFullBatches(): void {
     while (this.#isFull() && this.#inFlight < this.#config.maxInFlight) this.#startOne();
   }
 
@@ -138,7 +138,7 @@ export class Batcher<E> {
    * Sends the waiting entries, including deferrable ones, up to `maxInFlight`. The rest is sent as batches complete.
    */
   hurry(): void {
-    this.#isHurried = this.#entries.length > 0;
+    this.#isUrgent = this.#entries.length > 0;
     while (this.#entries.length > 0 && this.#inFlight < this.#config.maxInFlight) this.#startOne();
   }
 
@@ -157,10 +157,10 @@ export class Batcher<E> {
     this.#bytes -= bytes;
     this.#inFlight += 1;
     this.#lastStartMs = this.#timers.nowMs();
-    this.#spacing.note(count, this.#lastStartMs);
+    this.#arrivals.note(count, this.#lastStartMs);
     this.#lastCount = count;
     if (this.#entries.length === 0) {
-      this.#isHurried = false;
+      this.#isUrgent = false;
       this.#cancelLinger?.();
       this.#cancelLinger = undefined;
     }
@@ -168,14 +168,14 @@ export class Batcher<E> {
     this.#start(batch, () => {
       if (ended) return;
       ended = true;
-      this.#ended();
+      this.#onBatchDone();
     });
   }
 
-  #ended(): void {
+  #onBatchDone(): void {
     this.#inFlight -= 1;
     // The entries that arrived while this batch was in flight form the next one.
-    if (this.#isHurried) this.#flushAtTurnEnd();
+    if (this.#isUrgent) this.#flushOnNextTick();
     if (this.#inFlight > 0 || this.#entries.length > 0) return;
     const waiting = this.#whenIdle;
     this.#whenIdle = [];

@@ -27,11 +27,11 @@ import type { CallOptions } from "./types.ts";
 const BACKOFF_FIRST_MS = 20;
 const BACKOFF_MAX_MS = 2_000;
 /** How many retries may follow a leader hint or a closed connection immediately, before backoff starts. */
-const QUICK_TRIES_MAX = 3;
+const IMMEDIATE_RETRIES_MAX = 3;
 /** A call whose response was lost is retried only within this time of its first attempt. */
 const RETRY_WINDOW_MS = REQUEST_ID_WINDOW_MS * 0.75;
 
-const RETRIED: ReadonlySet<string> = new Set([
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   "THROTTLED",
   "UNAVAILABLE",
   "OUTCOME_UNKNOWN",
@@ -56,11 +56,11 @@ export interface Call<A> {
   mayLeaveTurn?(): boolean;
   write(writer: WireWriter): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
-  read(bytes: Uint8Array, start: number, facts: AnswerFacts): A;
+  read(bytes: Uint8Array, start: number, timing: AnswerFacts): A;
   /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
   abandoned?(): void;
   /** Receives the response to a cancelled request, or undefined if none will arrive. */
-  late?(answer: A | undefined): void;
+  late?(response: A | undefined): void;
 }
 
 /** Timing information about a response. */
@@ -77,8 +77,8 @@ export class Caller {
   readonly #transport: Transport;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
-  readonly #turns: Limiter;
-  readonly #pollTurns: PollTurns;
+  readonly #permits: Limiter;
+  readonly #longPolls: PollTurns;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();
   readonly #stuck: StuckCalls | undefined;
   #closed = false;
@@ -95,8 +95,8 @@ export class Caller {
     this.#pool = pool;
     this.#transport = transport;
     this.timeoutMs = limits.timeoutMs;
-    this.#turns = new Limiter(limits.maxCallsInFlight);
-    this.#pollTurns = new PollTurns(transport.timers);
+    this.#permits = new Limiter(limits.maxCallsInFlight);
+    this.#longPolls = new PollTurns(transport.timers);
   }
 
   get closed(): boolean {
@@ -120,7 +120,7 @@ export class Caller {
         timeoutMs,
         isTimedByTurn: options.timeoutMs === undefined && call.turnTimeoutMs !== undefined,
         signal: options.signal,
-        turns: call.waits ? this.#pollTurns : this.#turns,
+        turns: call.waits ? this.#longPolls : this.#permits,
         stuck: this.#stuck,
         resolve,
         reject,
@@ -141,7 +141,7 @@ export class Caller {
 }
 
 /** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
-interface Turns {
+interface PermitSource {
   acquire(run: () => void, call: Poll): () => void;
   release(call: Poll): void;
 }
@@ -151,9 +151,9 @@ interface RunningOptions<A> {
   /** Whether the timeout runs per permit instead of for the whole call. */
   readonly isTimedByTurn: boolean;
   readonly signal: AbortSignal | undefined;
-  readonly turns: Turns;
+  readonly turns: PermitSource;
   readonly stuck: StuckCalls | undefined;
-  readonly resolve: (answer: A) => void;
+  readonly resolve: (response: A) => void;
   readonly reject: (error: KQueueyError) => void;
   readonly onEnd: () => void;
 }
@@ -187,9 +187,9 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   readonly #transport: Transport;
   #options: RunningOptions<A>;
   #ended = false;
-  #hasTurn = false;
-  #tries = 0;
-  #quickTries = 0;
+  #hasPermit = false;
+  #attempts = 0;
+  #immediateRetries = 0;
   #firstSentMs: number | undefined;
   #mayHaveHappened = false;
   #lastError: KQueueyError | undefined;
@@ -208,10 +208,10 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   }
 
   start(): void {
-    const { signal, isTimedByTurn } = this.#options;
-    if (!isTimedByTurn) this.#startTime();
+    const { signal, isTimedByTurn: isTimedPerPermit } = this.#options;
+    if (!isTimedPerPermit) this.#startTimeout();
     this.#endAbort = whenAborted(signal, this.#onAbort);
-    this.#awaitTurn();
+    this.#awaitPermit();
   }
 
   leaveTurn(): boolean {
@@ -220,32 +220,32 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     if (this.#call.mayLeaveTurn?.() !== true) return false;
     this.#abandon();
     this.#firstSentMs = undefined;
-    this.#tries = 0;
-    this.#quickTries = 0;
+    this.#attempts = 0;
+    this.#immediateRetries = 0;
     this.#lastError = undefined;
     if (this.#options.isTimedByTurn) this.#cancelDeadline();
-    this.#hasTurn = false;
+    this.#hasPermit = false;
     this.#options.turns.release(this);
-    this.#awaitTurn();
+    this.#awaitPermit();
     return true;
   }
 
-  #startTime(): void {
+  #startTimeout(): void {
     const { timeoutMs } = this.#options;
-    this.#cancelDeadline = this.#transport.timers.schedule(timeoutMs, () => this.#timeOver());
+    this.#cancelDeadline = this.#transport.timers.schedule(timeoutMs, () => this.#onTimeout());
   }
 
-  #awaitTurn(): void {
-    const { isTimedByTurn, turns } = this.#options;
+  #awaitPermit(): void {
+    const { isTimedByTurn: isTimedPerPermit, turns: permits } = this.#options;
     try {
-      const endWait = turns.acquire(() => {
-        this.#hasTurn = true;
-        if (isTimedByTurn) this.#startTime();
+      const endWait = permits.acquire(() => {
+        this.#hasPermit = true;
+        if (isTimedPerPermit) this.#startTimeout();
         this.#call.begin?.();
-        this.#try(undefined);
+        this.#attempt(undefined);
       }, this);
       // If the permit was granted synchronously, `#cancelWait` already belongs to the next wait.
-      if (!this.#hasTurn) this.#cancelWait = endWait;
+      if (!this.#hasPermit) this.#cancelWait = endWait;
     } catch (error) {
       this.fail(KQueueyError.from(error));
     }
@@ -266,22 +266,22 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     const connection = this.#connection;
     this.#id = undefined;
     if (leaderUrl !== undefined) this.#pool.learnLeader(this.#call.queue, leaderUrl);
-    let answer: A;
+    let response: A;
     try {
-      answer = this.#call.read(bytes, start, this.#facts(connection));
+      response = this.#call.read(bytes, start, this.#timing(connection));
     } catch (cause) {
-      const message = "the node answered with bytes that are no answer to the call";
+      const message = "the node's response could not be decoded";
       this.fail(new KQueueyError("INTERNAL", message, { cause }));
       return;
     }
-    this.#end().resolve(answer);
+    this.#end().resolve(response);
   }
 
   failed(error: KQueueyError, mayHaveHappened: boolean): void {
     const connection = this.#connection;
     this.#id = undefined;
     this.#mayHaveHappened ||= mayHaveHappened;
-    if (!RETRIED.has(error.code)) {
+    if (!RETRYABLE_CODES.has(error.code)) {
       this.fail(error);
       return;
     }
@@ -294,18 +294,22 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
       this.#pool.forgetLeader(this.#call.queue, connection);
     }
     if (this.#tooLateToRetry()) {
-      const message = "the answer was lost and a retry would come too late to be recognised";
+      const message =
+        "the response was lost, and it is too late to retry safely: the call may have taken effect";
       this.fail(new KQueueyError("OUTCOME_UNKNOWN", message, { cause: error }));
       return;
     }
-    const quick = (hinted || connection?.closed === true) && this.#quickTries < QUICK_TRIES_MAX;
-    if (quick) this.#quickTries += 1;
-    const delayMs = quick ? 0 : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
+    const isImmediate =
+      (hinted || connection?.closed === true) && this.#immediateRetries < IMMEDIATE_RETRIES_MAX;
+    if (isImmediate) this.#immediateRetries += 1;
+    const delayMs = isImmediate
+      ? 0
+      : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
     const avoid = error.code === "UNAVAILABLE" && !hinted ? connection : undefined;
-    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#try(avoid));
+    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#attempt(avoid));
   }
 
-  #try(avoid: Connection | undefined): void {
+  #attempt(avoid: Connection | undefined): void {
     if (this.#ended) return;
     if (this.#options.signal?.aborted === true) {
       // Another call with the same signal was aborted first, and its permit passed to this one.
@@ -315,13 +319,13 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     const { queue, method } = this.#call;
     const connection = this.#pool.pick(queue, avoid);
     if (connection === undefined) {
-      const refusal = this.#pool.refusal();
-      if (refusal !== undefined) {
-        this.fail(refusal);
+      const rejection = this.#pool.refusal();
+      if (rejection !== undefined) {
+        this.fail(rejection);
         return;
       }
       this.#options.stuck?.add(this);
-      this.#cancelWait = this.#pool.whenUsable(() => this.#try(undefined));
+      this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
       return;
     }
     this.#cancelWait = nothing;
@@ -334,19 +338,19 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
       return;
     }
     if (id === undefined) {
-      const message = `${connection.url} has as many calls in flight as it takes`;
+      const message = `the connection to ${connection.url} has reached its limit of calls in flight`;
       this.failed(new KQueueyError("THROTTLED", message), false);
       return;
     }
     this.#id = id;
-    this.#tries += 1;
+    this.#attempts += 1;
     this.#firstSentMs ??= this.#transport.timers.nowMs();
     // A long poll that has been sent is waiting for a message, not for the cluster.
     if (this.#call.waits) this.#options.stuck?.delete(this);
   }
 
   #backoff(atLeastMs: number): number {
-    const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#tries, 16));
+    const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#attempts, 16));
     // Add jitter to the delay that the node requested, so that its clients do not all retry at once.
     return atLeastMs + bound * this.#transport.random();
   }
@@ -358,7 +362,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     return this.#transport.timers.nowMs() - this.#firstSentMs > RETRY_WINDOW_MS;
   }
 
-  #facts(connection: Connection | undefined): AnswerFacts {
+  #timing(connection: Connection | undefined): AnswerFacts {
     const nowMs = this.#transport.timers.nowMs();
     const firstSentMs = this.#firstSentMs ?? nowMs;
     // A response cannot be older than its request.
@@ -366,17 +370,17 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     return { firstSentMs, roundTripMs };
   }
 
-  #timeOver(): void {
+  #onTimeout(): void {
     const { timeoutMs } = this.#options;
     const last = this.#lastError;
-    if (this.#id === undefined && !this.#mayHaveHappened && this.#hasTurn) {
+    if (this.#id === undefined && !this.#mayHaveHappened && this.#hasPermit) {
       // No request is in flight, so the error that prevented it is more informative than a timeout.
       this.fail(last ?? unreachableCluster(this.#pool));
       return;
     }
-    const message = this.#hasTurn
-      ? `no answer within ${timeoutMs} ms`
-      : `the call waited ${timeoutMs} ms for others of this client`;
+    const message = this.#hasPermit
+      ? `timed out: no response within ${timeoutMs} ms`
+      : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
     const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
     const options = last === undefined ? { details } : { details, cause: last };
     this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
@@ -396,7 +400,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
       call.late === undefined
         ? undefined
         : (bytes: Uint8Array | undefined, start: number) =>
-            call.late?.(bytes && call.read(bytes, start, this.#facts(connection)));
+            call.late?.(bytes && call.read(bytes, start, this.#timing(connection)));
     call.abandoned?.();
     connection.cancel(this.#id, late);
     this.#id = undefined;
@@ -409,8 +413,8 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     this.#cancelWait();
     this.#cancelDeadline();
     this.#endAbort();
-    if (this.#hasTurn) {
-      this.#hasTurn = false;
+    if (this.#hasPermit) {
+      this.#hasPermit = false;
       options.turns.release(this);
     }
     options.stuck?.delete(this);
@@ -424,7 +428,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
 
 /** Creates the error for a call whose signal was aborted. */
 export function cancelled(signal: AbortSignal): KQueueyError {
-  return new KQueueyError("CANCELLED", "the caller's signal ended the call", {
+  return new KQueueyError("CANCELLED", "the call was cancelled by its abort signal", {
     cause: signal.reason,
   });
 }

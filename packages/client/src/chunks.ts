@@ -27,18 +27,18 @@ export interface ChunksOutside {
 export class Chunks {
   readonly #timers: Timers;
   readonly #config: BatcherConfig;
-  readonly #outside: ChunksOutside;
-  #open: OutgoingMessage[] = [];
-  #openBytes = 0;
+  readonly #deps: ChunksOutside;
+  #chunk: OutgoingMessage[] = [];
+  #chunkBytes = 0;
   #count = 0;
   #inFlight = 0;
   #error: unknown;
   #wake: (() => void) | undefined;
 
-  constructor(timers: Timers, config: BatcherConfig, outside: ChunksOutside) {
+  constructor(timers: Timers, config: BatcherConfig, deps: ChunksOutside) {
     this.#timers = timers;
     this.#config = config;
-    this.#outside = outside;
+    this.#deps = deps;
   }
 
   /** The number of messages read so far. */
@@ -105,7 +105,7 @@ export class Chunks {
     signal: AbortSignal | undefined,
   ): Promise<IteratorResult<NewMessage | UnfitMessage>> {
     const cancelLinger =
-      this.#open.length === 0
+      this.#chunk.length === 0
         ? nothing
         : this.#timers.schedule(this.#config.lingerMs, () => this.#flush());
     try {
@@ -118,38 +118,38 @@ export class Chunks {
   #add(input: NewMessage | UnfitMessage): void {
     let message: OutgoingMessage;
     try {
-      message = this.#outside.read(input);
+      message = this.#deps.read(input);
     } catch (error) {
-      const refused = KQueueyError.from(error);
-      const { refuse } = this.#outside;
-      if (refuse !== undefined) {
+      const invalid = KQueueyError.from(error);
+      const { refuse: onInvalid } = this.#deps;
+      if (onInvalid !== undefined) {
         // The messages of a chunk must have consecutive indexes.
         this.#flush();
-        refuse(this.#count, refused);
+        onInvalid(this.#count, invalid);
         this.#count += 1;
         return;
       }
-      const { code, message: text } = refused;
+      const { code, message: text } = invalid;
       throw new KQueueyError(code, `message ${this.#count}: ${text}`, {
         details: { firstFailed: this.#count },
       });
     }
     const { maxEntries, maxBytes } = this.#config;
-    if (this.#openBytes + message.bytes > maxBytes) this.#flush();
-    this.#open.push(message);
-    this.#openBytes += message.bytes;
+    if (this.#chunkBytes + message.bytes > maxBytes) this.#flush();
+    this.#chunk.push(message);
+    this.#chunkBytes += message.bytes;
     this.#count += 1;
-    if (this.#open.length >= maxEntries || this.#openBytes >= maxBytes) this.#flush();
+    if (this.#chunk.length >= maxEntries || this.#chunkBytes >= maxBytes) this.#flush();
   }
 
   #flush(): void {
-    if (this.#open.length === 0) return;
-    const messages = this.#open;
+    if (this.#chunk.length === 0) return;
+    const messages = this.#chunk;
     const first = this.#count - messages.length;
-    this.#open = [];
-    this.#openBytes = 0;
+    this.#chunk = [];
+    this.#chunkBytes = 0;
     this.#inFlight += 1;
-    this.#outside.send(messages, first).then(
+    this.#deps.send(messages, first).then(
       () => this.#done(),
       (error: unknown) => {
         this.#error ??= error;

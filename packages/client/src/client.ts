@@ -125,12 +125,12 @@ export function createClient(options: ClientOptions): Client {
 
 class ClusterClient implements Client {
   readonly #pool: Pool;
-  readonly #caller: Caller;
+  readonly #rpc: Caller;
   readonly #ids: RequestIds;
   readonly #admin: Admin;
-  readonly #looks: Looks;
-  readonly #guard: LeaseGuard | undefined;
-  readonly #queueParts: QueueParts;
+  readonly #inspector: Looks;
+  readonly #renewalThread: LeaseGuard | undefined;
+  readonly #queueDeps: QueueParts;
   readonly #queues = new Map<string, ClientQueue>();
   #closing: Promise<void> | undefined;
 
@@ -153,19 +153,23 @@ class ClusterClient implements Client {
     );
     // The renewal thread uses HTTP, which may not reach the cluster behind a custom transport.
     if (options.transport === undefined) {
-      this.#guard = new LeaseGuard(transport.timers, () => this.#pool.urls(), authorization);
+      this.#renewalThread = new LeaseGuard(
+        transport.timers,
+        () => this.#pool.urls(),
+        authorization,
+      );
     }
     const limits = {
       timeoutMs: check("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),
       maxCallsInFlight: check("maxCallsInFlight", options.maxCallsInFlight ?? 256, 1, 1_024),
     };
-    this.#caller = new Caller(this.#pool, transport, limits, options.onWaiting);
+    this.#rpc = new Caller(this.#pool, transport, limits, options.onWaiting);
     this.#ids = new RequestIds(transport);
-    this.#admin = new Admin(this.#caller, this.#ids);
-    this.#looks = new Looks(this.#admin);
-    this.#queueParts = {
+    this.#admin = new Admin(this.#rpc, this.#ids);
+    this.#inspector = new Looks(this.#admin);
+    this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
-      guard: this.#guard,
+      guard: this.#renewalThread,
       random: () => transport.random(),
       tracing: tracingOf(options.openTelemetry),
       workers: new Set(),
@@ -191,7 +195,7 @@ class ClusterClient implements Client {
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
     const checked = checkQueueName(name);
-    const queue = new ClientQueue(checked, this.#caller, this.#ids, this.#queueParts);
+    const queue = new ClientQueue(checked, this.#rpc, this.#ids, this.#queueDeps);
     if (this.#queues.size < QUEUES_MAX) this.#queues.set(name, queue);
     return queue;
   }
@@ -206,9 +210,9 @@ class ClusterClient implements Client {
 
   async ensureQueue(name: string, options: EnsureQueueOptions = {}): Promise<EnsuredQueue> {
     checkCreation("ensureQueue", name, options);
-    const { timers, timeoutMs } = this.#caller;
-    const parts = { admin: this.#admin, timers, timeoutMs: options.timeoutMs ?? timeoutMs };
-    return ensureQueue(parts, checkQueueName(name), options);
+    const { timers, timeoutMs } = this.#rpc;
+    const deps = { admin: this.#admin, timers, timeoutMs: options.timeoutMs ?? timeoutMs };
+    return ensureQueue(deps, checkQueueName(name), options);
   }
 
   async describeQueue(name: string, options: CallOptions = {}): Promise<QueueDescription> {
@@ -252,15 +256,15 @@ class ClusterClient implements Client {
   }
 
   peekMessages(name: string, options: PeekOptions = {}): Promise<PeekedPage> {
-    return this.#looks.peekMessages(name, options);
+    return this.#inspector.peekMessages(name, options);
   }
 
   explainMessage(name: string, messageId: string, options: CallOptions = {}): Promise<Explanation> {
-    return this.#looks.explainMessage(name, messageId, options);
+    return this.#inspector.explainMessage(name, messageId, options);
   }
 
   listQueueFigures(options: ListQueueFiguresOptions = {}): Promise<QueueFiguresPage> {
-    return this.#looks.listQueueFigures(options);
+    return this.#inspector.listQueueFigures(options);
   }
 
   async startMoveTask(
@@ -283,7 +287,7 @@ class ClusterClient implements Client {
   ): Promise<{ readonly moved: number }> {
     checkOptions("cancelMoveTask", options, CALL);
     if (typeof taskId !== "string")
-      throw wrong("taskId", taskId, "a text: what startMoveTask gave");
+      throw wrong("taskId", taskId, "a string: the id that startMoveTask returned");
     return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
   }
 
@@ -303,12 +307,12 @@ class ClusterClient implements Client {
 
   async #close(): Promise<void> {
     // This set includes the workers of queue handles that are not cached.
-    const { workers } = this.#queueParts;
+    const { workers } = this.#queueDeps;
     // Repeat, because new workers may start while others are stopping.
     while (workers.size > 0) await Promise.all([...workers].map((worker) => worker.stop()));
     await Promise.all([...this.#queues.values()].map((queue) => queue.drain()));
-    this.#guard?.close();
-    this.#caller.close();
+    this.#renewalThread?.close();
+    this.#rpc.close();
     this.#pool.close();
   }
 }
@@ -318,8 +322,8 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
   if (isRecord(api) && ["context", "propagation", "trace"].every((name) => name in api)) {
     return new Tracing(api);
   }
-  const right = 'the module: import * as openTelemetry from "@opentelemetry/api"';
-  throw wrong("openTelemetry", api, right);
+  const expected = 'the module: import * as openTelemetry from "@opentelemetry/api"';
+  throw wrong("openTelemetry", api, expected);
 }
 
 /** Validates the access key. The error never shows the value, which may be a secret. */
@@ -347,6 +351,6 @@ function checkCreation(
   if (!isRecord(options.tags))
     throw wrong("tags", options.tags, 'an object, such as { team: "shop" }');
   for (const [tag, text] of Object.entries(options.tags)) {
-    if (typeof text !== "string") throw wrong(`tags.${tag}`, text, "a text");
+    if (typeof text !== "string") throw wrong(`tags.${tag}`, text, "a string");
   }
 }

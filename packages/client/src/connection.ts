@@ -25,14 +25,14 @@ import {
 import type { SocketEvents, StreamSocket, Transport } from "./transport.ts";
 
 /** The interval of the liveness check. */
-const WATCH_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /** How long the node may be silent before it is pinged, with and without calls in flight. */
 const PING_BUSY_MS = 2_000;
 const PING_IDLE_MS = 15_000;
 /** The connection is considered dead if a ping gets no response within this time. */
 const PONG_MS = 4_000;
 /** How long a node that announced its shutdown may take to finish the calls in flight. */
-const GOING_MS = 15_000;
+const DRAIN_TIMEOUT_MS = 15_000;
 /** The maximum number of cancelled calls that are tracked for a late response. */
 const ABANDONED_MAX = 1_024;
 /** The connection accepts no more calls while the socket has more unsent bytes than this. */
@@ -82,16 +82,16 @@ export class Connection {
   readonly #abandoned = new Map<number, LateAnswer | undefined>();
   #state: "connecting" | "ready" | "closed" = "connecting";
   /** When the node announced its shutdown. */
-  #goingSinceMs: number | undefined;
+  #drainingSinceMs: number | undefined;
   #nextId = 1;
   #maxInFlight = REQUESTS_IN_FLIGHT_MAX;
   #cancelTimer: () => void;
   #lastReceivedMs: number;
-  #lastWatchMs = 0;
+  #lastCheckMs = 0;
   /**
    * When a stall of this process began. It is set until the next liveness check, while old frames are still being read.
    */
-  #stoodStillSinceMs: number | undefined;
+  #stalledSinceMs: number | undefined;
   #pingSentMs: number | undefined;
   #roundTripMs = 0;
   /** The following fields are set by the welcome frame. */
@@ -108,7 +108,7 @@ export class Connection {
     this.#events = events;
     this.#lastReceivedMs = transport.timers.nowMs();
     this.#cancelTimer = transport.timers.schedule(HANDSHAKE_TIMEOUT_MS, () =>
-      this.#close(`no welcome within ${HANDSHAKE_TIMEOUT_MS} ms`),
+      this.#close(`the handshake timed out after ${HANDSHAKE_TIMEOUT_MS} ms`),
     );
     const socketEvents: SocketEvents = {
       opened: () => this.#hello(),
@@ -124,7 +124,7 @@ export class Connection {
 
   /** Whether the connection accepts new calls. */
   get usable(): boolean {
-    return this.#state === "ready" && this.#goingSinceMs === undefined;
+    return this.#state === "ready" && this.#drainingSinceMs === undefined;
   }
 
   get closed(): boolean {
@@ -138,9 +138,9 @@ export class Connection {
   /** Estimates the age of a response that arrives now: the last ping's round trip, or the length of a recent stall. */
   get answerAgeMs(): number {
     const nowMs = this.#transport.timers.nowMs();
-    const sinceMs = this.#stoodStillSinceMs ?? this.#lastWatchMs;
+    const sinceMs = this.#stalledSinceMs ?? this.#lastCheckMs;
     const silentMs = nowMs - sinceMs;
-    return silentMs > WATCH_MS * 2 ? silentMs : this.#roundTripMs;
+    return silentMs > CHECK_INTERVAL_MS * 2 ? silentMs : this.#roundTripMs;
   }
 
   /**
@@ -172,9 +172,9 @@ export class Connection {
     if (!this.#calls.delete(id) || this.#state === "closed") return;
     this.#abandoned.set(id, late);
     if (this.#abandoned.size > ABANDONED_MAX) {
-      for (const [oldest, forgotten] of this.#abandoned) {
+      for (const [oldest, callback] of this.#abandoned) {
         this.#abandoned.delete(oldest);
-        forgotten?.(undefined, 0);
+        callback?.(undefined, 0);
         break;
       }
     }
@@ -229,7 +229,7 @@ export class Connection {
       case FRAME_KIND.error: {
         const error = decodeErrorPayload(bytes, payloadStart);
         if (this.#state === "connecting") {
-          this.#close(`refused: ${error.message}`);
+          this.#close(`the node rejected the handshake: ${error.message}`);
           return;
         }
         this.#abandoned.get(requestId)?.(undefined, 0);
@@ -244,14 +244,14 @@ export class Connection {
         return;
       case FRAME_KIND.goAway: {
         const { leaderUrl } = fromBinary(StreamGoAwaySchema, bytes.subarray(payloadStart));
-        this.#goingSinceMs ??= this.#transport.timers.nowMs();
+        this.#drainingSinceMs ??= this.#transport.timers.nowMs();
         this.#events.goingAway(this, leaderUrl);
         return;
       }
       case FRAME_KIND.hello:
       case FRAME_KIND.request:
       case FRAME_KIND.cancel:
-        this.#close("the node sent a frame that only clients send");
+        this.#close("protocol error: the node sent a frame that only clients may send");
         return;
     }
   }
@@ -276,7 +276,7 @@ export class Connection {
     if (this.#state !== "connecting") return;
     const expected = this.#config.clusterId;
     if (expected !== undefined && welcome.clusterId !== expected) {
-      this.#close(`it belongs to the cluster ${welcome.clusterId}, not to ${expected}`);
+      this.#close(`the node belongs to cluster ${welcome.clusterId}, not to ${expected}`);
       return;
     }
     this.#state = "ready";
@@ -286,42 +286,44 @@ export class Connection {
     if (welcome.maxRequestsInFlight > 0) this.#maxInFlight = welcome.maxRequestsInFlight;
     this.#cancelTimer();
     this.#ping();
-    this.#watchLater();
+    this.#scheduleCheck();
     this.#events.ready(this);
   }
 
-  #watchLater(): void {
-    this.#lastWatchMs = this.#transport.timers.nowMs();
-    this.#cancelTimer = this.#transport.timers.schedule(WATCH_MS, () => this.#watch());
+  #scheduleCheck(): void {
+    this.#lastCheckMs = this.#transport.timers.nowMs();
+    this.#cancelTimer = this.#transport.timers.schedule(CHECK_INTERVAL_MS, () =>
+      this.#checkLiveness(),
+    );
   }
 
-  #watch(): void {
+  #checkLiveness(): void {
     const nowMs = this.#transport.timers.nowMs();
     // If this process stalled, the node's frames may still be unread, so skip the ping check this time.
-    const stoodStill = nowMs - this.#lastWatchMs > WATCH_MS * 2;
-    this.#stoodStillSinceMs = stoodStill ? this.#lastWatchMs : undefined;
-    if (this.#hasGone(nowMs)) {
+    const hasStalled = nowMs - this.#lastCheckMs > CHECK_INTERVAL_MS * 2;
+    this.#stalledSinceMs = hasStalled ? this.#lastCheckMs : undefined;
+    if (this.#isDrained(nowMs)) {
       // Do not wait for the node to close the connection. It may stay up after all, which a reconnect will show.
-      this.#close("the node said that it goes away");
+      this.#close("the node announced that it is shutting down");
       return;
     }
-    if (!stoodStill) {
+    if (!hasStalled) {
       const pingedMs = this.#pingSentMs;
       if (pingedMs !== undefined && nowMs - pingedMs >= PONG_MS) {
-        this.#close(`no answer to a ping within ${PONG_MS} ms`);
+        this.#close(`no response to a ping within ${PONG_MS} ms`);
         return;
       }
-      const patience = this.#calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS;
-      if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= patience) this.#ping();
+      const silenceMaxMs = this.#calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS;
+      if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= silenceMaxMs) this.#ping();
     }
-    this.#watchLater();
+    this.#scheduleCheck();
   }
 
   /** Whether a node that is shutting down has no calls left to finish, or has run out of time for them. */
-  #hasGone(nowMs: number): boolean {
-    if (this.#goingSinceMs === undefined) return false;
+  #isDrained(nowMs: number): boolean {
+    if (this.#drainingSinceMs === undefined) return false;
     const idle = this.#calls.size === 0 && this.#abandoned.size === 0;
-    return idle || nowMs - this.#goingSinceMs >= GOING_MS;
+    return idle || nowMs - this.#drainingSinceMs >= DRAIN_TIMEOUT_MS;
   }
 
   #ping(): void {
@@ -350,7 +352,7 @@ export class Connection {
     for (const late of abandoned) late?.(undefined, 0);
     this.#events.closed(this, reason, wasReady);
     for (const sink of calls) {
-      const message = `the connection to ${this.url} ended before the answer came: ${reason}`;
+      const message = `the connection to ${this.url} closed before the response arrived: ${reason}`;
       sink.failed(new KQueueyError("OUTCOME_UNKNOWN", message), true);
     }
   }

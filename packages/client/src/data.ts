@@ -25,13 +25,13 @@ export class InvalidDataError extends KQueueyError {
     const [first] = issues;
     const where = first === undefined || first.path === "" ? "" : `${first.path}: `;
     const more = issues.length > 1 ? ` (and ${issues.length - 1} more)` : "";
-    super("INVALID_MESSAGE", `${what}: ${where}${first?.message ?? "refused"}${more}`, { details });
+    super("INVALID_MESSAGE", `${what}: ${where}${first?.message ?? "invalid"}${more}`, { details });
     this.issues = issues;
   }
 }
 
 /** The parsed data of a body, or the error that prevented parsing or validating it. */
-export type ReadData = { readonly value: unknown } | { readonly misfit: KQueueyError };
+export type ReadData = { readonly value: unknown } | { readonly dataError: KQueueyError };
 
 /** A placeholder for a message that failed validation, which keeps the indexes of the other messages in a batch. */
 export class UnfitMessage {
@@ -49,10 +49,12 @@ export function jsonOf(data: unknown): string {
     text = JSON.stringify(data);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new KQueueyError("INVALID_MESSAGE", `data can't be JSON: ${reason}`, { cause });
+    throw new KQueueyError("INVALID_MESSAGE", `data cannot be serialised as JSON: ${reason}`, {
+      cause,
+    });
   }
   if (text !== undefined) return text;
-  throw wrong("data", data, "something that JSON has", "INVALID_MESSAGE");
+  throw wrong("data", data, "a JSON-serialisable value", "INVALID_MESSAGE");
 }
 
 /** Applies a Standard Schema to the messages of one queue. */
@@ -63,8 +65,9 @@ export class DataSchema {
   /** Throws INVALID_ARGUMENT if `schema` is not a Standard Schema. */
   constructor(queue: string, schema: unknown) {
     if (!isSchema(schema)) {
-      const right = "a Standard Schema, such as one of Zod 3.24, Valibot 1 or ArkType 2 or later";
-      throw wrong("schema", schema, right);
+      const expected =
+        "a Standard Schema, such as one from Zod 3.24, Valibot 1, ArkType 2 or later";
+      throw wrong("schema", schema, expected);
     }
     this.#queue = queue;
     this.#schema = schema;
@@ -73,13 +76,13 @@ export class DataSchema {
   /** Validates `data` and returns it as JSON. Throws, or rejects with, INVALID_MESSAGE. */
   write(data: unknown): string | Promise<string> {
     const text = jsonOf(data);
-    const judge = (result: SchemaResult<unknown>): string => {
+    const textIfValid = (result: SchemaResult<unknown>): string => {
       if (result.issues === undefined) return text;
-      const what = `the data does not fit the schema of ${this.#queue}`;
+      const what = `the data does not match the schema of ${this.#queue}`;
       throw new InvalidDataError(what, result.issues.map(issueOf), { queue: this.#queue });
     };
     const result = this.#schema["~standard"].validate(JSON.parse(text));
-    return isPromiseLike(result) ? Promise.resolve(result).then(judge) : judge(result);
+    return isPromiseLike(result) ? Promise.resolve(result).then(textIfValid) : textIfValid(result);
   }
 
   /** Parses and validates the body of a received message. Errors are returned, never thrown. */
@@ -87,11 +90,11 @@ export class DataSchema {
     try {
       const result = await this.#schema["~standard"].validate(message.json());
       if (result.issues === undefined) return { value: result.value };
-      const what = `message ${message.id} does not fit the schema of ${this.#queue}`;
+      const what = `message ${message.id} does not match the schema of ${this.#queue}`;
       const details = { queue: this.#queue, messageId: message.id };
-      return { misfit: new InvalidDataError(what, result.issues.map(issueOf), details) };
+      return { dataError: new InvalidDataError(what, result.issues.map(issueOf), details) };
     } catch (error) {
-      return { misfit: KQueueyError.from(error) };
+      return { dataError: KQueueyError.from(error) };
     }
   }
 }

@@ -34,7 +34,7 @@ export function checkEndpoints(endpoints: unknown): readonly string[] {
   const given: readonly unknown[] = Array.isArray(endpoints) ? endpoints : [];
   const texts = given.filter((endpoint) => typeof endpoint === "string");
   if (Array.isArray(endpoints) && texts.length === given.length) return texts;
-  const text = 'endpoints must be a list of addresses, such as ["http://127.0.0.1:9324"]';
+  const text = 'endpoints must be an array of addresses, such as ["http://127.0.0.1:9324"]';
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

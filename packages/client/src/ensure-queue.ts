@@ -19,7 +19,7 @@ import type { CallOptions } from "./types.ts";
 const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 
 /** `timeoutMs` limits all steps together. */
-interface Parts {
+interface EnsureQueueDeps {
   readonly admin: Admin;
   readonly timers: Timers;
   readonly timeoutMs: number;
@@ -27,7 +27,7 @@ interface Parts {
 
 /** Creates the queue or changes the attributes that differ. Throws QUEUE_EXISTS if an immutable attribute differs. */
 export async function ensureQueue(
-  { admin, timers, timeoutMs }: Parts,
+  { admin, timers, timeoutMs }: EnsureQueueDeps,
   name: string,
   options: EnsureQueueOptions,
 ): Promise<EnsuredQueue> {
@@ -37,20 +37,20 @@ export async function ensureQueue(
   let created = false;
   // Another client may delete the queue between steps any number of times. The timeout bounds this loop.
   for (;;) {
-    const found = await unless("QUEUE_NOT_FOUND", () => admin.describeQueue(name, step()));
+    const found = await ignoringError("QUEUE_NOT_FOUND", () => admin.describeQueue(name, step()));
     if (found === undefined) {
       const attributes = withoutNull(wanted);
       // A concurrent creator may use different attributes. The next iteration detects that.
-      const answer = await unless("QUEUE_EXISTS", () =>
+      const response = await ignoringError("QUEUE_EXISTS", () =>
         admin.createQueue(name, { attributes, ...step() }),
       );
-      created ||= answer?.created === true;
+      created ||= response?.created === true;
       continue;
     }
     const changes = differences(name, found.attributes, wanted);
     const changed = Object.keys(changes) as (keyof QueueAttributes)[];
     if (changed.length === 0) return { created, changed };
-    const isDone = await unless("QUEUE_NOT_FOUND", async () => {
+    const isDone = await ignoringError("QUEUE_NOT_FOUND", async () => {
       await admin.setQueueAttributes(name, changes, step());
       return true;
     });
@@ -59,7 +59,7 @@ export async function ensureQueue(
 }
 
 /** Returns the result of `call`, or undefined if it fails with `code`. */
-async function unless<T>(
+async function ignoringError<T>(
   code: KQueueyError["code"],
   call: () => Promise<T>,
 ): Promise<T | undefined> {
@@ -85,8 +85,8 @@ function differences(
   if (scope !== undefined && has.fifo !== undefined && scope !== has.fifo.deduplicationScope) {
     throw new KQueueyError(
       "QUEUE_EXISTS",
-      `the FIFO queue ${queue} has the deduplicationScope "${has.fifo.deduplicationScope}" for good, not "${scope}": ` +
-        "leave it so, or make a queue of another name",
+      `the FIFO queue ${queue} has deduplicationScope "${has.fifo.deduplicationScope}", which ` +
+        `cannot be changed to "${scope}": keep it, or create a queue with another name`,
       { details: { queue, attribute: "fifo.deduplicationScope" } },
     );
   }

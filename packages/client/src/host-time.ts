@@ -19,7 +19,7 @@ export interface TimeSources {
 }
 
 /** A smaller drift between clocks is not treated as a suspension, because some hosts report a coarse uptime. */
-const APART_MS = 500;
+const DRIFT_TOLERANCE_MS = 500;
 /**
  * Long timers are split into steps of this length, so that they fire soon after a suspension that outlasted them. This
  * also avoids Node's behaviour of firing timers longer than 24 days immediately.
@@ -55,8 +55,10 @@ export class HostTime implements Timers {
 
   nowMs(): number {
     const countedMs = this.#sources.monotonicMs();
-    const apartMs = this.#sources.wallMs() - countedMs - this.#wallAheadMs;
-    return (Math.abs(apartMs) > APART_MS ? this.#compare() : countedMs) + this.#suspendedMs;
+    const driftMs = this.#sources.wallMs() - countedMs - this.#wallAheadMs;
+    return (
+      (Math.abs(driftMs) > DRIFT_TOLERANCE_MS ? this.#compare() : countedMs) + this.#suspendedMs
+    );
   }
 
   schedule(delayMs: number, callback: () => void): () => void {
@@ -85,9 +87,9 @@ export class HostTime implements Timers {
     const wallAheadMs = sources.wallMs() - countedMs;
     const uptimeAheadMs = sources.uptimeMs() - countedMs;
     // A pause between the readings would look like a suspension and be counted twice.
-    if (sources.monotonicMs() - countedMs > APART_MS) return this.#compare();
+    if (sources.monotonicMs() - countedMs > DRIFT_TOLERANCE_MS) return this.#compare();
     const gainedMs = Math.min(wallAheadMs - this.#wallAheadMs, uptimeAheadMs - this.#uptimeAheadMs);
-    if (gainedMs > APART_MS) this.#suspendedMs += gainedMs;
+    if (gainedMs > DRIFT_TOLERANCE_MS) this.#suspendedMs += gainedMs;
     this.#wallAheadMs = wallAheadMs;
     this.#uptimeAheadMs = uptimeAheadMs;
     return countedMs;

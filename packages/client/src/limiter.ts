@@ -49,7 +49,7 @@ export class Limiter {
     if (this.#waitingCount >= WAITING_MAX) {
       throw new KQueueyError(
         "THROTTLED",
-        `${WAITING_MAX} calls wait in this client already; await some before making more`,
+        `${WAITING_MAX} calls are already waiting in this client; await some before making more`,
       );
     }
     const waiter: Waiter = { run, waits: true };
@@ -57,7 +57,7 @@ export class Limiter {
     this.#waitingCount += 1;
     return () => {
       this.#endWait(waiter);
-      this.#forgetGone();
+      this.#pruneCancelled();
     };
   }
 
@@ -86,9 +86,9 @@ export class Limiter {
   }
 
   /** Removes cancelled waiters, which would otherwise accumulate for as long as no permit is released. */
-  #forgetGone(): void {
-    const gone = this.#waiting.length - this.#head - this.#waitingCount;
-    if (gone <= 64 + this.#waitingCount) return;
+  #pruneCancelled(): void {
+    const cancelled = this.#waiting.length - this.#head - this.#waitingCount;
+    if (cancelled <= 64 + this.#waitingCount) return;
     this.#waiting = this.#waiting.filter(({ waits }) => waits);
     this.#head = 0;
   }

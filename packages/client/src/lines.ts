@@ -27,24 +27,24 @@ const UNDECIDED_BYTES_MAX = 1_048_576;
  * ```
  */
 export async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const open = new OpenLine();
+  const partial = new PartialLine();
   let end: LineEnd | undefined;
   for await (const chunk of decoded(input)) {
-    if (end !== undefined) yield* cut(chunk, end, open);
+    if (end !== undefined) yield* splitLines(chunk, end, partial);
     else if (chunk.includes(LF)) {
       end = LF;
-      yield* cut(chunk, end, open);
+      yield* splitLines(chunk, end, partial);
     } else {
       // If the first carriage return ends this chunk, its line feed may start the next one.
-      const isOpen = !open.hasCr && chunk.indexOf(CR) === chunk.length - 1;
-      open.add(chunk);
-      if (open.bytes <= UNDECIDED_BYTES_MAX || !open.hasCr || isOpen) continue;
+      const mayBeCrLf = !partial.hasCr && chunk.indexOf(CR) === chunk.length - 1;
+      partial.add(chunk);
+      if (partial.bytes <= UNDECIDED_BYTES_MAX || !partial.hasCr || mayBeCrLf) continue;
       end = CR;
-      yield* cut(open.take(), end, open);
+      yield* splitLines(partial.take(), end, partial);
     }
   }
-  if (end === undefined && open.hasCr) yield* cut(open.take(), CR, open);
-  const last = open.take();
+  if (end === undefined && partial.hasCr) yield* splitLines(partial.take(), CR, partial);
+  const last = partial.take();
   if (last.length > 0) yield end === LF ? withoutCr(last) : last;
 }
 
@@ -53,7 +53,7 @@ type LineEnd = typeof LF | typeof CR;
 const EMPTY = Buffer.alloc(0);
 
 /** Accumulates the bytes since the last line ending. */
-class OpenLine {
+class PartialLine {
   #pieces: Buffer[] = [];
   #number = 1;
   bytes = 0;
@@ -65,7 +65,7 @@ class OpenLine {
     this.bytes += piece.length;
     this.hasCr ||= piece.includes(CR);
     if (this.bytes <= LINE_BYTES_MAX) return;
-    const text = `line ${this.#number} has more than ${LINE_BYTES_MAX} bytes: are these lines?`;
+    const text = `line ${this.#number} has more than ${LINE_BYTES_MAX} bytes; check that the input has one message per line`;
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
 
@@ -86,14 +86,14 @@ class OpenLine {
   }
 }
 
-function* cut(bytes: Buffer, end: LineEnd, open: OpenLine): Generator<Uint8Array> {
+function* splitLines(bytes: Buffer, end: LineEnd, partial: PartialLine): Generator<Uint8Array> {
   let from = 0;
   for (let at = bytes.indexOf(end); at !== -1; at = bytes.indexOf(end, from)) {
-    const line = open.end(bytes.subarray(from, at));
+    const line = partial.end(bytes.subarray(from, at));
     from = at + 1;
     yield end === LF ? withoutCr(line) : line;
   }
-  open.add(bytes.subarray(from));
+  partial.add(bytes.subarray(from));
 }
 
 function withoutCr(line: Buffer): Buffer {
@@ -131,12 +131,14 @@ interface Encoding {
 function encodingOf(start: Buffer): Encoding {
   const marked = (...mark: number[]): boolean => mark.every((byte, at) => start[at] === byte);
   if (marked(0xef, 0xbb, 0xbf)) return { skip: 3, decoder: asIs };
-  if (marked(0xff, 0xfe, 0, 0) || marked(0, 0, 0xfe, 0xff)) throw unread("UTF-32");
+  if (marked(0xff, 0xfe, 0, 0) || marked(0, 0, 0xfe, 0xff)) throw unsupportedEncoding("UTF-32");
   if (marked(0xff, 0xfe)) return { skip: 2, decoder: fromUtf16("utf-16le") };
   if (marked(0xfe, 0xff)) return { skip: 2, decoder: fromUtf16("utf-16be") };
   const [first, second, third, fourth] = start;
-  if (first !== 0 && second === 0 && third !== 0 && fourth === 0) throw unread("UTF-16LE");
-  if (first === 0 && second !== 0 && third === 0 && fourth !== 0) throw unread("UTF-16BE");
+  if (first !== 0 && second === 0 && third !== 0 && fourth === 0)
+    throw unsupportedEncoding("UTF-16LE");
+  if (first === 0 && second !== 0 && third === 0 && fourth !== 0)
+    throw unsupportedEncoding("UTF-16BE");
   return { skip: 0, decoder: asIs };
 }
 
@@ -149,7 +151,7 @@ function fromUtf16(encoding: "utf-16le" | "utf-16be"): Encoding["decoder"] {
   return (chunk) => Buffer.from(decoder.decode(chunk, { stream: true }));
 }
 
-function unread(encoding: string): KQueueyError {
+function unsupportedEncoding(encoding: string): KQueueyError {
   return new KQueueyError(
     "INVALID_MESSAGE",
     `the input is ${encoding}; convert it first, for instance with iconv -f ${encoding} -t UTF-8`,

@@ -40,10 +40,11 @@ const PEEK: RulesOf<PeekOptions> = {
   limit: whole(RELAXED_LIMITS.peekMessages),
   bodyBytes: whole(RELAXED_LIMITS.peekBodyBytes),
 };
-const FIGURES: RulesOf<ListQueueFiguresOptions> = {
+const QUEUE_STATS: RulesOf<ListQueueFiguresOptions> = {
   ...CALL,
   search: isText,
-  queues: (names) => (Array.isArray(names) ? undefined : 'a list of names, such as ["orders"]'),
+  queues: (names) =>
+    Array.isArray(names) ? undefined : 'an array of queue names, such as ["orders"]',
   sort: oneOf("name", "available", "in_flight", "delayed", "oldest", "sent", "received", "deleted"),
   descending: oneOf(true, false),
   offset: whole({ min: 0, max: 2 ** 32 - 1 }),
@@ -69,7 +70,7 @@ export class Looks {
       limit,
       ...(bodyBytes === undefined ? {} : { bodyBytes }),
     });
-    const answer = await this.#admin.exchange(
+    const response = await this.#admin.exchange(
       {
         method: "peekMessages",
         queue,
@@ -79,11 +80,11 @@ export class Looks {
       },
       options,
     );
-    const { nextAfter } = answer;
+    const { nextAfter } = response;
     return {
-      messages: answer.messages.map(peekedOf),
+      messages: response.messages.map(peekedOf),
       nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
-      queue: answer.queue,
+      queue: response.queue,
     };
   }
 
@@ -95,10 +96,10 @@ export class Looks {
     checkOptions("explainMessage", options, CALL);
     const queue = checkQueueName(name);
     if (typeof messageId !== "string") {
-      throw wrong("messageId", messageId, "a text: the id of a message that was sent");
+      throw wrong("messageId", messageId, "a string: the id of a sent message");
     }
     const request = create(ExplainMessageRequestSchema, { queue, messageId });
-    const answer = await this.#admin.exchange(
+    const response = await this.#admin.exchange(
       {
         method: "explainMessage",
         queue,
@@ -108,24 +109,24 @@ export class Looks {
       },
       options,
     );
-    const { text, reason, receiveCount, sequence, remainingMs } = answer;
+    const { text, reason, receiveCount, sequence, remainingMs } = response;
     return {
       text,
       reason,
       receiveCount,
       sequence: sequence === undefined ? undefined : Number(sequence),
       remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
-      blockedBy: answer.blockedBy,
-      deadLetterQueue: answer.deadLetterQueue,
+      blockedBy: response.blockedBy,
+      deadLetterQueue: response.deadLetterQueue,
     };
   }
 
   async listQueueFigures(options: ListQueueFiguresOptions): Promise<QueueFiguresPage> {
-    checkOptions("listQueueFigures", options, FIGURES);
+    checkOptions("listQueueFigures", options, QUEUE_STATS);
     const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
     const queues = (options.queues ?? []).map(checkQueueName);
     const request = { search, queues, sort, descending, offset, limit };
-    const answer = await this.#admin.exchange(
+    const response = await this.#admin.exchange(
       {
         method: "listQueueFigures",
         queue: "",
@@ -136,29 +137,29 @@ export class Looks {
       options,
     );
     return {
-      queues: answer.queues.map((figures) => ({
-        name: figures.queue,
-        isPaused: figures.isPaused,
-        deadLetterQueue: figures.deadLetterQueue,
-        ...figuresOf(figures),
+      queues: response.queues.map((stats) => ({
+        name: stats.queue,
+        isPaused: stats.isPaused,
+        deadLetterQueue: stats.deadLetterQueue,
+        ...statsOf(stats),
       })),
-      found: answer.found,
-      total: figuresOf(answer.total),
-      queueCount: answer.queueCount,
+      found: response.found,
+      total: statsOf(response.total),
+      queueCount: response.queueCount,
     };
   }
 }
 
-function figuresOf(figures: FiguresMessage | undefined): QueueFigures {
+function statsOf(stats: FiguresMessage | undefined): QueueFigures {
   return {
-    available: figures?.available ?? 0,
-    inFlight: figures?.inFlight ?? 0,
-    delayed: figures?.delayed ?? 0,
-    oldestMs: Number(figures?.oldestMs ?? 0),
-    sentPerSecond: figures?.sentPerSecond ?? 0,
-    receivedPerSecond: figures?.receivedPerSecond ?? 0,
-    deletedPerSecond: figures?.deletedPerSecond ?? 0,
-    receivesWaiting: figures?.receivesWaiting ?? 0,
+    available: stats?.available ?? 0,
+    inFlight: stats?.inFlight ?? 0,
+    delayed: stats?.delayed ?? 0,
+    oldestMs: Number(stats?.oldestMs ?? 0),
+    sentPerSecond: stats?.sentPerSecond ?? 0,
+    receivedPerSecond: stats?.receivedPerSecond ?? 0,
+    deletedPerSecond: stats?.deletedPerSecond ?? 0,
+    receivesWaiting: stats?.receivesWaiting ?? 0,
   };
 }
 

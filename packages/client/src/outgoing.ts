@@ -54,7 +54,7 @@ const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, 
 /** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
 export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): OutgoingMessage {
   if (typeof input === "string" || input instanceof Uint8Array) {
-    if (queue.isFifo) throw needsGroup(queue);
+    if (queue.isFifo) throw missingGroupError(queue);
     return {
       body: input,
       delayMs: undefined,
@@ -71,7 +71,7 @@ export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): 
     OPTIONS,
   );
   if (key !== undefined && deduplicationId !== key) {
-    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are the same: give one");
+    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
   }
   tellUnknown("a message", input, MESSAGE);
   const delayMs = delayOf(input);
@@ -95,7 +95,7 @@ function isDate(value: unknown): string | undefined {
 function delayOf({ delayMs, at }: MessageOptions): number | undefined {
   if (at === undefined) return delayMs;
   if (delayMs !== undefined) {
-    throw new KQueueyError("INVALID_ARGUMENT", "a message has at or delayMs, not both");
+    throw new KQueueyError("INVALID_ARGUMENT", "set either at or delayMs on a message, not both");
   }
   const untilMs = Math.max(0, at.getTime() - Date.now());
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
@@ -107,15 +107,15 @@ function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Ui
   if (body === undefined) {
     if (data !== undefined) return jsonOf(data);
     const text =
-      "a message has data (whatever JSON has) or a body (a text or bytes), such as { data: { id: 7 } }";
+      "a message needs data (JSON) or a body (string or Uint8Array), such as { data: { id: 7 } }";
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
   if (data !== undefined) {
-    throw new KQueueyError("INVALID_MESSAGE", "a message has data or a body, not both");
+    throw new KQueueyError("INVALID_MESSAGE", "set either data or body on a message, not both");
   }
   if (typeof body === "string" || body instanceof Uint8Array) return body;
-  const right = "a text or a Uint8Array; what is to be JSON goes as data";
-  throw wrong("a message's body", body, right, "INVALID_MESSAGE");
+  const expected = "a string or a Uint8Array; use data to send JSON";
+  throw wrong("a message's body", body, expected, "INVALID_MESSAGE");
 }
 
 /** JavaScript callers can pass values that the types forbid. */
@@ -123,22 +123,22 @@ function checkIsObject(input: unknown): void {
   if (isRecord(input) && !isPromiseLike(input)) {
     if (!("receiptHandle" in input)) return;
     const text =
-      "a received message is not sent as it is: write { body: message.body, attributes: message.attributes }";
+      "a received message cannot be sent directly: write { body: message.body, attributes: message.attributes }";
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
-  const right = "a text, a Uint8Array or an object such as { data: { id: 7 } }";
-  throw wrong("a message", input, right, "INVALID_MESSAGE");
+  const expected = "a string, a Uint8Array or an object such as { data: { id: 7 } }";
+  throw wrong("a message", input, expected, "INVALID_MESSAGE");
 }
 
 /** Checked here because the server would reject the whole batch for one such message. */
 function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
-  if (groupId === undefined) throw needsGroup(queue);
+  if (groupId === undefined) throw missingGroupError(queue);
   if (delayMs === 0) return;
-  const text = `a message to the FIFO queue ${queue.name} has no delay of its own: set the queue's delayMs`;
+  const text = `a message to the FIFO queue ${queue.name} cannot have its own delay: set the queue's delayMs`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-function needsGroup({ name }: QueueTraits): KQueueyError {
+function missingGroupError({ name }: QueueTraits): KQueueyError {
   const text =
     `a message to the FIFO queue ${name} needs a groupId, such as { data: …, groupId: "customer-7" }: ` +
     "messages of one group are received in order";
@@ -155,7 +155,7 @@ function checkSize(bytes: number): number {
   if (bytes <= MESSAGE_BYTES_MAX) return bytes;
   throw new KQueueyError(
     "MESSAGE_TOO_LARGE",
-    `the message has ${bytes} bytes with its attributes; at most ${MESSAGE_BYTES_MAX} are possible`,
+    `the message has ${bytes} bytes including its attributes; the limit is ${MESSAGE_BYTES_MAX}`,
   );
 }
 
@@ -168,7 +168,7 @@ function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttr
     const bytes = typeof raw === "string" ? Buffer.from(raw) : raw;
     if (typeof type === "string" && bytes instanceof Uint8Array)
       return { name, type, value: bytes };
-    const right = 'a text, bytes, or such as { type: "Number", value: "7" }';
-    throw wrong(`attributes.${name}`, value, right, "INVALID_MESSAGE");
+    const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
+    throw wrong(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
   });
 }

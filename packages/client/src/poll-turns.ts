@@ -7,11 +7,11 @@ import { nothing } from "./nothing.ts";
 import type { Timers } from "./transport.ts";
 
 /** The maximum number of long polls in flight. */
-const TURNS_MAX = 512;
+const PERMITS_MAX = 512;
 /** A poll keeps its permit at least this long, so that even a busy node has time to respond. */
-const TURN_MIN_MS = 1_000;
+const HOLD_MIN_MS = 1_000;
 /** How often permits are rotated while polls are waiting for one. */
-const LOOK_MS = 250;
+const ROTATE_INTERVAL_MS = 250;
 
 /** A long poll that holds a permit. */
 export interface Poll {
@@ -22,11 +22,11 @@ export interface Poll {
 /** Hands out the permits for one client's long polls. */
 export class PollTurns {
   readonly #timers: Timers;
-  readonly #limiter = new Limiter(TURNS_MAX);
+  readonly #semaphore = new Limiter(PERMITS_MAX);
   /** The monotonic time at which each poll got its permit, oldest first. */
   readonly #since = new Map<Poll, number>();
-  #endWatch: () => void = nothing;
-  #isWatching = false;
+  #cancelTimer: () => void = nothing;
+  #isScheduled = false;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -34,45 +34,45 @@ export class PollTurns {
 
   /** Works like `Semaphore.acquire`. */
   acquire(run: () => void, poll: Poll): () => void {
-    const endWait = this.#limiter.acquire(() => {
+    const endWait = this.#semaphore.acquire(() => {
       this.#since.set(poll, this.#timers.nowMs());
       run();
     });
-    this.#watch();
+    this.#scheduleRotation();
     return () => {
       endWait();
-      if (this.#limiter.waiting === 0) this.#unwatch();
+      if (this.#semaphore.waiting === 0) this.#stopRotation();
     };
   }
 
   release(poll: Poll): void {
     this.#since.delete(poll);
-    this.#limiter.release();
-    if (this.#limiter.waiting === 0) this.#unwatch();
+    this.#semaphore.release();
+    if (this.#semaphore.waiting === 0) this.#stopRotation();
   }
 
-  #watch(): void {
-    if (this.#isWatching || this.#limiter.waiting === 0) return;
-    this.#isWatching = true;
-    this.#endWatch = this.#timers.schedule(LOOK_MS, () => {
-      this.#isWatching = false;
-      this.#look();
-      this.#watch();
+  #scheduleRotation(): void {
+    if (this.#isScheduled || this.#semaphore.waiting === 0) return;
+    this.#isScheduled = true;
+    this.#cancelTimer = this.#timers.schedule(ROTATE_INTERVAL_MS, () => {
+      this.#isScheduled = false;
+      this.#rotate();
+      this.#scheduleRotation();
     });
   }
 
   /** Cancels the rotation timer, which would otherwise keep the process alive. */
-  #unwatch(): void {
-    this.#endWatch();
-    this.#isWatching = false;
+  #stopRotation(): void {
+    this.#cancelTimer();
+    this.#isScheduled = false;
   }
 
-  #look(): void {
+  #rotate(): void {
     const nowMs = this.#timers.nowMs();
     // A poll that yields joins the queue, so rotate only as many as were waiting beforehand.
-    let wanted = this.#limiter.waiting;
+    let wanted = this.#semaphore.waiting;
     for (const [poll, sinceMs] of this.#since) {
-      if (wanted === 0 || nowMs - sinceMs < TURN_MIN_MS) return;
+      if (wanted === 0 || nowMs - sinceMs < HOLD_MIN_MS) return;
       if (poll.leaveTurn()) wanted -= 1;
     }
   }

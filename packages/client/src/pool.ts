@@ -93,13 +93,13 @@ export class Pool {
   /** Returns UNAUTHENTICATED if waiting is pointless: some nodes rejected the access key and no other is reachable. */
   refusal(): KQueueyError | undefined {
     const nodes = [...this.#nodes.values()].filter(({ sameAs }) => sameAs === undefined);
-    if (!nodes.some(({ refuses }) => refuses)) return undefined;
+    if (!nodes.some(({ refuses: requiresAccessKey }) => requiresAccessKey)) return undefined;
     if (nodes.some(({ reason }) => reason === "")) return undefined;
     const what =
       this.#config.authorization === undefined
-        ? "asks for an access key: accessKey of createClient, or KQUEUEY_ACCESS_KEY for kqueuey"
+        ? "requires an access key: set accessKey in createClient, or KQUEUEY_ACCESS_KEY for the kqueuey command"
         : "does not know this access key: compare it with `kqueuey key list` and the node's accessKeysFile";
-    const url = nodes.find(({ refuses }) => refuses)?.url ?? "";
+    const url = nodes.find(({ refuses: requiresAccessKey }) => requiresAccessKey)?.url ?? "";
     return new KQueueyError("UNAUTHENTICATED", `${url} ${what}`);
   }
 
@@ -119,7 +119,7 @@ export class Pool {
     if (url === undefined) return;
     if (!this.#nodes.has(url)) {
       if (!this.#config.discover) return;
-      if (this.#nodes.size >= NODES_MAX && !this.#forgetGone()) return;
+      if (this.#nodes.size >= NODES_MAX && !this.#evictUnreachable()) return;
       this.#connect(this.#add(url));
     }
     if (queue === "") this.#leader = url;
@@ -195,7 +195,7 @@ export class Pool {
    * Evicts one discovered node that is unreachable, since members get replaced over time. Returns false if there is
    * none.
    */
-  #forgetGone(): boolean {
+  #evictUnreachable(): boolean {
     for (const node of this.#nodes.values()) {
       const isGone = node.connection === undefined && node.failures > 0;
       if (!isGone || this.#config.urls.includes(node.url)) continue;
@@ -239,13 +239,13 @@ export class Pool {
     // The first node to respond fixes the cluster id. Nodes of other clusters are rejected from then on.
     this.#clusterId ??= connection.clusterId;
     if (connection.clusterId !== this.#clusterId) {
-      connection.terminate(`it belongs to another cluster, ${connection.clusterId}`);
+      connection.terminate(`the node belongs to another cluster, ${connection.clusterId}`);
       return;
     }
-    const twin = this.#twinOf(node, connection);
-    if (twin !== undefined) {
-      node.sameAs = twin;
-      connection.terminate(`it is the node of ${twin.url}`);
+    const original = this.#findAlias(node, connection);
+    if (original !== undefined) {
+      node.sameAs = original;
+      connection.terminate(`it is the same node as ${original.url}`);
       return;
     }
     if (connection.leaderUrl !== undefined) this.learnLeader("", connection.leaderUrl);
@@ -259,7 +259,7 @@ export class Pool {
   }
 
   /** Finds another URL of the same node, such as localhost and its IP address. One connection is enough. */
-  #twinOf(node: Node, connection: Connection): Node | undefined {
+  #findAlias(node: Node, connection: Connection): Node | undefined {
     for (const other of this.#nodes.values()) {
       if (other === node || other.connection?.usable !== true) continue;
       if (connection.nodeId !== 0 && other.connection.nodeId === connection.nodeId) return other;
@@ -273,7 +273,7 @@ export class Pool {
     node.connection = undefined;
     node.reason = reason;
     if (this.#closed) return;
-    if (connection !== undefined) this.#forgetEverywhere(node);
+    if (connection !== undefined) this.#forgetAsLeader(node);
     if (node.sameAs !== undefined) return;
     // Aliases of this node need their own connections again.
     for (const other of this.#nodes.values()) {
@@ -282,14 +282,14 @@ export class Pool {
       this.#connect(other);
     }
     // Reconnect quickly to a node that was just connected. The backoff doubles with each consecutive failure.
-    const pause = Math.min(RECONNECT_MAX_MS, RECONNECT_FIRST_MS * 2 ** node.failures);
+    const backoffMs = Math.min(RECONNECT_MAX_MS, RECONNECT_FIRST_MS * 2 ** node.failures);
     node.failures = wasReady ? 0 : node.failures + 1;
-    const delayMs = pause * (0.5 + this.#transport.random() / 2);
+    const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));
     if (this.refusal() !== undefined) this.#wake();
   }
 
-  #forgetEverywhere(node: Node): void {
+  #forgetAsLeader(node: Node): void {
     if (this.#find(this.#leader) === node) this.#leader = undefined;
     for (const [queue, url] of this.#leaderOfQueue) {
       if (this.#find(url) === node) this.#leaderOfQueue.delete(queue);

@@ -4,6 +4,6 @@
  * finished.
  */
 export function isPromiseLike<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
-  const mayBe = typeof value === "function" || (typeof value === "object" && value !== null);
-  return mayBe && "then" in value && typeof value.then === "function";
+  const isObject = typeof value === "function" || (typeof value === "object" && value !== null);
+  return isObject && "then" in value && typeof value.then === "function";
 }

@@ -53,7 +53,7 @@ import type {
 import { LAST_POLL_MS, QueueWorker, type WorkerParts } from "./worker.ts";
 
 /** How long a worker's tombstones may be deferred so that they can share a batch. */
-const PATIENCE_MS = 10;
+const TOMBSTONE_DEFER_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
 const SEND_BATCH: RulesOf<SendBatchOptions> = {
   ...CALL,
@@ -121,38 +121,38 @@ export class ClientQueue implements Queue {
   readonly #sender: Sender;
   readonly #receipts: Receipts;
   readonly #receiver: Receiver;
-  readonly #parts: WorkerParts;
+  readonly #deps: WorkerParts;
   readonly #tracing: Tracing | undefined;
   readonly #workers: Set<QueueWorker>;
   /** The `messages()` iterations that are still active. */
-  readonly #loops = new Set<Loop>();
+  readonly #iterations = new Set<Loop>();
 
   constructor(
     name: string,
-    caller: Caller,
+    rpc: Caller,
     ids: RequestIds,
-    { batch, guard, random, tracing, workers, ...others }: QueueParts,
+    { batch, guard: renewalThread, random, tracing, workers, ...others }: QueueParts,
   ) {
     this.name = name;
     this.#workers = workers;
     this.#tracing = tracing;
-    this.#sender = new Sender(name, caller, ids, batch);
+    this.#sender = new Sender(name, rpc, ids, batch);
     // Do not defer tombstones on a FIFO queue, where the group's next message waits for them, or under a test's virtual
     // clock.
     const isFifo = isFifoQueueName(name);
-    const isPatient = guard !== undefined && !isFifo;
-    this.#receipts = new Receipts(name, caller, ids, isPatient ? PATIENCE_MS : 0);
-    const { timers } = caller;
-    const home = { queue: name, receipts: this.#receipts, timers };
-    this.#receiver = new Receiver(home, caller, ids);
-    this.#parts = {
+    const mayDefer = renewalThread !== undefined && !isFifo;
+    this.#receipts = new Receipts(name, rpc, ids, mayDefer ? TOMBSTONE_DEFER_MS : 0);
+    const { timers } = rpc;
+    const context = { queue: name, receipts: this.#receipts, timers };
+    this.#receiver = new Receiver(context, rpc, ids);
+    this.#deps = {
       timers,
       receiver: this.#receiver,
       receipts: this.#receipts,
-      guard,
+      guard: renewalThread,
       isFifo,
       random,
-      isClosed: () => caller.closed,
+      isClosed: () => rpc.closed,
       deadLetters: new DeadLetters(name, { timers, ...others }),
     };
   }
@@ -161,8 +161,8 @@ export class ClientQueue implements Queue {
     if (options === undefined) return this.#send(message, {});
     try {
       if (isRecord(options)) {
-        const place = "it into the message, such as { data: …, delayMs: 5000 }";
-        checkPlaces(options, MESSAGE_OPTIONS, place);
+        const advice = "it in the message, such as { data: …, delayMs: 5000 }";
+        checkPlaces(options, MESSAGE_OPTIONS, advice);
       }
       checkOptions("send", options, CALL);
     } catch (error) {
@@ -199,7 +199,7 @@ export class ClientQueue implements Queue {
   ): Promise<ReceiptOutcome[]> {
     checkOptions("tombstone", options, CALL);
     const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, 0), options);
-    tellEffective(receipts, outcomes, (message) => message.done(true));
+    notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
   }
 
@@ -211,9 +211,9 @@ export class ClientQueue implements Queue {
     checkOptions("extend", options, CALL);
     checkLease(visibilityTimeoutMs);
     const entries = entriesOf(receipts, visibilityTimeoutMs);
-    const sentMs = this.#parts.timers.nowMs();
+    const sentMs = this.#deps.timers.nowMs();
     const outcomes = await this.#receipts.all("extend", entries, options);
-    tellEffective(receipts, outcomes, (message) => message.extended(visibilityTimeoutMs, sentMs));
+    notifyEffective(receipts, outcomes, (message) => message.extended(visibilityTimeoutMs, sentMs));
     return outcomes;
   }
 
@@ -224,18 +224,18 @@ export class ClientQueue implements Queue {
     checkOptions("release", options, RELEASE);
     const entries = entriesOf(receipts, options.delayMs ?? 0);
     const outcomes = await this.#receipts.all("release", entries, options);
-    tellEffective(receipts, outcomes, (message) => message.done(false));
+    notifyEffective(receipts, outcomes, (message) => message.done(false));
     return outcomes;
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(handler: Handler, options: WorkOptions = {}, read?: ReadMessages): Worker {
+  work(handler: Handler, options: WorkOptions = {}, prepare?: ReadMessages): Worker {
     if (typeof handler !== "function") {
       throw wrong("the handler", handler, "a function, such as async (message) => { … }");
     }
     checkOptions("work", options, WORK);
     const traced = this.#tracing?.handler(handler) ?? handler;
-    const worker = new QueueWorker(traced, options, this.#partsWith(read));
+    const worker = new QueueWorker(traced, options, this.#depsWith(prepare));
     this.#workers.add(worker);
     void worker.finished.then(() => this.#workers.delete(worker));
     return worker;
@@ -243,34 +243,34 @@ export class ClientQueue implements Queue {
 
   messages(
     options: MessagesOptions = {},
-    read?: ReadMessages,
+    prepare?: ReadMessages,
   ): AsyncGenerator<Message, void, undefined> {
     checkOptions("messages", options, MESSAGES);
-    return iterateMessages(this.#partsWith(read), options, this.#loops);
+    return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
   }
 
-  #partsWith(read: ReadMessages | undefined): WorkerParts {
-    if (read === undefined) return this.#parts;
-    const { receiver, ...others } = this.#parts;
-    let reading: Promise<unknown> = Promise.resolve();
-    const reader: WorkerParts["receiver"] = {
-      receive: (terms, isApart) => {
-        const messages = receiver.receive(terms, isApart).then(read);
+  #depsWith(prepare: ReadMessages | undefined): WorkerParts {
+    if (prepare === undefined) return this.#deps;
+    const { receiver, ...others } = this.#deps;
+    let preparing: Promise<unknown> = Promise.resolve();
+    const preparingReceiver: WorkerParts["receiver"] = {
+      receive: (options, isUnshared) => {
+        const messages = receiver.receive(options, isUnshared).then(prepare);
         // Discard the results, or this promise chain would retain every message ever received.
-        reading = Promise.all([reading, messages.catch(nothing)]).then(nothing);
+        preparing = Promise.all([preparing, messages.catch(nothing)]).then(nothing);
         return messages;
       },
       // Also wait for messages that are still being prepared and have not reached the worker yet.
-      quiet: async () => void (await Promise.all([receiver.quiet(), reading])),
+      quiet: async () => void (await Promise.all([receiver.quiet(), preparing])),
     };
-    return { ...others, receiver: reader };
+    return { ...others, receiver: preparingReceiver };
   }
 
   /** Flushes pending requests, and releases messages that iterations prefetched or that cancelled polls received. */
   async drain(): Promise<void> {
-    for (const loop of this.#loops) loop.leave();
+    for (const iteration of this.#iterations) iteration.leave();
     if (!this.#receiver.isQuiet) {
-      const { timers } = this.#parts;
+      const { timers } = this.#deps;
       const whenQuiet = (resolve: () => void): void => void this.#receiver.quiet().then(resolve);
       // If no node confirms the cancellation in time, such messages are redelivered when their leases expire.
       await settleWithin<void>(timers, { timeoutMs: LAST_POLL_MS }, whenQuiet).catch(nothing);
@@ -280,14 +280,14 @@ export class ClientQueue implements Queue {
 }
 
 /** Calls `notify` for each message object whose operation took effect, so that its lease tracking stays correct. */
-function tellEffective(
+function notifyEffective(
   receipts: readonly Receipt[],
   outcomes: readonly ReceiptOutcome[],
-  tell: (message: DeliveredMessage) => void,
+  notify: (message: DeliveredMessage) => void,
 ): void {
   receipts.forEach((receipt, at) => {
     const isEffective = outcomes[at]?.outcome === "effective";
-    if (isEffective && receipt instanceof DeliveredMessage) tell(receipt);
+    if (isEffective && receipt instanceof DeliveredMessage) notify(receipt);
   });
 }
 
@@ -296,14 +296,14 @@ function entriesOf(
   ms: number,
 ): { readonly receipt: ReceiptName; readonly ms: number }[] {
   if (!Array.isArray(receipts)) {
-    throw wrong("the first argument", receipts, "a list of messages or their receipt handles");
+    throw wrong("the first argument", receipts, "an array of messages or receipt handles");
   }
-  return receipts.map((receipt: Receipt, at) => ({ receipt: nameOf(receipt, at), ms }));
+  return receipts.map((receipt: Receipt, at) => ({ receipt: receiptRefOf(receipt, at), ms }));
 }
 
-function nameOf(receipt: Receipt, at: number): ReceiptName {
+function receiptRefOf(receipt: Receipt, at: number): ReceiptName {
   if (typeof receipt === "string") return receipt;
   if (receipt instanceof DeliveredMessage) return receipt.receipt;
   if (isRecord(receipt) && typeof receipt.receiptHandle === "string") return receipt.receiptHandle;
-  throw wrong(`entry ${at} of the list`, receipt, "a message or its receipt handle");
+  throw wrong(`element ${at} of the array`, receipt, "a message or its receipt handle");
 }

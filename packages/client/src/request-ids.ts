@@ -5,24 +5,24 @@ import type { Transport } from "./transport.ts";
 
 const ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyz";
 /** With 36^16 possible prefixes, two clients of a cluster will not collide in practice. */
-const NAME_LENGTH = 16;
+const PREFIX_LENGTH = 16;
 
 /** Generates one client's ids from a random prefix and a counter. */
 export class RequestIds {
-  readonly #name: string;
+  readonly #prefix: string;
   #count = 0;
 
   constructor(transport: Transport) {
-    let name = "";
-    for (let i = 0; i < NAME_LENGTH; i++) {
-      name += ALPHABET[Math.floor(transport.random() * ALPHABET.length)] ?? "0";
+    let prefix = "";
+    for (let i = 0; i < PREFIX_LENGTH; i++) {
+      prefix += ALPHABET[Math.floor(transport.random() * ALPHABET.length)] ?? "0";
     }
-    this.#name = name;
+    this.#prefix = prefix;
   }
 
   /** Returns a new id of at most 28 ASCII characters. */
   next(): string {
     this.#count += 1;
-    return `${this.#name}-${this.#count.toString(36)}`;
+    return `${this.#prefix}-${this.#count.toString(36)}`;
   }
 }

@@ -32,7 +32,7 @@ import type { CallOptions, SendBatchOptions, SendBatchResult, SendFailure, Sent 
  */
 const LINGER_MS = 20;
 /** How often queued sends are checked for timeouts while a batch with a longer timeout is in flight. */
-const LOOK_MS = 250;
+const TIMEOUT_CHECK_MS = 250;
 const BATCH: RulesOf<BatchOptions> = {
   maxMessages: checkedLater,
   maxBytes: checkedLater,
@@ -57,19 +57,19 @@ interface SendEntry {
 /** Implements `send` and `sendBatch` for one queue. */
 export class Sender {
   readonly #queue: string;
-  readonly #caller: Caller;
+  readonly #rpc: Caller;
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
   readonly #batcher: Batcher<SendEntry>;
   readonly #traits: QueueTraits;
 
-  constructor(queue: string, caller: Caller, ids: RequestIds, config: BatcherConfig) {
+  constructor(queue: string, rpc: Caller, ids: RequestIds, config: BatcherConfig) {
     this.#queue = queue;
     this.#traits = { name: queue, isFifo: isFifoQueueName(queue) };
-    this.#caller = caller;
+    this.#rpc = rpc;
     this.#ids = ids;
     this.#config = config;
-    this.#batcher = new Batcher(caller.timers, config, (entries, done) =>
+    this.#batcher = new Batcher(rpc.timers, config, (entries, done) =>
       this.#runBatch(entries, done),
     );
   }
@@ -77,17 +77,17 @@ export class Sender {
   send(input: NewMessage, options: CallOptions): Promise<Sent> {
     let entry: SendEntry | undefined;
     return settleWithin<Sent>(
-      this.#caller.timers,
+      this.#rpc.timers,
       options,
       (resolve, reject) => {
         const message = outgoing(input, this.#traits);
-        const { timers, timeoutMs } = this.#caller;
+        const { timers, timeoutMs } = this.#rpc;
         const endsMs = timers.nowMs() + (options.timeoutMs ?? timeoutMs);
-        const isTimed = options.timeoutMs !== undefined;
-        entry = { message, resolve, reject, endsMs, isTimed, givenUp: false };
+        const hasOwnTimeout = options.timeoutMs !== undefined;
+        entry = { message, resolve, reject, endsMs, isTimed: hasOwnTimeout, givenUp: false };
         if (!this.#batcher.add(entry, message.bytes)) {
           const { maxPendingBytes } = this.#config;
-          const text = `${maxPendingBytes} bytes wait to be sent to ${this.#queue} already; await some sends`;
+          const text = `the send buffer for ${this.#queue} is full (${maxPendingBytes} bytes); await some sends`;
           reject(new KQueueyError("THROTTLED", text));
         }
       },
@@ -118,7 +118,7 @@ export class Sender {
           } else if (wantIds) ids[index] = sentOf(result);
         }
       } catch (thrown) {
-        const error = KQueueyError.from(this.#inOurWords(thrown));
+        const error = KQueueyError.from(this.#translateError(thrown));
         messages.forEach((_, index) => {
           failures.push({ index: first + index, error });
         });
@@ -126,15 +126,19 @@ export class Sender {
         if (options.failures !== "return" || error.code === "CANCELLED") throw error;
       }
     };
-    const refuse = (index: number, error: KQueueyError): void => {
+    const onInvalid = (index: number, error: KQueueyError): void => {
       failures.push({ index, error });
       if (wantIds) ids.push(undefined);
     };
     const read = (input: NewMessage | UnfitMessage): OutgoingMessage =>
       outgoing(input, this.#traits);
-    const sendNext = this.#traits.isFifo ? oneByOne(send) : send;
-    const outside = { read, send: sendNext, ...(options.failures === "return" ? { refuse } : {}) };
-    const chunks = new Chunks(this.#caller.timers, this.#config, outside);
+    const sendNext = this.#traits.isFifo ? sequentially(send) : send;
+    const deps = {
+      read,
+      send: sendNext,
+      ...(options.failures === "return" ? { refuse: onInvalid } : {}),
+    };
+    const chunks = new Chunks(this.#rpc.timers, this.#config, deps);
     let count: number;
     try {
       count = await chunks.run(source, options.signal);
@@ -167,16 +171,16 @@ export class Sender {
       return;
     }
     const messages = live.map((entry) => entry.message);
-    const timeoutMs = timeLeft(live, this.#caller.timers.nowMs());
-    const endBatchWatch = this.#endInTime(live, timeoutMs);
-    const endLineWatch = this.#endLineInTime(timeoutMs);
-    const endWatch = (): void => {
-      endBatchWatch();
-      endLineWatch();
+    const timeoutMs = timeLeft(live, this.#rpc.timers.nowMs());
+    const cancelBatchTimeout = this.#enforceBatchTimeout(live, timeoutMs);
+    const cancelQueuedTimeout = this.#enforceQueuedTimeout(timeoutMs);
+    const cancelTimeouts = (): void => {
+      cancelBatchTimeout();
+      cancelQueuedTimeout();
     };
     this.#call(messages, false, { timeoutMs }).then(
       (results) => {
-        endWatch();
+        cancelTimeouts();
         done();
         for (const result of results) {
           const entry = live[result.index];
@@ -185,18 +189,23 @@ export class Sender {
         }
         if (results.length >= live.length) return;
         // A response must have a result for every message. If it does not, no caller may be left waiting forever.
-        const error = new KQueueyError("INTERNAL", "the node's answer left out some messages");
+        const error = new KQueueyError(
+          "INTERNAL",
+          "the node's response has no result for some messages",
+        );
         for (const entry of live) entry.reject(error);
       },
       (thrown: unknown) => {
-        endWatch();
-        const needy = needsId(thrown) ? live.filter(({ message }) => !hasId(message)) : live;
-        const error = this.#inOurWords(thrown);
-        for (const entry of needy) entry.reject(error);
+        cancelTimeouts();
+        const toReject = isMissingIdError(thrown)
+          ? live.filter(({ message }) => !hasId(message))
+          : live;
+        const error = this.#translateError(thrown);
+        for (const entry of toReject) entry.reject(error);
         // A FIFO queue rejects the whole request if one message lacks a deduplication id, so resend the others.
-        const blamed = new Set(needy);
+        const rejected = new Set(toReject);
         this.#runBatch(
-          live.filter((entry) => !blamed.has(entry)),
+          live.filter((entry) => !rejected.has(entry)),
           done,
         );
       },
@@ -206,10 +215,10 @@ export class Sender {
   /**
    * Applies the default timeout to sends in a batch that runs longer because another send in it has a longer timeout.
    */
-  #endInTime(entries: readonly SendEntry[], batchMs: number): () => void {
-    if (!entries.some(({ isTimed }) => isTimed)) return nothing;
-    const others = entries.filter(({ isTimed }) => !isTimed);
-    const { timers, timeoutMs } = this.#caller;
+  #enforceBatchTimeout(entries: readonly SendEntry[], batchMs: number): () => void {
+    if (!entries.some(({ isTimed: hasOwnTimeout }) => hasOwnTimeout)) return nothing;
+    const others = entries.filter(({ isTimed: hasOwnTimeout }) => !hasOwnTimeout);
+    const { timers, timeoutMs } = this.#rpc;
     const leftMs = timeLeft(others, timers.nowMs());
     if (others.length === 0 || leftMs >= batchMs) return nothing;
     return timers.schedule(leftMs, () => {
@@ -218,29 +227,29 @@ export class Sender {
   }
 
   /** Applies the default timeout to sends that are queued behind such a batch. */
-  #endLineInTime(batchMs: number): () => void {
-    const { timers, timeoutMs } = this.#caller;
+  #enforceQueuedTimeout(batchMs: number): () => void {
+    const { timers, timeoutMs } = this.#rpc;
     if (batchMs <= timeoutMs) return nothing;
     let end = nothing;
-    const look = (): void => {
+    const expireQueued = (): void => {
       const nowMs = timers.nowMs();
       for (const entry of this.#batcher.waiting) {
         if (entry.isTimed || entry.givenUp || entry.endsMs > nowMs) continue;
         entry.givenUp = true;
         entry.reject(noAnswerWithin(timeoutMs));
       }
-      end = timers.schedule(LOOK_MS, look);
+      end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
     };
-    end = timers.schedule(LOOK_MS, look);
+    end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
     return () => end();
   }
 
   /** Rephrases the server's SQS-style error about a missing deduplication id in terms of this client's API. */
-  #inOurWords(thrown: unknown): unknown {
-    if (!needsId(thrown)) return thrown;
+  #translateError(thrown: unknown): unknown {
+    if (!isMissingIdError(thrown)) return thrown;
     const text =
-      `a message to ${this.#queue} needs a deduplicationId, or the queue makes them of its content: ` +
-      "ensureQueue with fifo.contentBasedDeduplication";
+      `a message to ${this.#queue} needs a deduplicationId, unless the queue derives one from the ` +
+      "body: ensureQueue with fifo.contentBasedDeduplication";
     return new KQueueyError("INVALID_ARGUMENT", text, { cause: thrown });
   }
 
@@ -253,7 +262,7 @@ export class Sender {
     const write = messages.every(isPlain)
       ? packedWriter(head, messages)
       : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
-    return this.#caller.call(
+    return this.#rpc.call(
       {
         method: METHOD.send,
         queue: this.#queue,
@@ -268,18 +277,18 @@ export class Sender {
 }
 
 /** Validates the user's batch options and fills in the defaults. */
-export function senderConfig(wishes: BatchOptions): BatcherConfig {
-  checkOptions("batch", wishes, BATCH);
+export function senderConfig(options: BatchOptions): BatcherConfig {
+  checkOptions("batch", options, BATCH);
   const { batchEntries, batchBytes } = RELAXED_LIMITS;
   return {
-    maxEntries: check("batch.maxMessages", wishes.maxMessages ?? 1_000, 1, batchEntries.max),
-    maxBytes: check("batch.maxBytes", wishes.maxBytes ?? 1_048_576, 1, batchBytes.max),
-    lingerMs: check("batch.lingerMs", wishes.lingerMs ?? LINGER_MS, 0, 1_000),
-    alwaysLingers: wishes.lingerMs !== undefined,
-    maxInFlight: check("batch.maxInFlight", wishes.maxInFlight ?? 4, 1, 64),
+    maxEntries: check("batch.maxMessages", options.maxMessages ?? 1_000, 1, batchEntries.max),
+    maxBytes: check("batch.maxBytes", options.maxBytes ?? 1_048_576, 1, batchBytes.max),
+    lingerMs: check("batch.lingerMs", options.lingerMs ?? LINGER_MS, 0, 1_000),
+    alwaysLingers: options.lingerMs !== undefined,
+    maxInFlight: check("batch.maxInFlight", options.maxInFlight ?? 4, 1, 64),
     maxPendingBytes: check(
       "batch.maxPendingBytes",
-      wishes.maxPendingBytes ?? 67_108_864,
+      options.maxPendingBytes ?? 67_108_864,
       1,
       Number.MAX_SAFE_INTEGER,
     ),
@@ -287,7 +296,7 @@ export function senderConfig(wishes: BatchOptions): BatcherConfig {
 }
 
 /** Sends chunks strictly in sequence. Otherwise a retried chunk could be stored after a later one. */
-function oneByOne(send: ChunksOutside["send"]): ChunksOutside["send"] {
+function sequentially(send: ChunksOutside["send"]): ChunksOutside["send"] {
   let last: Promise<void> = Promise.resolve();
   return (messages, first) => {
     last = last.then(() => send(messages, first));
@@ -315,7 +324,7 @@ function packedWriter(
 }
 
 /** Whether this is the error of a FIFO queue without content-based deduplication for a message without an id. */
-function needsId(error: unknown): boolean {
+function isMissingIdError(error: unknown): boolean {
   if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") return false;
   return error.message.includes("ContentBasedDeduplication");
 }

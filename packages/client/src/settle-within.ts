@@ -8,7 +8,9 @@ import type { CallOptions } from "./types.ts";
 /** Creates the error for a batched operation that timed out. */
 export function noAnswerWithin(timeoutMs: number): KQueueyError {
   const details = { timeoutMs, mayHaveHappened: true };
-  return new KQueueyError("DEADLINE_EXCEEDED", `no answer within ${timeoutMs} ms`, { details });
+  return new KQueueyError("DEADLINE_EXCEEDED", `timed out: no response within ${timeoutMs} ms`, {
+    details,
+  });
 }
 
 /** Returns the time until the latest deadline in a batch. It is at least 1 ms, so that the call can report a cause. */
@@ -25,7 +27,7 @@ export function settleWithin<T>(
   timers: Timers,
   options: CallOptions,
   start: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
-  onGiveUp?: () => void,
+  onAbandon?: () => void,
 ): Promise<T> {
   const { signal, timeoutMs } = options;
   if (signal === undefined && timeoutMs === undefined) return new Promise(start);
@@ -34,19 +36,19 @@ export function settleWithin<T>(
       reject(cancelled(signal));
       return;
     }
-    const giveUp = (error: KQueueyError): void => {
+    const abandon = (error: KQueueyError): void => {
       cleanUp();
-      onGiveUp?.();
+      onAbandon?.();
       reject(error);
     };
     const onAbort = (): void => {
-      if (signal !== undefined) giveUp(cancelled(signal));
+      if (signal !== undefined) abandon(cancelled(signal));
     };
     const cancelTimer =
       timeoutMs === undefined
         ? undefined
         : timers.schedule(timeoutMs, () => {
-            giveUp(noAnswerWithin(timeoutMs));
+            abandon(noAnswerWithin(timeoutMs));
           });
     const cleanUp = (): void => {
       cancelTimer?.();

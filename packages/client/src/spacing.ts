@@ -4,25 +4,25 @@
  */
 
 /** Arrivals are sparse if the average gap between them is at least this long. */
-const APART_MS = 1;
+const SPARSE_GAP_MS = 1;
 /** Longer gaps are capped at this value, so that a burst after an idle period is recognised quickly. */
-const PAUSE_MS = 10;
+const GAP_MAX_MS = 10;
 /** The weight of the newest sample in the moving average. */
-const SHARE = 1 / 8;
+const SMOOTHING = 1 / 8;
 
 /** Keeps an exponential moving average of the gaps between arrivals. */
 export class Spacing {
   #lastMs = Number.NEGATIVE_INFINITY;
-  #meanMs = PAUSE_MS;
+  #meanMs = GAP_MAX_MS;
 
   /** Records that `count` items arrived at `nowMs`. */
   note(count: number, nowMs: number): void {
-    const gapMs = Math.min(PAUSE_MS, nowMs - this.#lastMs) / count;
+    const gapMs = Math.min(GAP_MAX_MS, nowMs - this.#lastMs) / count;
     this.#lastMs = nowMs;
-    this.#meanMs += (gapMs - this.#meanMs) * SHARE;
+    this.#meanMs += (gapMs - this.#meanMs) * SMOOTHING;
   }
 
   get isWide(): boolean {
-    return this.#meanMs >= APART_MS;
+    return this.#meanMs >= SPARSE_GAP_MS;
   }
 }

@@ -6,9 +6,9 @@ import type { Timers, Transport } from "./transport.ts";
 import { warn } from "./warning.ts";
 
 /** How long a call may wait before it is reported. */
-const SILENCE_MS = 1_000;
+const FIRST_REPORT_MS = 1_000;
 /** The interval between reports while calls keep waiting. */
-const AGAIN_MS = 10_000;
+const REPORT_INTERVAL_MS = 10_000;
 
 /** A call that can report why it is waiting. */
 export interface StuckCall {
@@ -19,13 +19,13 @@ export interface StuckCall {
 export class StuckCalls {
   readonly #timers: Timers;
   readonly #transport: Transport;
-  readonly #listener: ((why: KQueueyError) => void) | undefined;
+  readonly #listener: ((waitReason: KQueueyError) => void) | undefined;
   /** When each call started waiting, oldest first. */
   readonly #since = new Map<StuckCall, number>();
-  #endWatch: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   #silentUntilMs = 0;
 
-  constructor(transport: Transport, listener: ((why: KQueueyError) => void) | undefined) {
+  constructor(transport: Transport, listener: ((waitReason: KQueueyError) => void) | undefined) {
     this.#timers = transport.timers;
     this.#transport = transport;
     this.#listener = listener;
@@ -36,7 +36,7 @@ export class StuckCalls {
       this.#since.set(call, this.#timers.nowMs());
       this.#transport.stuckCalls?.(1);
     }
-    if (this.#listener !== undefined) this.#watch();
+    if (this.#listener !== undefined) this.#scheduleReport();
   }
 
   delete(call: StuckCall): void {
@@ -44,30 +44,34 @@ export class StuckCalls {
     this.#transport.stuckCalls?.(-1);
     if (this.#since.size > 0) return;
     // The timer would otherwise keep the process alive.
-    this.#endWatch?.();
-    this.#endWatch = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
-  #watch(): void {
-    if (this.#endWatch !== undefined) return;
+  #scheduleReport(): void {
+    if (this.#cancelTimer !== undefined) return;
     const [oldest] = this.#since.values();
     if (oldest === undefined) return;
     const nowMs = this.#timers.nowMs();
-    const dueMs = Math.max(oldest + SILENCE_MS, this.#silentUntilMs);
-    this.#endWatch = this.#timers.schedule(Math.max(0, dueMs - nowMs), () => {
-      this.#endWatch = undefined;
-      this.#look();
-      this.#watch();
+    const dueMs = Math.max(oldest + FIRST_REPORT_MS, this.#silentUntilMs);
+    this.#cancelTimer = this.#timers.schedule(Math.max(0, dueMs - nowMs), () => {
+      this.#cancelTimer = undefined;
+      this.#reportIfDue();
+      this.#scheduleReport();
     });
   }
 
-  #look(): void {
+  #reportIfDue(): void {
     const nowMs = this.#timers.nowMs();
     const [oldest] = this.#since;
-    if (oldest === undefined || nowMs - oldest[1] < SILENCE_MS || nowMs < this.#silentUntilMs) {
+    if (
+      oldest === undefined ||
+      nowMs - oldest[1] < FIRST_REPORT_MS ||
+      nowMs < this.#silentUntilMs
+    ) {
       return;
     }
-    this.#silentUntilMs = nowMs + AGAIN_MS;
+    this.#silentUntilMs = nowMs + REPORT_INTERVAL_MS;
     try {
       this.#listener?.(oldest[0].why());
     } catch (thrown) {

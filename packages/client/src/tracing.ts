@@ -73,7 +73,7 @@ export class Tracing {
     message: NewMessage,
     send: (message: NewMessage) => Promise<Sent>,
   ): Promise<Sent> {
-    return this.#sending(queue, async (headers, span) => {
+    return this.#inProducerSpan(queue, async (headers, span) => {
       const sent = await send(withHeaders(message, headers));
       span.setAttribute("messaging.message.id", sent.messageId);
       return sent;
@@ -86,11 +86,11 @@ export class Tracing {
     messages: Messages,
     send: (messages: Messages) => Promise<SendBatchResult>,
   ): Promise<SendBatchResult> {
-    return this.#sending(queue, async (headers, span) => {
+    return this.#inProducerSpan(queue, async (headers, span) => {
       const result = await send(
         Symbol.asyncIterator in messages
-          ? withHeadersLater(messages, headers)
-          : withHeadersEach(messages, headers),
+          ? withHeadersAsync(messages, headers)
+          : withHeadersSync(messages, headers),
       );
       const { sent, failures } = result;
       span.setAttribute("messaging.batch.message_count", sent + failures.length);
@@ -107,7 +107,7 @@ export class Tracing {
       const { queue, id, receiveCount } = message;
       const sent = propagation.extract(ROOT_CONTEXT, message.attributes);
       const attributes = {
-        ...about(queue, "process"),
+        ...spanAttributes(queue, "process"),
         "messaging.message.id": id,
         "messaging.message.delivery_count": receiveCount,
       };
@@ -128,13 +128,13 @@ export class Tracing {
     };
   }
 
-  async #sending<Result>(
+  async #inProducerSpan<Result>(
     queue: string,
     send: (headers: TraceHeaders, span: TelemetrySpan) => Promise<Result>,
   ): Promise<Result> {
     const { context, propagation, trace, SpanKind } = this.#api;
     const active = context.active();
-    const options = { kind: SpanKind.PRODUCER, attributes: about(queue, "send") };
+    const options = { kind: SpanKind.PRODUCER, attributes: spanAttributes(queue, "send") };
     const span = trace.getTracer(TRACER).startSpan(`send ${queue}`, options, active);
     const headers: Record<string, string> = {};
     propagation.inject(trace.setSpan(active, span), headers);
@@ -156,7 +156,7 @@ export class Tracing {
 }
 
 /** Returns span attributes that follow OpenTelemetry's semantic conventions for messaging. */
-function about(queue: string, operation: "send" | "process"): Record<string, string> {
+function spanAttributes(queue: string, operation: "send" | "process"): Record<string, string> {
   return {
     "messaging.system": "kqueuey",
     "messaging.destination.name": queue,
@@ -165,14 +165,14 @@ function about(queue: string, operation: "send" | "process"): Record<string, str
   };
 }
 
-function* withHeadersEach(
+function* withHeadersSync(
   messages: Iterable<NewMessage>,
   headers: TraceHeaders,
 ): Generator<NewMessage> {
   for (const message of messages) yield withHeaders(message, headers);
 }
 
-async function* withHeadersLater(
+async function* withHeadersAsync(
   messages: AsyncIterable<NewMessage | UnfitMessage>,
   headers: TraceHeaders,
 ): AsyncGenerator<NewMessage | UnfitMessage> {

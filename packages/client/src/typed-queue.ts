@@ -34,7 +34,7 @@ export class TypedQueue implements Queue {
   }
 
   async send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#queue.send(await this.#written(message), options);
+    return this.#queue.send(await this.#serialise(message), options);
   }
 
   async sendBatch(
@@ -42,11 +42,11 @@ export class TypedQueue implements Queue {
     options?: SendBatchOptions,
   ): Promise<SendBatchResult> {
     checkMany(messages);
-    return this.#queue.sendBatch(this.#allWritten(messages), options);
+    return this.#queue.sendBatch(this.#serialiseAll(messages), options);
   }
 
   async receive(options?: ReceiveOptions): Promise<Message[]> {
-    return this.#read(await this.#queue.receive(options));
+    return this.#validateReceived(await this.#queue.receive(options));
   }
 
   tombstone(receipts: readonly Receipt[], options?: CallOptions): Promise<ReceiptOutcome[]> {
@@ -69,37 +69,39 @@ export class TypedQueue implements Queue {
   }
 
   work(handler: Handler, options?: WorkOptions): Worker {
-    return this.#queue.work(handler, options, this.#read);
+    return this.#queue.work(handler, options, this.#validateReceived);
   }
 
   messages(options?: MessagesOptions): AsyncGenerator<Message, void, undefined> {
-    return this.#queue.messages(options, this.#read);
+    return this.#queue.messages(options, this.#validateReceived);
   }
 
-  readonly #read = async (messages: DeliveredMessage[]): Promise<DeliveredMessage[]> => {
+  readonly #validateReceived = async (
+    messages: DeliveredMessage[],
+  ): Promise<DeliveredMessage[]> => {
     const all = await Promise.all(messages.map((message) => this.#schema.read(message)));
     messages.forEach((message, at) => {
-      const read = all[at];
-      if (read !== undefined) message.setData(read);
+      const parsed = all[at];
+      if (parsed !== undefined) message.setData(parsed);
     });
     return messages;
   };
 
-  async #written(message: NewMessage): Promise<NewMessage> {
+  async #serialise(message: NewMessage): Promise<NewMessage> {
     const isObject = typeof message === "object" && !(message instanceof Uint8Array);
     if (!isObject || message === null || message.data === undefined) {
-      const text = `${this.name} has a schema: write { data: … }, not ${shown(message)}`;
+      const text = `${this.name} has a schema: send { data: … }, not ${shown(message)}`;
       throw new KQueueyError("INVALID_MESSAGE", text, { details: { queue: this.name } });
     }
     const { data, ...options } = message;
     return { ...options, body: await this.#schema.write(data) };
   }
 
-  async *#allWritten(
+  async *#serialiseAll(
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
   ): AsyncGenerator<NewMessage | UnfitMessage> {
     for await (const message of messages) {
-      yield await this.#written(message).catch((error: unknown) => new UnfitMessage(error));
+      yield await this.#serialise(message).catch((error: unknown) => new UnfitMessage(error));
     }
   }
 }

@@ -4,28 +4,31 @@
  */
 
 /** The maximum number of such warnings per process. */
-const TOLD_MAX = 100;
+const WARNINGS_MAX = 100;
 /** How many letters may differ from a known option for it to be suggested. */
 const WRONG_LETTERS_MAX = 2;
 
-const told = new Set<string>();
+const warned = new Set<string>();
 
 /** Warns about properties of `given` that are not in `known`. `owner` names the call or object, such as "work". */
 export function tellUnknown(owner: string, given: object, known: object): void {
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
-    const slip = `${owner} has no option ${name}`;
-    if (told.has(slip) || told.size >= TOLD_MAX) continue;
-    told.add(slip);
+    const problem = `${owner} has no option ${name}`;
+    if (warned.has(problem) || warned.size >= WARNINGS_MAX) continue;
+    warned.add(problem);
     const names = Object.keys(known);
-    const meant = names.find((other) => isNear(name, other));
-    const hint = meant === undefined ? `it has ${names.join(", ")}` : `did you mean ${meant}?`;
-    process.emitWarning(`${slip}: ${hint}`, "KQueueyOptionWarning");
+    const suggestion = names.find((other) => isSimilar(name, other));
+    const hint =
+      suggestion === undefined
+        ? `valid options are ${names.join(", ")}`
+        : `did you mean ${suggestion}?`;
+    process.emitWarning(`${problem}: ${hint}`, "KQueueyOptionWarning");
   }
 }
 
 /** Matches prefixes and typos: `delay` for delayMs, `max` for maxMessages, `concurency` for concurrency. */
-function isNear(written: string, known: string): boolean {
+function isSimilar(written: string, known: string): boolean {
   const [a, b] = [written.toLowerCase(), known.toLowerCase()];
   if (a.length > 2 && b.startsWith(a)) return true;
   const shorter = Math.min(a.length, b.length);
@@ -33,6 +36,6 @@ function isNear(written: string, known: string): boolean {
   while (same < shorter && a[same] === b[same]) same += 1;
   let end = 0;
   while (same + end < shorter && a.at(-1 - end) === b.at(-1 - end)) end += 1;
-  const wrong = Math.max(a.length, b.length) - same - end;
-  return wrong <= WRONG_LETTERS_MAX && wrong < same + end;
+  const differing = Math.max(a.length, b.length) - same - end;
+  return differing <= WRONG_LETTERS_MAX && differing < same + end;
 }

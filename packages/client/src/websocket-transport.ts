@@ -24,11 +24,13 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
   });
   let reason = "";
   let refused = false;
-  const corking = new Corking();
-  socket.on("upgrade", (response) => corking.begin(response.socket));
+  const coalescer = new WriteCoalescer();
+  socket.on("upgrade", (response) => coalescer.begin(response.socket));
   socket.on("unexpected-response", (_request, { statusCode }) => {
     refused = statusCode === 401;
-    reason = refused ? "it asks for an access key" : `it answered with HTTP status ${statusCode}`;
+    reason = refused
+      ? "the node requires a valid access key"
+      : `unexpected HTTP status ${statusCode}`;
     socket.terminate();
   });
   socket.on("open", () => events.opened());
@@ -47,7 +49,7 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
   return {
     send: (bytes) => {
       if (socket.readyState !== WebSocket.OPEN) return;
-      corking.cork();
+      coalescer.cork();
       socket.send(bytes, ignoreError);
     },
     ping: () => {
@@ -63,7 +65,7 @@ function connectWebSocket(url: string, events: SocketEvents, authorization?: str
  * after the iteration's promises and batch flushes have run. The node then receives the frames together and can store
  * them in one Raft log entry.
  */
-class Corking {
+class WriteCoalescer {
   #socket: Socket | undefined;
   #corked = false;
 
