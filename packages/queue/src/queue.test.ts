@@ -1,3 +1,4 @@
+/** Tests the checkpoint encoding and the derived properties of `QueueState`. */
 import { ByteReader, ByteWriter, groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "./commands/attributes.ts";
@@ -123,7 +124,7 @@ describe("the unit of a queue", () => {
 
   it.each(["Policy", "team"])("is none when the text %s is a removal", (name) => {
     const bytes = bytesOf(standard());
-    // Name, then whether there is a value, its length, and the value.
+    // An entry consists of the name, a presence flag, the value's length and the value.
     const at = [...bytes.keys()].find((start) =>
       [...name].every((letter, i) => bytes[start + i] === letter.charCodeAt(0)),
     );

@@ -1,4 +1,4 @@
-/** One queue of the group: its record (attributes, counters, numbers to give) and its pages. */
+/** The state of one queue (attributes, counters and pages) and the codec of its checkpoint unit. */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
@@ -21,17 +21,18 @@ import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./remembered/uni
 import type { WindowHost } from "./remembered/window-log.ts";
 
 const QUEUE_UNIT_VERSION = 1;
-/** Of a FIFO queue: the next turn follows. */
+/** The unit version of a FIFO queue, which also stores the next ticket. */
 const FIFO_QUEUE_UNIT_VERSION = 2;
-/** Added to either: the time of a purge follows. */
+/** Added to either version if the unit ends with the time of the last purge. */
 const PURGED_VERSIONS = 2;
 const TABLE_ENTRY_BYTES = 64;
-/** Of the longest reason, as a text in memory. */
+/** The estimated memory of the longest failure reason. */
 const FAILURE_ENTRY_BYTES = 384;
 
 /** A page of a queue's messages. */
 export type QueuePage = Page<QueueState>;
 
+/** The replicated state of one queue. Its pages are separate checkpoint units. */
 export class QueueState implements Unit {
   readonly id: QueueId;
   readonly key: number;
@@ -42,37 +43,37 @@ export class QueueState implements Unit {
   tags: Texts = new Map();
   createdAtMs = 0;
   modifiedAtMs = 0;
-  /** Cluster time of the last purge that named an interval. */
+  /** The cluster time of the last purge that specified an interval. */
   purgedAtMs: number | undefined = undefined;
-  /** Of the next message taken in. */
+  /** The sequence number of the next message. */
   nextSequence = 1;
-  /** Of the next lease. */
+  /** The fencing token of the next lease. */
   nextToken = 1;
   available = 0;
   inFlight = 0;
   delayed = 0;
   outbox = 0;
-  /** Number of the first message in the outbox; the next one put there gets `outboxFirst + outbox`. */
+  /** The outbox number of the first outbox message. The next one added gets `outboxFirst + outbox`. */
   outboxFirst = 1;
-  /** Of the messages in the outbox, in order: their sequences. The first `outboxHead` are gone. */
+  /** The sequence numbers of the outbox messages in order. The first `outboxHead` elements have been removed. */
   outboxSequences: number[] = [];
   outboxHead = 0;
-  /** Highest outbox number accepted, by source queue of another group. */
+  /** The highest outbox number accepted from each source queue in another Raft group. */
   readonly acceptedThrough: Map<number, number> = new Map();
-  /** Receive counts of 63 and more, by sequence. */
+  /** Receive counts of 63 and more, by sequence number. */
   readonly countsInTable: Map<number, number> = new Map();
-  /** Why work on messages failed last, by sequence: for the next worker. */
+  /** The last failure reason of each failed message, by sequence number. */
   readonly failures: Map<number, string> = new Map();
-  /** Of a FIFO queue. */
+  /** Set for a FIFO queue. */
   fifo: FifoState | undefined = undefined;
-  /** Of a standard queue that was sent messages with groups. */
+  /** Set for a standard queue once it gets a message with a group. */
   fair: FairState | undefined = undefined;
   readonly pages: PageList<QueueState> = new PageList();
-  /** The page found last: settling a batch asks for neighbours. */
+  /** Caches the last page found, because the receipts of a batch usually refer to neighbouring messages. */
   recent: QueuePage | undefined = undefined;
-  /** No live message was enqueued before this second. */
+  /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
-  /** Set while the queue waits in the list of woken queues. */
+  /** True while the queue is in the list of woken queues. */
   woken = false;
   deleted = false;
   mark: Mark = MARK.clean;
@@ -84,12 +85,12 @@ export class QueueState implements Unit {
     this.key = unitKey(UNIT_KIND.queue, id);
   }
 
-  /** Messages in the queue, wherever they are. */
+  /** The number of messages in the queue, in any state. */
   get stored(): number {
     return this.available + this.inFlight + this.delayed + this.outbox;
   }
 
-  /** Bytes of what finds pages and messages; entries of the table of counts are estimated. */
+  /** The size in bytes of the queue's lookup structures. The sizes of map entries are estimates. */
   get tableBytes(): number {
     const { length } = this.outboxSequences;
     const counts =
@@ -97,12 +98,12 @@ export class QueueState implements Unit {
     return this.pages.bytes + length * 8 + counts + (this.fifo?.bytes ?? this.fair?.bytes ?? 0);
   }
 
-  /** Whole seconds that a message is kept. */
+  /** The retention period, rounded up to whole seconds. */
   get retentionSeconds(): number {
     return Math.ceil(this.attributes.retentionMs / 1_000);
   }
 
-  /** The page that holds `sequence`, if one does. */
+  /** Returns the page that contains `sequence`, if any. */
   find(sequence: number): QueuePage | undefined {
     const recent = this.recent;
     if (recent !== undefined) {
@@ -142,7 +143,7 @@ export class QueueState implements Unit {
   }
 }
 
-/** Reads a queue's unit; its pages come with theirs. Undefined for what is no such unit. */
+/** Decodes a queue's checkpoint unit, without its pages. Returns undefined if the unit is malformed. */
 export function decodeQueue(
   id: QueueId,
   reader: ByteReader,
@@ -189,7 +190,7 @@ export function decodeQueue(
   return reader.ok && reader.remaining === 0 ? queue : undefined;
 }
 
-/** Gives the queue's next sequence. */
+/** Assigns the queue's next sequence number. */
 export function takeSequence(queue: QueueState): number {
   const sequence = queue.nextSequence;
   assert(sequence < ID_END - 1, "a queue's sequences are used up");

@@ -1,4 +1,6 @@
-/** What must hold of a standard queue's message groups at every index: who has what, and which are noisy. */
+/**
+ * Checks the invariants of a standard queue's message groups: their counts, their heaps and the set of noisy groups.
+ */
 
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../limits.ts";
 import { PLACE } from "../pages/page.ts";
@@ -11,10 +13,11 @@ interface Tenant {
   held: number;
   ready: number;
   inFlight: number;
-  /** Its first ready message. */
+  /** The tenant's first ready message. */
   first: number;
 }
 
+/** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkFair(queue: QueueState, fair: FairState): string | undefined {
   const counted = countTenants(queue, fair);
   if (typeof counted === "string") return counted;

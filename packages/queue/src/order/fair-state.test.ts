@@ -1,3 +1,4 @@
+/** Tests the tenant heaps of a fair queue against a simple model, and the thresholds for noisy groups. */
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
@@ -24,7 +25,7 @@ function keyOf(tenant: number): Key {
   return new Uint32Array([tenant, 1, 2, 3]);
 }
 
-/** A queue with messages of a few groups, none of them ready. */
+/** Creates a queue with messages of several groups, none of which is ready. */
 function setUp(groups: number, count: number) {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
@@ -45,7 +46,7 @@ function setUp(groups: number, count: number) {
   return { core, queue, fair, messages };
 }
 
-/** Makes a message ready, or takes it away. */
+/** Toggles whether a message is ready. */
 function turn(fair: FairState, message: Message, wasReceived: boolean): void {
   const { page, slot, reference, tenant } = message;
   if (!message.isReady) {

@@ -1,11 +1,11 @@
 /**
- * What a standard queue has besides its pages once it was sent a message with a group: its tenants. A tenant is a
- * message group while the queue has messages of it. A tenant is noisy while it holds enough of what is in flight:
- * that is looked up, never noted, so that nothing has to follow from it.
+ * The fairness state of a standard queue, created when the queue first gets a message with a group. A tenant is a
+ * message group that currently has messages in the queue. A tenant is noisy while it holds a large enough share of the
+ * in-flight messages. That is computed on demand and never stored, so nothing needs updating when it changes.
  *
- * Three orders, none of them part of the state: the ready messages of each tenant, the tenants that have some by
- * the first of them, and the tenants that have messages in flight by how many. A message without a group is in
- * none of these: it is in the ready sets of its page, as in every other queue.
+ * There are three kinds of heap, none of them replicated: the ready messages of each tenant, the tenants ordered by
+ * their first ready message, and the tenants ordered by their in-flight count. Messages without a group are in none of
+ * them; they use the ready bitmaps of their pages, as in any other queue.
  */
 import { Heap } from "@kqueuey/base";
 import { PLACE, TREE_WORDS } from "../pages/page.ts";
@@ -15,32 +15,34 @@ import type { WindowHost } from "../remembered/window-log.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
 
-/** Words of a tenant behind those that every group has. */
-/** The tenant's first ready message. */
+/** The word that holds a tenant's first ready message. It and the following words extend those of `GroupTable`. */
 export const TOP: number = GROUP_WORDS;
 const READY: number = GROUP_WORDS + 1;
 const IN_FLIGHT: number = GROUP_WORDS + 2;
-/** Left, right, parent, rank. */
+/**
+ * The tenant's heap nodes, in the ready heap and in the in-flight heap. Each has four words: left, right, parent, rank.
+ */
 const FRONT: number = GROUP_WORDS + 3;
 const BUSY: number = GROUP_WORDS + 7;
 const TENANT_WORDS: number = GROUP_WORDS + 11;
 
-/** What it needs of the machine that it is part of. */
+/** The parts of the machine that `FairState` needs. */
 export interface FairHost extends WindowHost {
   readonly pool: PagePool;
 }
 
+/** The tenants of a standard queue and the heaps that order them. */
 export class FairState {
   readonly tenants: GroupTable;
-  /** Ready messages of one tenant: those received before first, each class by sequence. */
+  /** The heap nodes of each tenant's ready messages, ordered redelivered before fresh, then by sequence number. */
   readonly messages: HeapNodes;
-  /** Tenants with ready messages. */
+  /** The heap of tenants that have ready messages, ordered by their first one. */
   readonly #front: HeapNodes;
   #frontTop = NO_REFERENCE;
-  /** Tenants with messages in flight. */
+  /** The heap of tenants that have in-flight messages, with the highest count on top. */
   readonly #busy: HeapNodes;
   #busyTop = NO_REFERENCE;
-  /** Tenants that the receive under way passes over. */
+  /** The tenants that the current receive skips. */
   #aside: readonly number[] = [];
 
   constructor(host: FairHost, queueId: number) {
@@ -72,24 +74,24 @@ export class FairState {
     return this.tenants.word(tenant, IN_FLIGHT);
   }
 
-  /** The tenant's first ready message; NO_REFERENCE when there is none. */
+  /** Returns the tenant's first ready message, or `NO_REFERENCE`. */
   first(tenant: number): number {
     return this.tenants.word(tenant, TOP);
   }
 
-  /** The first ready message of the tenants that are not put aside. */
+  /** Returns the first ready message of all tenants that are not excluded. */
   firstOfAll(): number {
     return this.#frontTop === NO_REFERENCE ? NO_REFERENCE : this.first(this.#frontTop);
   }
 
-  /** Passes over these tenants, until others are put aside. */
+  /** Excludes these tenants from `firstOfAll`, replacing the previous exclusion. */
   putAside(tenants: readonly number[]): void {
     for (const tenant of this.#aside) this.#enterFront(tenant);
     for (const tenant of tenants) this.#leaveFront(tenant);
     this.#aside = tenants;
   }
 
-  /** A message more or less among the tenant's ready ones. */
+  /** Adds a message to the tenant's ready messages (`by` is 1) or removes it (-1). */
   change(tenant: number, reference: number, by: 1 | -1): void {
     const { tenants, messages } = this;
     const before = this.first(tenant);
@@ -112,7 +114,7 @@ export class FairState {
     this.#frontTop = removeNode(this.#front, this.#frontTop, tenant);
   }
 
-  /** A message more or less that the tenant has in flight. */
+  /** Increments or decrements the tenant's in-flight count. */
   changeInFlight(tenant: number, by: 1 | -1): void {
     const before = this.inFlight(tenant);
     if (before > 0) this.#busyTop = removeNode(this.#busy, this.#busyTop, tenant);
@@ -120,7 +122,10 @@ export class FairState {
     if (before + by > 0) this.#busyTop = insertNode(this.#busy, this.#busyTop, tenant);
   }
 
-  /** Tenants with more in flight than `isEnough` asks for, in no order; looks at these and their next ones. */
+  /**
+   * Returns the tenants whose in-flight count satisfies `isEnough`, unordered. It visits only them and their heap
+   * children.
+   */
   busiest(isEnough: (inFlight: number) => boolean): number[] {
     const found: number[] = [];
     const open = [this.#busyTop];
@@ -133,8 +138,8 @@ export class FairState {
   }
 
   /**
-   * Ready messages in the order of receives, of the `noisy` tenants alone or of all others. Takes a few steps for each
-   * that is asked for, however many there are.
+   * Yields ready messages in receive order, either of the `noisy` tenants or of all the others. Each message takes a
+   * few steps, regardless of the size of the backlog.
    */
   *inOrder(noisy: ReadonlySet<number>, isOfNoisy: boolean): Generator<number, undefined> {
     const next = new Heap<Next>((a, b) => this.messages.isBefore(a.message, b.message));
@@ -161,13 +166,16 @@ export class FairState {
   }
 }
 
-/** A ready message that may be the next one, and the tenant whose first one it is. */
+/** A candidate for the next ready message. `tenant` is set if the message is that tenant's first. */
 interface Next {
   readonly message: number;
   readonly tenant: number;
 }
 
-/** Left children stand where FIFO queues link their groups, the rest in the page's tree plane. */
+/**
+ * Stores heap nodes in the pages: the left child in the word that FIFO queues use for links, the rest in the tree
+ * plane.
+ */
 class MessageNodes implements HeapNodes {
   readonly #pool: PagePool;
 

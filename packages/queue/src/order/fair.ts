@@ -1,4 +1,4 @@
-/** Messages with a group in a standard queue join and leave their tenants: who is noisy, and who is served first. */
+/** Keeps the tenants of a standard queue up to date as their messages change state, and determines which are noisy. */
 import type { Core } from "../core.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../limits.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
@@ -6,49 +6,50 @@ import type { QueuePage, QueueState } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
 import { FairState, TOP } from "./fair-state.ts";
 
-/** The message is of a tenant from now on, which comes to be if need be. It is in no place yet. */
+/** Assigns a detached message to the tenant with this key, creating the tenant if necessary. */
 export function joinTenant(core: Core, page: QueuePage, slot: number, key: Key): void {
   const { queue } = page;
   queue.fair ??= new FairState(core, queue.id);
   const { tenants } = queue.fair;
-  // Past the last number messages are without a group: they are served, and count for nobody.
+  // When all group numbers are in use, the message stays ungrouped: it is delivered but counts for no tenant.
   if (tenants.count >= FIFO_GROUPS_MAX && tenants.find(key) === 0) return;
   page.setGroup(slot, tenants.open(key));
   holdForTenant(queue.fair, page, slot);
 }
 
-/** Counts a message for its tenant, which is there. */
+/** Counts a message towards its tenant, which must exist. */
 export function holdForTenant(fair: FairState, page: QueuePage, slot: number): void {
   const tenant = page.group(slot);
   if (fair.tenants.held(tenant) === 0) fair.tenants.setWord(tenant, TOP, NO_REFERENCE);
   fair.tenants.hold(tenant);
 }
 
-/** Whether the message is of a tenant of its standard queue. */
+/** Whether the message is in a standard queue and has a group. */
 export function isOfTenant(page: QueuePage, slot: number): boolean {
   return page.queue.fair !== undefined && page.group(slot) > 0;
 }
 
-/** The message became ready; its place says so already. */
+/** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
 export function tenantReady(page: QueuePage, slot: number): void {
   page.groupedReady += 1;
   page.queue.fair?.change(page.group(slot), referenceTo(page, slot), 1);
 }
 
-/** The message is ready no more; its place still says that it is. */
+/** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
 export function tenantNotReady(page: QueuePage, slot: number): void {
   page.groupedReady -= 1;
   page.queue.fair?.change(page.group(slot), referenceTo(page, slot), -1);
 }
 
+/** The fairness statistics of a queue. */
 export interface FairnessView {
-  /** Message groups that are noisy now. */
+  /** The number of message groups that are currently noisy. */
   readonly noisyGroups: number;
-  /** Messages ready that are of no noisy group. */
+  /** The number of ready messages that do not belong to a noisy group. */
   readonly availableQuiet: number;
 }
 
-/** The tenants that are noisy, in no order: at most as many as shares of the queue's fit into all that is in flight. */
+/** Returns the noisy tenants, unordered. There are fewer than 100 / `inFlightPercent` of them. */
 export function noisyTenants(queue: QueueState): number[] {
   const { fair, attributes } = queue;
   if (fair === undefined) return [];
@@ -57,6 +58,7 @@ export function noisyTenants(queue: QueueState): number[] {
   return fair.busiest((held) => held >= least && held * 100 > percent * queue.inFlight);
 }
 
+/** Computes the fairness statistics of a queue. */
 export function viewFairness(queue: QueueState): FairnessView {
   const noisy = noisyTenants(queue);
   const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);

@@ -1,3 +1,4 @@
+/** Tests that changing a FIFO queue's delay shifts the deadlines of its delayed messages. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -13,14 +14,14 @@ import { FifoState } from "./fifo-state.ts";
 
 const NOW = 1_000;
 
-/** A FIFO queue with messages that wait until these times, and one that is ready. */
+/** Creates a FIFO queue with messages delayed until the given times, and one ready message. */
 function setUp(...untils: readonly number[]) {
   const core = new Core(groupId(0));
   core.now = NOW;
   const queue = new QueueState(queueId(1));
   queue.fifo = new FifoState(core, queue.id);
   core.addQueue(queue);
-  // The page's memory was another's, in which messages waited.
+  // Make the page reuse memory that still contains the delayed messages of a freed page.
   const start = { number: 1, queue, size: 16, firstSequence: 1, baseSecond: 0 };
   const before = core.pool.allocate(start);
   before.base.fill(PLACE.delayed);
@@ -41,7 +42,7 @@ function setUp(...untils: readonly number[]) {
 describe("a change of a FIFO queue's delay", () => {
   it("holds for messages that wait since they were sent, and makes none of them overdue", () => {
     const { core, queue, page } = setUp(5_000, 9_000, 7_000);
-    // The last was given back with a delay, which it keeps.
+    // The last message was released with a delay, which it keeps.
     page.setLease(2, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
     const untils = (): number[] => [0, 1, 2].map((slot) => page.visibleAt(slot));
     changeDelays(core, queue, 3_000);

@@ -1,4 +1,4 @@
-/** What must hold of a FIFO queue at every index, by walking over its chains and its round. */
+/** Checks the invariants of a FIFO queue by walking its group chains, its round and its deduplication records. */
 import type { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { checkAttempt } from "../operations/receive-fifo.ts";
@@ -7,6 +7,7 @@ import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import type { FifoState } from "./fifo-state.ts";
 
+/** Returns a description of the first violated invariant, or undefined if all hold. */
 export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
   let held = 0;
   let chained = 0;
@@ -21,7 +22,7 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   return checkRound(fifo) ?? checkMemory(core, queue, fifo);
 }
 
-/** Gives the messages of the chain, or what is wrong with it. */
+/** Returns the length of the group's chain, or a description of what is wrong with the group. */
 function checkGroup(core: Core, fifo: FifoState, group: number): number | string {
   const { groups } = fifo;
   const first = groups.first(group);

@@ -1,3 +1,4 @@
+/** Tests the checkpoint units and the memory accounting of `FifoState`. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -10,7 +11,7 @@ describe("the state of a FIFO queue", () => {
   it("is its groups, and what it remembers of sends and of receive attempts", () => {
     const core = new Core(groupId(0));
     const fifo = new FifoState(core, 1);
-    /** How many units a checkpoint of changes writes, and how many it takes away. */
+    /** Takes an incremental checkpoint and returns the numbers of written and removed units. */
     const checkpoint = (): number[] => {
       core.units.begin(undefined, new HeaderUnit(core));
       const { units, removed } = core.units.next(Number.POSITIVE_INFINITY);
@@ -24,7 +25,7 @@ describe("the state of a FIFO queue", () => {
     fifo.attempts.record(KEY, 1, new Uint8Array(10));
     expect([...fifo.units()].length).toBe(3);
     expect(checkpoint()).toEqual([4, 0]);
-    // A table of 64 places for each, then the records with their keys and times.
+    // Each of the three starts with an index of 64 slots. The records include their keys and times.
     expect(before).toBe(3 * 512);
     expect(fifo.bytes).toBe(bytes + 2 * 512 + 30 + 34);
     fifo.drop();

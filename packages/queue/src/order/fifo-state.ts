@@ -1,22 +1,23 @@
 /**
- * What a FIFO queue has besides its pages: groups, the round in which they are served, and what is remembered
- * of sends and of receive attempts.
+ * The state that a FIFO queue has in addition to its pages: message groups, the round in which they are served, and the
+ * records of deduplication ids and receive attempts.
  *
- * The messages of a group are a chain in the order of their sequences, linked through their pages. Only a
- * visible run from its front may be received, so a group is locked while its first message is leased or
- * delayed: that takes no count, only a look at the front. A group whose first message is ready is in the
- * round; it joins at the end each time that comes to be, under a turn that is never given twice.
+ * The messages of a group form a chain: a doubly linked list in sequence order, stored in their pages. Only the ready
+ * prefix of a chain can be received, so a group is locked exactly while its head (first message) is leased or delayed,
+ * and no counter is needed. The round is the round-robin list of groups whose head is ready. Each time its head becomes
+ * ready, a group joins the end of the round with a ticket number that is never reused.
  */
 import type { Unit } from "../remembered/units.ts";
 import { FIFO_UNIT, type WindowHost, WindowLog } from "../remembered/window-log.ts";
 import { GroupTable } from "./group-table.ts";
 import { ReadyFirsts } from "./ready-firsts.ts";
 
+/** The message groups, deduplication log and receive attempt log of one FIFO queue. */
 export class FifoState {
   readonly groups: GroupTable;
-  /** Of the next group that joins the round. */
+  /** The ticket of the next group that joins the round. */
   nextTurn = 1;
-  /** For the move task that empties the queue. */
+  /** Used by a move task that is draining this queue. */
   readonly firsts: ReadyFirsts = new ReadyFirsts();
   readonly deduplications: WindowLog;
   readonly attempts: WindowLog;
@@ -38,7 +39,7 @@ export class FifoState {
     yield* this.attempts.units();
   }
 
-  /** The units are no more. */
+  /** Removes all of this state's checkpoint units. */
   drop(): void {
     this.groups.drop();
     this.deduplications.close();

@@ -1,4 +1,4 @@
-/** Messages of a FIFO queue join, leave and change places in their groups, and what that does to the round. */
+/** Maintains the group chains and the round of a FIFO queue as its messages change state. See fifo-state.ts. */
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { PLACE } from "../pages/page.ts";
@@ -8,10 +8,10 @@ import type { Key } from "../remembered/key-index.ts";
 import type { FifoState } from "./fifo-state.ts";
 
 const OF_FIFO = "the groups of a FIFO queue";
-/** Groups that are looked at for their first messages at every step: some hundredths of a millisecond. */
+/** Up to this many groups, a move task reads all heads in every step, which takes some tens of microseconds. */
 const ROUND_LOOKS_MAX = 1_000;
 
-/** The message joins the end of a group, which comes to be if need be. It is in no place yet. */
+/** Appends a detached message to the group with this key, creating the group if necessary. */
 export function joinGroup(pool: PagePool, page: QueuePage, slot: number, key: Key): void {
   const fifo = must(page.queue.fifo, OF_FIFO);
   const group = fifo.groups.open(key);
@@ -19,7 +19,7 @@ export function joinGroup(pool: PagePool, page: QueuePage, slot: number, key: Ke
   linkLast(pool, fifo, page, slot);
 }
 
-/** Puts a message at the end of its group's chain. */
+/** Links a message to the end of its group's chain and counts it. */
 export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, slot: number): void {
   const { groups } = fifo;
   const group = page.group(slot);
@@ -32,7 +32,7 @@ export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, slot:
   groups.hold(group);
 }
 
-/** Takes a message out of its group's chain; the group still holds it. */
+/** Removes a message from its group's chain. It still counts towards the group. */
 export function unlink(core: Core, page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, OF_FIFO);
   const { groups } = fifo;
@@ -49,7 +49,7 @@ export function unlink(core: Core, page: QueuePage, slot: number): void {
   if (next !== NO_REFERENCE) lookAtFirst(core, fifo, page, group);
 }
 
-/** The end of a message: out of its chain, unless it is in the outbox, and out of its group. */
+/** Removes a message from its group for deletion. An outbox message is already unlinked. */
 export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, OF_FIFO);
   const group = page.group(slot);
@@ -58,8 +58,8 @@ export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
 }
 
 /**
- * A message that comes back from the outbox: to its place in its group, by sequence. `returned` has the last one that
- * came back to each group, from which it looks on if it can.
+ * Relinks a message that returns from the outbox at its position in sequence order. `returned` maps each group to its
+ * most recently returned message, from which the search continues when possible.
  */
 export function rejoinGroup(
   core: Core,
@@ -89,7 +89,7 @@ export function rejoinGroup(
     core.pool.pageOf(previous).setNext(slotOf(previous), reference);
     return;
   }
-  // It is in no place yet: if the one behind it was in the round, the group is not any more.
+  // The new head is still detached, so the group must leave the round if the previous head was ready.
   if (groups.turn(group) > 0) groups.leaveRound(group);
   groups.setFirst(group, reference);
 }
@@ -102,14 +102,14 @@ function isBefore(pool: PagePool, reference: number, sequence: number): boolean 
   return pool.pageOf(reference).firstSequence + slotOf(reference) < sequence;
 }
 
-/** The message became ready. */
+/** Updates the round after the message became ready. */
 export function groupReady(core: Core, page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, OF_FIFO);
   const group = page.group(slot);
   if (fifo.groups.first(group) === referenceTo(page, slot)) lookAtFirst(core, fifo, page, group);
 }
 
-/** The message was taken out of its place, and is in none. */
+/** Updates the round after the message was detached from its state. */
 export function groupTakenOut(page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, OF_FIFO);
   page.setPlace(slot, PLACE.dead);
@@ -118,9 +118,12 @@ export function groupTakenOut(page: QueuePage, slot: number): void {
   if (isFirst && fifo.groups.turn(group) > 0) fifo.groups.leaveRound(group);
 }
 
-/** Before each step of a move task: has it begin where there is something for it, if that takes few looks. */
+/**
+ * Before a step of a move task, rebuilds the set of ready heads from the round if that is cheap, so that the step skips
+ * blocked messages.
+ */
 export function seekFirsts(pool: PagePool, { groups, firsts }: FifoState, end: number): void {
-  // With more groups it is done once the most of what is noted is ready and first no more.
+  // With many groups, rebuild only when most of the tracked heads are stale.
   if (groups.inRound > ROUND_LOOKS_MAX && firsts.size <= 2 * groups.inRound) return;
   const sequences: number[] = [];
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
@@ -130,7 +133,7 @@ export function seekFirsts(pool: PagePool, { groups, firsts }: FifoState, end: n
   firsts.gather(sequences, end);
 }
 
-/** Another message is first in its group, or the first one is in another place. */
+/** Adds the group to the round if its head is ready. Called when the head, or the head's state, changes. */
 function lookAtFirst(core: Core, fifo: FifoState, page: QueuePage, group: number): void {
   const { groups } = fifo;
   const first = groups.first(group);

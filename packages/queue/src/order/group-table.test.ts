@@ -1,3 +1,4 @@
+/** Tests `GroupTable` against a simple model, including its checkpoints and the rejection of malformed units. */
 import { ByteReader, ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -8,31 +9,31 @@ import { decodeFifoUnit } from "../remembered/window-log.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 
 const QUEUE = 7;
-/** Words of a group with two of its own behind those of every group. */
+/** The standard words of a group plus two extra ones. */
 const WORDS = GROUP_WORDS + 2;
 
 interface Group {
   readonly number: number;
   held: number;
-  /** 0: not in the round. */
+  /** 0 if the group is not in the round. */
   turn: number;
 }
 
-/** A table against plain lists. Its units are kept as checkpoints give them. */
+/** A table together with a model of it, and the units that its checkpoints have produced. */
 class Pair {
   readonly core = new Core(groupId(0));
   readonly table = new GroupTable(this.core, QUEUE, WORDS);
   readonly groups = new Map<number, Group>();
   readonly units = new Map<number, Uint8Array>();
-  /** Turns of the test cross 2^32. */
+  /** Starts so that the tickets of the test cross 2^32. */
   nextTurn = 0xffff_ff00;
 
-  /** Some keys begin alike. */
+  /** Pairs of keys share their first word, so that they collide in the index. */
   keyOf(group: number): Key {
     return new Uint32Array([group >>> 1, 5, 6, group]);
   }
 
-  /** One message more of a group. */
+  /** Adds a message to a group. */
   hold(key: number): void {
     const number = this.table.open(this.keyOf(key));
     const group = this.groups.get(key) ?? this.#begin(key, number);
@@ -40,7 +41,7 @@ class Pair {
     group.held += 1;
   }
 
-  /** A new group has the lowest free number, and nothing of who had that before. */
+  /** Checks that a new group has the lowest free number and no leftover data from a previous group. */
   #begin(key: number, number: number): Group {
     const { table, groups } = this;
     const words = [table.first(number), table.last(number), table.held(number), table.turn(number)];
@@ -70,14 +71,14 @@ class Pair {
     if (group.held === 0) this.groups.delete(key);
   }
 
-  /** Into the round or out of it. */
+  /** Toggles whether the group is in the round. */
   turn(group: Group): void {
     if (group.turn > 0) this.table.leaveRound(group.number);
     else this.table.joinRound(group.number, this.nextTurn);
     group.turn = group.turn > 0 ? 0 : this.nextTurn++;
   }
 
-  /** The numbers in the round, in their order. */
+  /** Returns the expected group numbers of the round, in order. */
   round(): number[] {
     const waiting = [...this.groups.values()].filter(({ turn }) => turn > 0);
     return waiting.sort((a, b) => a.turn - b.turn).map(({ number }) => number);
@@ -92,7 +93,7 @@ class Pair {
     units.end(true);
   }
 
-  /** A table of what the checkpoints left. */
+  /** Loads a new table from the checkpointed units. */
   restored(): GroupTable {
     const table = new GroupTable(new Core(groupId(0)), QUEUE, WORDS);
     for (const [key, bytes] of this.units) {
@@ -135,7 +136,7 @@ describe("a table of groups", () => {
     for (let step = 1; step <= 4_000; step++) {
       const key = random.between(0, 700);
       const group = groups.get(key);
-      // It grows to three chunks, and then loses nearly all.
+      // The table grows to three chunks and then shrinks to almost nothing.
       const isGrowing = step < 2_000;
       if (group === undefined) {
         if (isGrowing || random.chance(1, 20)) pair.hold(key);
@@ -163,7 +164,7 @@ describe("a table of groups", () => {
     for (const [key, group] of groups) while (group.held > 0) pair.letGo(key, group);
     pair.checkpoint();
     expect([...table.units()]).toEqual([]);
-    // The header alone.
+    // Only the header unit remains.
     expect([...pair.units.keys()]).toEqual([0]);
   });
 

@@ -1,18 +1,17 @@
 /**
- * The message groups that a queue has messages of, without an object for any: numbers from 1, and words
- * in chunks of 256. A group is there while it has messages; the lowest free number is given first, so that
- * the numbers follow from the state alone.
+ * The non-empty message groups of a queue, stored without an object per group. Groups are numbered from 1, and their
+ * 32-bit words are kept in chunks of 256 groups. The lowest free number is always assigned first, so numbering depends
+ * only on replicated state.
  *
- *     0 … 3  key: a piece of the hash of the group's id
- *     4, 5   turn: the order in which groups are served; 0 while the group is not in the round
+ *     0 … 3  key: a truncated hash of the group id
+ *     4, 5   ticket: the group's order in the round; 0 while it is not in the round
  *     6, 7   first and last message, as references into the page pool
- *     8      messages, those in the outbox included
+ *     8      message count, including messages in the outbox
  *     9, 10  next and previous group in the round
  *
- * Words behind these are what a standard queue needs to be fair to its groups: see fair.ts. Of the words from 4 on it
- * has use for the count of messages alone.
+ * A standard queue uses only the key and the message count, and appends its own words: see fair-state.ts.
  *
- * Key and turn are the state; the rest follows from the messages and is rebuilt when a machine is loaded.
+ * Only keys and tickets are checkpointed. Everything else is rebuilt from the messages when a machine is loaded.
  */
 import { assert, type ByteReader, type ByteWriter, must } from "@kqueuey/base";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
@@ -22,7 +21,7 @@ import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../remembered/un
 import { encodeFifoUnit, FIFO_UNIT, type WindowHost } from "../remembered/window-log.ts";
 
 const CHUNK_GROUPS = 256;
-/** Words of a group in a FIFO queue; others may have more behind them. */
+/** The number of words per group in a FIFO queue. Standard queues append more. */
 export const GROUP_WORDS = 11;
 const TURN = 4;
 const FIRST = 6;
@@ -34,13 +33,13 @@ const HIGH = 0x1_0000_0000;
 
 class GroupChunk implements Unit {
   readonly key: number;
-  /** Group i of the chunk has number `place * 256 + i + 1`. */
+  /** The chunk's index in the table. Slot i holds the group with number `index * 256 + i + 1`. */
   readonly place: number;
   readonly #queueId: number;
-  /** Words of a group. */
+  /** The number of words per group. */
   readonly stride: number;
   readonly words: Uint32Array;
-  /** Bits of the numbers that are taken. */
+  /** A bitmap of the slots that are in use. */
   readonly taken: Uint32Array = new Uint32Array(CHUNK_GROUPS / 32);
   count = 0;
   mark: Mark = MARK.clean;
@@ -69,7 +68,7 @@ class GroupChunk implements Unit {
     this.count += taken ? 1 : -1;
   }
 
-  /** The lowest free slot, or -1. */
+  /** Returns the lowest free slot, or -1. */
   free(): number {
     for (let word = 0; word < this.taken.length; word++) {
       const bits = ~(this.taken[word] ?? 0);
@@ -92,16 +91,17 @@ class GroupChunk implements Unit {
   }
 }
 
+/** The message groups of one queue, addressable by number or by key. */
 export class GroupTable implements KeyOwner {
   readonly #host: WindowHost;
   readonly #queueId: number;
   readonly #stride: number;
   readonly #chunks: (GroupChunk | undefined)[] = [];
   readonly #index: KeyIndex = new KeyIndex(this);
-  /** All chunks before this are full. */
+  /** All chunks before this index are full. */
   #roomFrom = 0;
   #count = 0;
-  /** The round: groups whose first message can be received, in the order of their turns. */
+  /** The round: a linked list of the groups whose head can be received, in ticket order. */
   #roundFirst = 0;
   #roundLast = 0;
   #inRound = 0;
@@ -116,12 +116,12 @@ export class GroupTable implements KeyOwner {
     return this.#count;
   }
 
-  /** Groups in the round. */
+  /** The number of groups in the round. */
   get inRound(): number {
     return this.#inRound;
   }
 
-  /** The group whose turn it is, or 0. */
+  /** The group that is served next, or 0. */
   get roundFirst(): number {
     return this.#roundFirst;
   }
@@ -134,12 +134,12 @@ export class GroupTable implements KeyOwner {
     return bytes;
   }
 
-  /** The number of a key's group; 0 when there is none. */
+  /** Returns the number of the group with this key, or 0. */
   find(key: Key): number {
     return this.#index.find(key) + 1;
   }
 
-  /** The number of a key's group, which comes to be if it is not there. */
+  /** Returns the number of the group with this key, creating the group if necessary. */
   open(key: Key): number {
     const found = this.find(key);
     if (found !== 0) return found;
@@ -222,12 +222,12 @@ export class GroupTable implements KeyOwner {
     return this.word(group, HELD);
   }
 
-  /** One message more of the group. */
+  /** Increments the group's message count. */
   hold(group: number): void {
     this.setWord(group, HELD, this.held(group) + 1);
   }
 
-  /** One message less: a group without any is no more. */
+  /** Decrements the group's message count, and removes the group when it reaches 0. */
   letGo(group: number): void {
     const held = this.held(group) - 1;
     this.setWord(group, HELD, held);
@@ -238,7 +238,7 @@ export class GroupTable implements KeyOwner {
     return this.word(group, TURN) + this.word(group, TURN + 1) * HIGH;
   }
 
-  /** To the end of the round. Turns only grow, so the round is in the order of turns. */
+  /** Appends the group to the round. Tickets only increase, so the round stays in ticket order. */
   joinRound(group: number, turn: number): void {
     const { chunk, at } = this.#at(group);
     this.#touch(chunk);
@@ -270,12 +270,12 @@ export class GroupTable implements KeyOwner {
     this.#inRound -= 1;
   }
 
-  /** The group after this one in the round, or 0. */
+  /** Returns the next group in the round, or 0. */
   nextInRound(group: number): number {
     return this.word(group, NEXT);
   }
 
-  /** Every group, by number. */
+  /** Yields every group number, ascending. */
   *all(): Iterable<number> {
     for (const chunk of this.#chunks) {
       if (chunk === undefined) continue;
@@ -285,7 +285,7 @@ export class GroupTable implements KeyOwner {
     }
   }
 
-  /** Frees everything; the table is not used again. */
+  /** Removes the table's checkpoint units. The table must not be used afterwards. */
   drop(): void {
     for (const chunk of this.#chunks) if (chunk !== undefined) this.#host.units.remove(chunk);
   }
@@ -302,7 +302,7 @@ export class GroupTable implements KeyOwner {
     return true;
   }
 
-  /** Takes in a chunk's unit; false for what is none. */
+  /** Loads a chunk from its checkpoint unit. Returns false if the unit is malformed. */
   load(number: number, reader: ByteReader): boolean {
     const place = reader.u32();
     const count = reader.u16();
@@ -327,7 +327,7 @@ export class GroupTable implements KeyOwner {
     return reader.remaining === 0;
   }
 
-  /** Rebuilds the round of the groups that have a turn. */
+  /** Rebuilds the round from the tickets after loading. */
   link(): void {
     const waiting = [...this.all()].filter((group) => this.turn(group) > 0);
     waiting.sort((a, b) => this.turn(a) - this.turn(b));
@@ -339,13 +339,13 @@ export class GroupTable implements KeyOwner {
     return { chunk, at: ((group - 1) & (CHUNK_GROUPS - 1)) * this.#stride };
   }
 
-  /** A word of a group that is there. */
+  /** Returns a word of an existing group. */
   word(group: number, word: number): number {
     const { chunk, at } = this.#at(group);
     return chunk.words[at + word] ?? 0;
   }
 
-  /** For words that are no part of the state. */
+  /** Sets a word without marking the chunk as changed, so it is only for words that are not checkpointed. */
   setWord(group: number, word: number, value: number): void {
     const { chunk, at } = this.#at(group);
     chunk.words[at + word] = value;

@@ -1,3 +1,4 @@
+/** Tests the order, the structure and the removal cost of the leftist heap. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
@@ -6,7 +7,7 @@ import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
 const NODES = 200;
 const RUBBISH = 0xdead;
 
-/** Nodes by number, ordered by their weights; the words of one that is in no heap mean nothing. */
+/** Creates numbered nodes that are ordered by weight. Nodes outside the heap start with garbage in their fields. */
 function nodesOf(weights: readonly number[]): HeapNodes {
   const words = Array.from({ length: NODES }, () => Array<number>(4).fill(RUBBISH));
   const word = (node: number, at: number): number => words[node]?.[at] ?? Number.NaN;
@@ -28,7 +29,7 @@ function nodesOf(weights: readonly number[]): HeapNodes {
   };
 }
 
-/** Walks over the heap below `node`, where its order and what makes its steps few must hold. Gives its nodes. */
+/** Checks the heap order and the leftist property of the subtree at `node`, and returns its nodes. */
 function walk(nodes: HeapNodes, node: number, parent: number): number[] {
   if (node === NO_REFERENCE) return [];
   const left = nodes.left(node);
@@ -72,7 +73,7 @@ describe("a leftist heap", () => {
       return nodes.parent(node);
     };
     let top = NO_REFERENCE;
-    // Each is less than all before it: they hang in one long line.
+    // Each node is smaller than all earlier ones, so the heap degenerates into one long path.
     for (let node = 0; node < NODES; node++) top = insertNode(nodes, top, node);
     for (let node = 0; node < NODES / 2; node++) top = removeNode({ ...nodes, parent }, top, node);
     expect(steps / (NODES / 2)).toBeLessThan(5);

@@ -1,11 +1,11 @@
 /**
- * A leftist heap over nodes that somebody else keeps: the least node at its top; putting in and taking out any
- * node takes a number of steps that is logarithmic in the nodes, in the worst case too. Its shape follows from its
- * history and is no part of any state: only its order may show.
+ * An intrusive leftist min-heap whose nodes the caller stores. Inserting or removing any node takes logarithmic time in
+ * the worst case. The shape of a heap depends on its history and differs between replicas, so only its order may
+ * influence replicated state.
  */
 import { NO_REFERENCE } from "../pages/page-pool.ts";
 
-/** Where the words of nodes are. `NO_REFERENCE` is no node. */
+/** Accessors for the fields of the nodes. `NO_REFERENCE` stands for no node. */
 export interface HeapNodes {
   left(node: number): number;
   setLeft(node: number, child: number): void;
@@ -13,14 +13,14 @@ export interface HeapNodes {
   setRight(node: number, child: number): void;
   parent(node: number): number;
   setParent(node: number, parent: number): void;
-  /** Steps to the nearest node, itself included, that has no right child. */
+  /** The length of the shortest path to a node without a right child, counting both ends. */
   rank(node: number): number;
   setRank(node: number, rank: number): void;
-  /** A total order. */
+  /** Must be a total order. */
   isBefore(a: number, b: number): boolean;
 }
 
-/** Puts a node in; gives the new top. */
+/** Inserts a node and returns the new root. */
 export function insertNode(nodes: HeapNodes, top: number, node: number): number {
   nodes.setLeft(node, NO_REFERENCE);
   nodes.setRight(node, NO_REFERENCE);
@@ -30,7 +30,7 @@ export function insertNode(nodes: HeapNodes, top: number, node: number): number 
   return merged;
 }
 
-/** Takes a node out, without looking at what it is ordered by; gives the new top. */
+/** Removes a node without reading its ordering key, and returns the new root. */
 export function removeNode(nodes: HeapNodes, top: number, node: number): number {
   const parent = nodes.parent(node);
   const merged = merge(nodes, nodes.left(node), nodes.right(node));
@@ -38,7 +38,7 @@ export function removeNode(nodes: HeapNodes, top: number, node: number): number 
   if (parent === NO_REFERENCE) return merged;
   if (nodes.left(parent) === node) nodes.setLeft(parent, merged);
   else nodes.setRight(parent, merged);
-  // Ranks grow on the way up from a node whose rank changed, so this ends soon.
+  // Ranks increase along the path on which they change, so this loop takes logarithmic time.
   for (let at = parent; at !== NO_REFERENCE; at = nodes.parent(at)) {
     if (!settleNode(nodes, at)) break;
   }
@@ -57,7 +57,10 @@ function merge(nodes: HeapNodes, a: number, b: number): number {
   return top;
 }
 
-/** Puts the child of the higher rank on the left; gives whether the node's own rank changed. */
+/**
+ * Restores the leftist property by putting the higher-ranked child on the left. Returns whether the node's rank
+ * changed.
+ */
 function settleNode(nodes: HeapNodes, node: number): boolean {
   const left = nodes.left(node);
   const right = nodes.right(node);

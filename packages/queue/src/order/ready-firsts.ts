@@ -1,35 +1,36 @@
 /**
- * Where a move task finds the oldest message that is ready and first in its group. Behind a blocked message there may
- * be a million of its group: a task walks over them once, and those that come to be ready and first behind its back are
- * noted. Not part of the state, and only of use while a task runs.
+ * Helps a move task on a FIFO queue find the oldest ready head: a message that is ready and first in its group. A
+ * blocked head may have a million messages behind it, so the task scans the queue only once, and messages that become
+ * ready heads behind its cursor are tracked here. Not replicated, and only used while a task runs.
  */
 import { Heap } from "@kqueuey/base";
 
+/** The scan cursor of a move task, and the ready heads before that cursor. */
 export class ReadyFirsts {
-  /** Of the messages before this sequence those that are ready and first in their groups are noted. */
+  /** The scan cursor. Every ready head with a lower sequence number is tracked. */
   from = 0;
   readonly #noted: Set<number> = new Set();
-  /** The same, the least at its top. */
+  /** The same sequence numbers as a min-heap. */
   readonly #order: Heap<number> = new Heap((a, b) => a < b);
 
-  /** How many are noted, with those that are ready and first no more. */
+  /** The number of tracked messages, including those that are no longer ready heads. */
   get size(): number {
     return this.#noted.size;
   }
 
-  /** Whether a task comes by this message. */
+  /** Whether a task will reach this message, either by scanning or because it is tracked. */
   has(sequence: number): boolean {
     return sequence >= this.from || this.#noted.has(sequence);
   }
 
-  /** The message came to be ready and first in its group. */
+  /** Records that the message has become a ready head. */
   note(sequence: number): void {
     if (this.has(sequence)) return;
     this.#noted.add(sequence);
     this.#order.push(sequence);
   }
 
-  /** The least that is noted; those that are ready and first no more are forgotten on the way. */
+  /** Returns the lowest tracked sequence number that is still a ready head, discarding stale ones on the way. */
   least(isReadyFirst: (sequence: number) => boolean): number | undefined {
     for (;;) {
       const sequence = this.#order.peek();
@@ -39,7 +40,7 @@ export class ReadyFirsts {
     }
   }
 
-  /** Begins anew with all that are ready and first; `end` is after the last message. */
+  /** Rebuilds from the complete list of ready heads. `end` is the queue's next sequence number. */
   gather(sequences: Iterable<number>, end: number): void {
     const walked = this.from;
     this.reset();
@@ -50,7 +51,7 @@ export class ReadyFirsts {
     }
   }
 
-  /** No task runs. */
+  /** Clears everything when the task ends. */
   reset(): void {
     this.from = 0;
     this.#noted.clear();

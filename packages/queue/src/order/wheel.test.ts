@@ -1,3 +1,4 @@
+/** Tests the timing wheel against a simple model, and its behaviour across full rotations. */
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -5,7 +6,7 @@ import { queueId } from "../ids.ts";
 import { referenceTo, slotOf } from "../pages/page-pool.ts";
 import { QueueState } from "../queue.ts";
 
-/** Slots in a wheel, as a sorted list would have them. */
+/** Creates a wheel and the given number of slots that can be inserted into it. */
 function setUp(slots: number) {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
@@ -51,7 +52,7 @@ describe("the timing wheel", () => {
         held.set(reference, next);
       }
       if (random.chance(1, 4)) now += random.between(0, random.pick(steps));
-      // Now and then the due ones are left, as by an entry whose steps ran out.
+      // Sometimes leave due slots in the wheel, like an entry that runs out of steps.
       for (let round = 0; round < 50; round++) {
         const due = wheel.due(now);
         const least = Math.min(...held.values());
@@ -85,7 +86,7 @@ describe("the timing wheel", () => {
   it("tells the least deadline exactly while none is taken out before its time", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0, two = 0, three = 0] = references;
-    // A machine that was restored begins at its time, far from zero.
+    // A restored machine starts at its own cluster time, far from zero.
     const now = 1_000_000_000_000;
     wheel.start(now);
     insert(one, now + 60_000_900);
@@ -103,7 +104,7 @@ describe("the timing wheel", () => {
       expect(wheel.due(now + 60_000_900)).toBe(now + after);
       wheel.remove(reference, now + after);
     }
-    // A turn of the wheel later, in the bucket of those that were first.
+    // One rotation later, in the same bucket as the earliest deadlines.
     const again = now + 65_536 * 1_024 + 3_048;
     insert(two, again);
     expect(wheel.nextDeadline()).toBe(again);
@@ -126,7 +127,7 @@ describe("the timing wheel", () => {
     expect(wheel.nextDeadline()).toBe(50_000);
   });
 
-  // The wheel goes round once in 18.6 hours.
+  // One rotation takes 18.6 hours.
   it("tells a deadline exactly that is more than a turn away", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0] = references;

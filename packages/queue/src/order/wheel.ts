@@ -1,10 +1,13 @@
 /**
- * When delays and leases end: a timing wheel over slots, linked in both directions through their lease
- * planes, so that taking one out costs what putting it in does and nothing stale stays. 65,536 coarse
- * buckets of 1,024 ms span 18.6 hours, over the 12 that a lease may last; a longer delay goes round once
- * more each time that its bucket comes up. The second at hand is spread over 1,024 buckets of 1 ms, which
- * hold equal deadlines. The order within a bucket is the history's
- * and thus not to be relied on: who takes from one sorts by (queue, sequence), and may leave the rest arranged so.
+ * A two-level timing wheel for the deadlines of delays and leases. Each bucket is a doubly linked list of slots, stored
+ * in their lease planes, so insertion and removal take constant time and leave no stale entries.
+ *
+ * A "second" in this file is 1,024 ms. 65,536 coarse buckets of one second span 18.6 hours, more than the longest
+ * lease; a longer delay stays in its bucket for further rotations. The current second is spread over 1,024 fine buckets
+ * of 1 ms, each of which holds equal deadlines.
+ *
+ * The order within a bucket depends on history and differs between replicas. The caller must therefore sort a bucket by
+ * (queue, sequence), and can store that order with `arrange`.
  */
 import { assert, must } from "@kqueuey/base";
 import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../pages/lease-plane.ts";
@@ -14,20 +17,21 @@ import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
 const FINE = 1_024;
 const COARSE = 65_536;
 
+/** Orders the delayed and leased messages of all queues by deadline. */
 export class TimingWheel {
   readonly #pool: PagePool;
   readonly #fine: Uint32Array = new Uint32Array(FINE).fill(NO_REFERENCE);
   readonly #fineBits: Uint32Array = new Uint32Array(FINE / 32);
   readonly #coarse: Uint32Array = new Uint32Array(COARSE).fill(NO_REFERENCE);
   readonly #coarseBits: Uint32Array = new Uint32Array(COARSE / 32);
-  /** For each coarse bucket a lower bound, within its second, of the deadlines in it. */
+  /** For each coarse bucket, a lower bound of its deadlines' offsets within the second. */
   readonly #coarseLeast: Uint16Array = new Uint16Array(COARSE);
-  /** The second (deadline / 1,024) that the fine buckets spread; all before it are empty. */
+  /** The current second (time / 1,024), which the fine buckets cover. All earlier seconds are empty. */
   #second = 0;
-  /** No coarse bucket between `#second` and this has anything. */
+  /** All coarse buckets between `#second` and this second are empty. */
   #nextSecond: number = Number.POSITIVE_INFINITY;
   #size = 0;
-  /** The deadline whose slots are in the order that they were arranged in; -1 for none. */
+  /** The deadline whose bucket is still in the order given to `arrange`, or -1. */
   #arranged = -1;
 
   constructor(pool: PagePool) {
@@ -38,19 +42,19 @@ export class TimingWheel {
     return this.#size;
   }
 
-  /** Bytes of the buckets; the links are in the lease planes. */
+  /** The size of the buckets in bytes. The links are counted with the lease planes. */
   get bytes(): number {
     const heads = this.#fine.byteLength + this.#coarse.byteLength + this.#coarseLeast.byteLength;
     return heads + this.#fineBits.byteLength + this.#coarseBits.byteLength;
   }
 
-  /** Before the first insert of a restored machine: no deadline is before `time`. */
+  /** Sets the current second of an empty wheel after a restore. No deadline may be earlier than `time`. */
   start(time: number): void {
     assert(this.#size === 0, "a wheel starts empty");
     this.#second = Math.floor(time / FINE);
   }
 
-  /** Puts a slot in; its page has a lease plane, and its deadline is not before the second at hand. */
+  /** Inserts a slot. Its page must have a lease plane, and the deadline must not be before the current second. */
   insert(reference: number, deadline: number): void {
     const second = Math.floor(deadline / FINE);
     const within = deadline - second * FINE;
@@ -71,7 +75,7 @@ export class TimingWheel {
     this.#size += 1;
   }
 
-  /** Takes a slot out; `deadline` is the one it was put in with. */
+  /** Removes a slot. `deadline` must be the one with which it was inserted. */
   remove(reference: number, deadline: number): void {
     const second = Math.floor(deadline / FINE);
     if (second <= this.#second) {
@@ -84,7 +88,7 @@ export class TimingWheel {
     this.#size -= 1;
   }
 
-  /** The least deadline, if it is at most `now`; else -1. */
+  /** Returns the earliest deadline if it is at most `now`, otherwise -1. */
   due(now: number): number {
     const nowSecond = Math.floor(now / FINE);
     for (;;) {
@@ -104,7 +108,9 @@ export class TimingWheel {
     }
   }
 
-  /** A lower bound of the least deadline, exact unless messages were taken out; undefined when empty. */
+  /**
+   * Returns a lower bound of the earliest deadline, or undefined if the wheel is empty. Removals can make it inexact.
+   */
   nextDeadline(): number | undefined {
     const bucket = this.#leastFine();
     if (bucket >= 0) return this.#second * FINE + bucket;
@@ -113,12 +119,12 @@ export class TimingWheel {
     return next * FINE + (this.#coarseLeast[next % COARSE] ?? 0);
   }
 
-  /** Whether the slots of `deadline` are as `arrange` left them, but for those that were taken out. */
+  /** Whether the remaining slots of `deadline` are still in the order given to `arrange`. */
   isArranged(deadline: number): boolean {
     return deadline === this.#arranged;
   }
 
-  /** Puts the slots of `deadline`, which `due` gave, in this order; `references` are all of them. */
+  /** Reorders the bucket of a deadline that `due` returned. `references` must contain all of its slots. */
   arrange(deadline: number, references: readonly number[]): void {
     for (const [i, reference] of references.entries()) {
       const page = this.#pool.pageOf(reference);
@@ -131,7 +137,7 @@ export class TimingWheel {
     this.#arranged = deadline;
   }
 
-  /** The first `max` references whose deadline is exactly `deadline`, which `due` gave, appended to `into`. */
+  /** Appends up to `max` references with exactly this deadline, which `due` returned, to `into`. */
   collect(deadline: number, into: number[], max: number = Number.POSITIVE_INFINITY): void {
     let reference = this.#fine[deadline % FINE] ?? NO_REFERENCE;
     while (reference !== NO_REFERENCE && into.length < max) {
@@ -150,7 +156,7 @@ export class TimingWheel {
     return -1;
   }
 
-  /** The first second after the one at hand whose coarse bucket has something. */
+  /** Returns the first second after the current one whose coarse bucket is not empty. */
   #findNextSecond(): number {
     if (this.#nextSecond > this.#second && this.#nextSecond !== Number.POSITIVE_INFINITY) {
       if (this.#coarse[this.#nextSecond % COARSE] !== NO_REFERENCE) return this.#nextSecond;
@@ -170,7 +176,7 @@ export class TimingWheel {
     return this.#nextSecond;
   }
 
-  /** Moves a coarse bucket's slots of the second at hand to the fine buckets; those a whole turn later stay. */
+  /** Moves the current second's slots from their coarse bucket to the fine buckets. Slots of later rotations stay. */
   #spread(bucket: number): void {
     let reference = this.#coarse[bucket] ?? NO_REFERENCE;
     this.#coarse[bucket] = NO_REFERENCE;
@@ -197,7 +203,7 @@ export class TimingWheel {
     heads[bucket] = reference;
   }
 
-  /** True when the bucket is empty now. */
+  /** Returns true if the bucket is now empty. */
   #unlink(heads: Uint32Array, bucket: number, reference: number): boolean {
     const page = this.#pool.pageOf(reference);
     const lease = leaseOf(page);

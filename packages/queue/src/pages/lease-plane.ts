@@ -1,59 +1,66 @@
 /**
- * The lease plane of a page: 5 words a slot, there from the first lease or delay in the page on.
+ * The layout of a page's lease plane: five words per slot, allocated with the first lease or delay in the page.
  *
- *     0  token, from the page's base
- *     1  lease length in ms (26 bits) | receive count (6 bits; 63: in the queue's table) << 26
- *     2  first received, wall-clock ms, from the page's base
- *     3  next, and
- *     4  previous in a bucket of the timing wheel (while delayed or leased)
+ *     0  fencing token, relative to the page's base
+ *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26
+ *     2  time of the first receive in wall-clock ms, relative to the page's base
+ *     3  next slot in the timing wheel's bucket (while delayed or leased)
+ *     4  previous slot in that bucket
  *
- * In the outbox: token = outbox number, lease length = target group, words 3 and 4 = target queue. The
- * words of a slot are meaningless until they are written.
+ * For an outbox message, the token is the outbox number, the duration is the target Raft group, and words 3 and 4 are
+ * the target queue. The words of a slot are undefined until they are written.
  *
- * Tokens and times have 48 bits and lie near each other in a page, so their columns hold distances from a
- * base that the first number sets. A number that is too far from it (a wall clock jumped, a counter went on
- * by 2^31) makes its column wide: 16 more bits a slot, exact again. Base and width come from the history
- * and not from the state: a replica that was restored may have others, so only the numbers may show.
+ * Tokens and times have 48 bits but are close together within a page, so each column stores offsets from a base that
+ * its first value sets. A value too far from the base (after a wall-clock jump, or when a counter advanced by 2^31)
+ * widens the column by 16 bits per slot, which keeps it exact. Base and width depend on history and may differ on a
+ * restored replica, so only the decoded values may influence replicated state.
  */
 import type { ByteReader } from "@kqueuey/base";
 
+/** The number of words per slot. */
 export const LEASE_WORDS = 5;
+/** The word that holds the fencing token. */
 export const TOKEN_WORD = 0;
+/** The word that holds the time of the first receive. */
 export const FIRST_RECEIVED_WORD = 2;
+/** The word that links to the next slot in the timing wheel. */
 export const NEXT_WORD = 3;
+/** The word that links to the previous slot in the timing wheel. */
 export const PREVIOUS_WORD = 4;
-/** A count of 63 or more stands in the queue's table. */
+/** A receive count of 63 or more is stored in the queue's `countsInTable`. */
 export const COUNT_IN_TABLE = 63;
+/** The width of the lease duration in word 1. */
 export const LEASE_MS_BITS = 26;
+/** Extracts the lease duration from word 1. */
 export const LEASE_MS_MASK = 0x3ff_ffff;
-/** The base of a column without one, from which nothing is near. */
+/** The base of a column that is unused or wide. `isNear` is false for every offset from it. */
 export const NO_BASE: number = Number.NEGATIVE_INFINITY;
 const HIGH = 0x1_0000_0000;
-/** The base is this far below the first number: those that follow may be less or more. */
+/** The base is this far below the first value, so that later values may be smaller or larger. */
 const BELOW_FIRST = 0x8000_0000;
 
-/** A message's lease, or what is left of it: the token holds until the next one, and the count stays. */
+/** A message's current or most recent lease. The token stays valid until the next lease. */
 export interface Lease {
-  /** 0: none that holds. */
+  /** 0 if no token is valid. */
   readonly token: number;
   readonly leaseMs: number;
-  /** Wall clock, ms. */
+  /** In wall-clock ms. */
   readonly firstReceived: number;
-  /** Grants so far that were not undone. */
+  /** The number of grants so far, excluding those that were undone. */
   readonly count: number;
 }
 
-/** The base of a column whose first number is `first`. No number has distance 0: that stands for 0 itself. */
+/** Returns the base for a column whose first value is `first`. Offset 0 is reserved for the value 0. */
 export function baseFor(first: number): number {
   return Math.max(0, first - BELOW_FIRST);
 }
 
-/** Whether a word can hold a number's distance from its base. */
+/** Whether an offset from the base fits in a word. */
 export function isNear(distance: number): boolean {
   return distance > 0 && distance < HIGH;
 }
 
-/** Makes a column wide: its words become the low bits of its numbers. Gives the high ones, 16 bits a slot. */
+/** Widens a column: replaces its offsets with the low 32 bits of the values, and returns their high 16 bits. */
 export function widenColumn(plane: Uint32Array, word: number, base: number): Uint16Array {
   const highs = new Uint16Array(plane.length / LEASE_WORDS);
   for (let slot = 0; slot < highs.length; slot++) {
@@ -66,7 +73,7 @@ export function widenColumn(plane: Uint32Array, word: number, base: number): Uin
   return highs;
 }
 
-/** Reads a lease as `Page.encode` writes it; undefined for what it does not write. */
+/** Decodes a lease as `Page.encode` writes it. Returns undefined for an encoding that it never produces. */
 export function decodeLease(reader: ByteReader): Lease | undefined {
   const token = reader.u48();
   const word = reader.u32();

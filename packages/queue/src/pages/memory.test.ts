@@ -1,3 +1,4 @@
+/** Tests the memory accounting for each optional plane of a page. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -8,7 +9,7 @@ import { type MemoryView, weigh } from "./memory.ts";
 const OBJECTS = 320 + 2 * 272;
 const ORIGIN = { queue: 1, sequence: 1, source: 1, enqueuedSecond: 1, countOnArrival: 0 };
 
-/** A machine with one page of 16 slots, which has one message. */
+/** Creates a machine with one page of 16 slots that holds one message. */
 function setUp(): { core: Core; page: QueuePage } {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
@@ -66,7 +67,7 @@ describe("the memory of a machine", () => {
       originBytes: 0,
       chainBytes: 0,
     };
-    // The wheel, a place in the pool, and the list of one page.
+    // The timing wheel, one entry in the pool's table, and a page list of one page.
     const tables = { tableBytes: 405_632 + 8 + 32, spareBytes: 0 };
     const expected = { ...plain, objectBytes: OBJECTS, ...tables, ...more };
     expect(weigh(core)).toMatchObject(expected);

@@ -1,35 +1,36 @@
-/** What a machine's index weighs, counted by walking over it. */
+/** Measures the memory that a machine's message index uses. */
 
 import type { Core } from "../core.ts";
 import type { QueuePage } from "../queue.ts";
 
-/** A page and its numbers outside of the small integers, as V8 lays them out on 64 bits, rounded up. */
+/** The size of a `Page` object and its boxed numbers in 64-bit V8, rounded up. */
 const PAGE_OBJECT_BYTES = 320;
-/** What a typed array costs besides its bytes: its object, its buffer's, and what allocators add. */
+/** The overhead of a typed array: its object, its buffer's object and allocator overhead. */
 const ARRAY_OBJECT_BYTES = 272;
 
-/** Bytes by what they are for. The objects are an estimate, on the high side; all else is counted. */
+/** Memory use in bytes, by purpose. Object sizes are conservative estimates; everything else is counted. */
 export interface MemoryView {
-  /** Messages in all queues. */
+  /** The number of messages in all queues. */
   readonly messages: number;
-  /** Base planes, 24 bytes a row, and lease planes: 20 bytes, and 2 for each column that is wide. */
+  /** Base planes (24 bytes per row) and lease planes (20 bytes per row, plus 2 for each wide column). */
   readonly planeBytes: number;
-  /** Ready bitmaps: 2 bits a slot. */
+  /** Ready bitmaps: 2 bits per slot. */
   readonly bitmapBytes: number;
-  /** Origin planes: 28 bytes a row in pages that hold a moved message. */
+  /** Origin planes: 28 bytes per row in pages that hold a moved message. */
   readonly originBytes: number;
-  /** What links the messages of groups: 4 bytes a row in FIFO queues, 12 in pages of others that have such. */
+  /** Message group links: 4 bytes per row in FIFO queues, and 12 in standard queue pages with grouped messages. */
   readonly chainBytes: number;
   /** The JavaScript objects of the pages and of their arrays. */
   readonly objectBytes: number;
-  /** Where pages and messages are found: the wheel, each queue's page list and tables, the rows of packed pages. */
+  /** Lookup structures: the timing wheel, each queue's page list and tables, and the row maps of packed pages. */
   readonly tableBytes: number;
-  /** Memory of freed pages, kept for the next ones. */
+  /** The memory of freed pages that is kept for reuse. */
   readonly spareBytes: number;
-  /** Records of request ids. */
+  /** The request ledger and the request archive. */
   readonly requestBytes: number;
 }
 
+/** Adds up the memory of the index by visiting every page. */
 export function weigh(core: Core): MemoryView {
   let planeBytes = 0;
   let bitmapBytes = 0;

@@ -1,24 +1,24 @@
 /**
- * A page lives as long as its last message. When few are left in one that takes no more, it is packed: its planes keep
- * a row for each of these, and a table says which row a slot has. That is how a replica holds a page, and no part of
- * the state: slots, sequences and what is encoded stay as they are.
+ * Shrinks sparse pages. A page lives as long as its last message, so a closed page with few live messages is packed:
+ * its planes keep one row per live message, and a table maps slots to rows. Packing is local to a replica and changes
+ * neither slots, sequence numbers nor the checkpoint encoding.
  */
 import { LEASE_WORDS } from "./lease-plane.ts";
 import { BASE_WORDS, ORIGIN_WORDS, type Page, PLACE, TREE_WORDS } from "./page.ts";
 
-/** Slots for each live message, from which on a page is packed. */
+/** By default, a page is packed when it has at least this many slots per live message. */
 export const SPARSE_SLOTS = 8;
 
-/** Live messages with which a page of so many slots is packed for the first time; 0: it never is. */
+/** Returns the live message count at which a page of `size` slots is first packed, or 0 for never. */
 export function firstPackedAt(size: number, sparseSlots: number): number {
-  // A row's number has 8 bits, and row 0 is taken.
+  // Row numbers have 8 bits, and row 0 is reserved.
   return Math.min(255, Math.floor(size / sparseSlots));
 }
 
-/** Leaves the page rows for its live messages alone. No operation on one of them may be under way. */
+/** Shrinks the page's planes to the rows of its live messages. No operation on those messages may be in progress. */
 export function packPage(page: Page): void {
   const rows = new Uint8Array(page.size);
-  /** The present row of each new one. */
+  /** The old row for each new row. */
   const from = [0];
   for (let slot = 0; slot < page.used; slot++) {
     if (page.place(slot) === PLACE.dead) continue;
@@ -37,11 +37,11 @@ export function packPage(page: Page): void {
   page.chain = pick(page.chain, 1);
   page.tree = pick(page.tree, TREE_WORDS);
   page.rows = rows;
-  // Each packing leaves a quarter or less: all of them together cost little more than the first.
+  // Repack only at a quarter of this size, so that all repackings together cost little more than the first.
   page.packAt = (from.length - 1) >>> 2;
 }
 
-/** Fills `into` with the rows `from`, but for its row 0, which stays zeroes. */
+/** Copies the rows listed in `from` to `into`, whose row 0 stays zero. */
 function pickRows<Plane extends Uint16Array | Uint32Array>(
   plane: Plane,
   into: Plane,

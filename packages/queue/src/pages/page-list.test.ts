@@ -1,3 +1,4 @@
+/** Tests `PageList` against a plain array, and its memory use. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { groupId, Prng } from "@kqueuey/base";
@@ -48,7 +49,7 @@ describe("the list of pages", () => {
         const kind = random.between(0, 1);
         const set = ready[kind] ?? new Set();
         const on = random.chance(1, 3);
-        // A compaction reads the counts from the pages.
+        // Compaction rebuilds the bitmaps from the counts in the pages.
         if (kind === 1) page.redeliveredCount = on ? 1 : 0;
         else page.freshCount = on ? 1 : 0;
         if (on) set.add(page);
@@ -67,7 +68,7 @@ describe("the list of pages", () => {
     }
   });
 
-  /** Pages of sixteen messages, one behind the other. */
+  /** Creates consecutive pages of 16 messages each. */
   function pagesOf(count: number): Page[] {
     const core = new Core(groupId(0));
     const queue = new QueueState(queueId(1));
@@ -104,7 +105,7 @@ describe("the list of pages", () => {
       return pages.map((page) => new WeakRef(page));
     };
     const pages = fill();
-    // A reference that was made is good until the end of its turn.
+    // A new WeakRef keeps its target alive until the current event-loop iteration ends.
     await new Promise((resolve) => setImmediate(resolve));
     if (typeof collect === "function") collect();
     const isThere = pages.map((page) => page.deref() !== undefined);

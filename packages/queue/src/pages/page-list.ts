@@ -1,21 +1,24 @@
 /**
- * A queue's pages in order of their sequences, with a summary of which have ready messages: finding the
- * first ready one, or the page of a sequence, does not walk over pages.
+ * The pages of a queue in sequence order, with bitmaps of the pages that have ready messages. Finding the first ready
+ * page, or the page of a sequence number, does not iterate over pages.
  */
 import { assert, must } from "@kqueuey/base";
 import type { Page, PageOwner } from "./page.ts";
 
-/** Whether so much at the front of an array is gone that it is cut off: half of it, and enough to be worth it. */
+/**
+ * Whether an array's removed prefix is worth compacting: it has at least 64 elements and is at least half of the array.
+ */
 export function isMostlyGone(gone: number, length: number): boolean {
   return gone >= 64 && gone * 2 >= length;
 }
 
+/** The ordered pages of one queue. */
 export class PageList<Owner extends PageOwner = PageOwner> {
-  /** Undefined for those that are gone. */
+  /** Removed pages before `#head` are undefined. */
   #pages: (Page<Owner> | undefined)[] = [];
-  /** First sequence of each page: a search stays in one array of numbers. */
+  /** The first sequence number of each page, so that a binary search touches only one array. */
   #firsts: number[] = [];
-  /** Pages before this are gone; they are cut off when they are most of the array. */
+  /** The index of the first page. The removed prefix is cut off once it makes up half of the array. */
   #head = 0;
   readonly #fresh: Summary = new Summary();
   readonly #redelivered: Summary = new Summary();
@@ -24,17 +27,17 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return this.#pages.length - this.#head;
   }
 
-  /** Bytes of the list, its search keys and its summaries. */
+  /** The size in bytes of the list, its search keys and its bitmaps. */
   get bytes(): number {
     return this.#pages.length * 16 + this.#fresh.bytes + this.#redelivered.bytes;
   }
 
-  /** The `place`-th page. */
+  /** Returns the page at a zero-based position. */
   at(place: number): Page<Owner> | undefined {
     return this.#pages[this.#head + place];
   }
 
-  /** The place of the first page that may hold a message after `sequence`. */
+  /** Returns the position of the first page that may hold a message after `sequence`. */
   placeAfter(sequence: number): number {
     let low = 0;
     let high = this.length;
@@ -47,7 +50,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return low;
   }
 
-  /** As they are now: who goes through them may free some. */
+  /** Returns a copy of the list, so that the caller may free pages while iterating. */
   all(): Page<Owner>[] {
     return this.#pages.slice(this.#head).filter((page) => page !== undefined);
   }
@@ -56,7 +59,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return this.#pages.length > this.#head ? this.#pages[this.#pages.length - 1] : undefined;
   }
 
-  /** Adds a page behind the last. */
+  /** Appends a page. */
   push(page: Page<Owner>): void {
     const last = this.last();
     assert(
@@ -67,7 +70,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     this.#firsts.push(page.firstSequence);
   }
 
-  /** The page whose range holds `sequence`, or undefined. */
+  /** Returns the page whose range contains `sequence`, or undefined. */
   find(sequence: number): Page<Owner> | undefined {
     const place = this.#search(sequence);
     if (place < this.#head) return undefined;
@@ -80,7 +83,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     if (place === this.#head) {
       this.#fresh.clear(place);
       this.#redelivered.clear(place);
-      // The list lives as long as its queue, and the page's memory would with it.
+      // Drop the reference, or the page's memory could stay reachable for as long as the queue exists.
       this.#pages[place] = undefined;
       this.#head += 1;
       if (isMostlyGone(this.#head, this.#pages.length)) this.#compact();
@@ -92,7 +95,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     this.#redelivered.remove(place);
   }
 
-  /** Empties the list and gives what was in it. */
+  /** Empties the list and returns its pages. */
   takeAll(): Page<Owner>[] {
     const pages = this.all();
     this.#pages = [];
@@ -103,7 +106,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return pages;
   }
 
-  /** Notes whether the page has ready messages of a class. */
+  /** Records whether the page has ready messages of one class (redelivered or fresh). */
   setReady(page: Page<Owner>, redelivered: boolean, ready: boolean): void {
     const summary = redelivered ? this.#redelivered : this.#fresh;
     const place = this.#placeOf(page);
@@ -111,7 +114,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     else summary.clear(place);
   }
 
-  /** The first page that has ready messages of a class. */
+  /** Returns the first page that has ready messages of one class (redelivered or fresh). */
   firstReady(redelivered: boolean): Page<Owner> | undefined {
     const place = (redelivered ? this.#redelivered : this.#fresh).first();
     return place < 0 ? undefined : this.#pages[place];
@@ -123,11 +126,11 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return place;
   }
 
-  /** The last place whose first sequence is at most `sequence`; head - 1 when there is none. */
+  /** Returns the last index whose first sequence number is at most `sequence`, or `#head - 1` if there is none. */
   #search(sequence: number): number {
     let low = this.#head;
     let high = this.#firsts.length;
-    // The newest page is asked for most.
+    // Fast path: most lookups are for the newest page.
     if ((this.#firsts[high - 1] ?? 0) <= sequence) return high - 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -151,10 +154,10 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   }
 }
 
-/** A set of small numbers as bits, with a lower bound of its least. */
+/** A growable bit set that caches a lower bound of its minimum. */
 class Summary {
   #words = new Uint32Array(2);
-  /** No word before this has a bit. */
+  /** All words before this index are zero. */
   #hint = 0;
 
   get bytes(): number {
@@ -177,7 +180,7 @@ class Summary {
     this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (place & 31));
   }
 
-  /** The least, or -1. */
+  /** Returns the lowest set bit, or -1. */
   first(): number {
     const words = this.#words;
     for (let word = this.#hint; word < words.length; word++) {
@@ -191,7 +194,7 @@ class Summary {
     return -1;
   }
 
-  /** Takes `place` out and moves all above it down by one. */
+  /** Deletes a bit and shifts all higher bits down by one. */
   remove(place: number): void {
     const words = this.#words;
     const first = place >>> 5;

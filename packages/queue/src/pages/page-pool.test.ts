@@ -1,3 +1,4 @@
+/** Tests message references and memory recycling in `PagePool`. */
 import { describe, expect, it } from "vitest";
 import { queueId } from "../ids.ts";
 import { QueueState } from "../queue.ts";
@@ -33,7 +34,7 @@ describe("the pool of pages", () => {
     for (let slot = 0; slot < 64; slot++) first.setReady(slot, slot % 2 === 1);
     pool.free(first);
     expect([...pool.all()]).toEqual([second]);
-    // Two places known, one of them free.
+    // The table has two entries, and the free list has one.
     expect(pool.tableBytes).toBe(3 * 8);
     const next = allocate(64);
     expect([next.index, next.base === first.base]).toEqual([first.index, true]);
@@ -70,7 +71,7 @@ describe("the pool of pages", () => {
     pages.push(allocate(16));
     for (const page of pages) pool.needLease(page);
     for (const page of pages) pool.free(page);
-    // A slot has 24 bytes of its base and 20 of its lease; a page has its bits for fresh and for redelivered.
+    // A slot has 24 base bytes and 20 lease bytes, and a page has one bitmap each for fresh and redelivered messages.
     expect(pool.spareBytes).toBe(64 * (32 * 44 + 2 * 4) + (16 * 44 + 2 * 4));
   });
 });

@@ -1,14 +1,14 @@
-/** All pages of a machine, by number, and the memory of freed ones for the next. */
+/** Allocates the pages of a machine, resolves 32-bit message references, and recycles the memory of freed pages. */
 import { assert, must } from "@kqueuey/base";
 import { LEASE_WORDS } from "./lease-plane.ts";
 import { firstPackedAt, packPage, SPARSE_SLOTS } from "./packing.ts";
 import type { PageOwner, PageStart } from "./page.ts";
 import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, Page } from "./page.ts";
 
-/** Freed planes kept for each size of page. */
+/** The maximum number of freed arrays of each kind that are kept per page size. */
 const KEPT_MAX = 64;
 const SIZES = 6;
-/** No message. */
+/** The null message reference. */
 export const NO_REFERENCE = 0xffff_ffff;
 
 interface Kept {
@@ -17,6 +17,7 @@ interface Kept {
   readonly leases: Uint32Array[];
 }
 
+/** All pages of a machine, by index. */
 export class PagePool<Owner extends PageOwner = PageOwner> {
   readonly #pages: (Page<Owner> | undefined)[] = [];
   readonly #freeIndexes: number[] = [];
@@ -25,7 +26,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     bitmaps: [],
     leases: [],
   }));
-  /** Pages that are to be packed, unless they lose all their messages before. */
+  /** Pages that are waiting to be packed. Those that become empty first are skipped. */
   #sparse: Page<Owner>[] = [];
   readonly #sparseSlots: number;
 
@@ -47,27 +48,27 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     return page;
   }
 
-  /** Gives the page its lease plane, if it has none; what is in it is meaningless until written. */
+  /** Allocates the page's lease plane if it has none. Its contents are undefined until written. */
   needLease(page: Page<Owner>): void {
     if (page.lease !== undefined) return;
     const kept = page.rows === undefined ? this.#keptFor(page.size).leases.pop() : undefined;
     page.lease = kept ?? new Uint32Array(page.rowCount * LEASE_WORDS);
   }
 
-  /** The page takes no message any more. */
+  /** Called when a page stops accepting messages, which makes it eligible for packing. */
   noteClosed(page: Page<Owner>): void {
     if (page.rows !== undefined) return;
     page.packAt = firstPackedAt(page.size, this.#sparseSlots);
     if (page.live <= page.packAt) this.noteSparse(page);
   }
 
-  /** The page has so few messages that it is worth packing. */
+  /** Schedules a sparse page for packing. */
   noteSparse(page: Page<Owner>): void {
     page.packAt = 0;
     this.#sparse.push(page);
   }
 
-  /** Packs the pages that were noted. Between entries: nobody works on a message then. */
+  /** Packs the scheduled pages. Call it only between entries, when no operation on a message is in progress. */
   packSparse(): void {
     if (this.#sparse.length === 0) return;
     for (const page of this.#sparse) {
@@ -78,7 +79,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     this.#sparse = [];
   }
 
-  /** The page is no more; nothing may refer to it. Its ready bitmaps must be empty or doomed. */
+  /** Frees a page and recycles its memory. Nothing may refer to the page any more. */
   free(page: Page<Owner>): void {
     assert(this.#pages[page.index] === page, "a page is freed once");
     this.#pages[page.index] = undefined;
@@ -88,7 +89,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     this.#keepPlanes(page);
   }
 
-  /** For the next page of this size: a packed one has none that would fit. */
+  /** Keeps the planes for the next page of this size. The planes of a packed page are too small to reuse. */
   #keepPlanes({ size, rows, base, lease }: Page<Owner>): void {
     if (rows !== undefined) return;
     const { bases, leases } = this.#keptFor(size);
@@ -96,22 +97,22 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     if (lease !== undefined && leases.length < KEPT_MAX) leases.push(lease);
   }
 
-  /** The page of a reference: page number * 512 + slot. */
+  /** Returns the page of a reference. A reference is page index * 512 + slot. */
   pageOf(reference: number): Page<Owner> {
     return must(this.#pages[reference >>> 9], "a reference into a freed page");
   }
 
-  /** Every page, in no particular order. */
+  /** Yields every page, in no particular order. */
   *all(): Iterable<Page<Owner>> {
     for (const page of this.#pages) if (page !== undefined) yield page;
   }
 
-  /** Bytes of the table of pages, as far as it is filled. */
+  /** The size in bytes of the used part of the page table and its free list. */
   get tableBytes(): number {
     return (this.#pages.length + this.#freeIndexes.length) * 8;
   }
 
-  /** Bytes kept of freed pages. */
+  /** The size in bytes of the recycled memory. */
   get spareBytes(): number {
     let bytes = 0;
     for (const { bases, bitmaps, leases } of this.#kept) {
@@ -125,12 +126,12 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   }
 }
 
-/** The reference to a slot. */
+/** Returns the 32-bit reference to a slot. */
 export function referenceTo(page: Page, slot: number): number {
   return page.index * PAGE_SLOTS_MAX + slot;
 }
 
-/** The slot of a reference. */
+/** Returns the slot of a reference. */
 export function slotOf(reference: number): number {
   return reference & (PAGE_SLOTS_MAX - 1);
 }

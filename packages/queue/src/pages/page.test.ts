@@ -1,3 +1,4 @@
+/** Tests that the bit-packed fields of a page store every value exactly and do not overwrite each other. */
 import { ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
@@ -11,7 +12,7 @@ const SLOTS = 16;
 const HALF = 0x8000_0000;
 const WALL = 1_700_000_000_000;
 
-/** A page of messages, with a lease plane in which there is rubbish of an earlier page. */
+/** Creates a full page whose lease plane contains garbage, as recycled memory would. */
 function pageOf(slots: number): Page {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
@@ -32,7 +33,7 @@ function leaseOf(page: Page, slot: number): Lease {
   };
 }
 
-/** Sets leases one after the other, each in the next slot, and reads all of them after each. */
+/** Stores each lease in the next slot, and verifies all stored leases after each one. */
 function expectKept(leases: readonly Partial<Lease>[]): Page {
   const page = pageOf(SLOTS);
   const kept = new Map<number, Lease>();
@@ -109,7 +110,7 @@ describe("the leases of a page", () => {
   });
 });
 
-/** All that a slot says besides its lease. */
+/** All fields of a slot except its lease. */
 interface Slot {
   place: number;
   readonly entry: number;
@@ -123,7 +124,7 @@ interface Slot {
   shownAgain: boolean;
   failure: string;
   origin: Origin | undefined;
-  /** In the ready bitmap of fresh messages, and of those received before. */
+  /** Whether the slot is in the fresh bitmap and in the redelivered bitmap. */
   readonly ready: [boolean, boolean];
 }
 
@@ -156,7 +157,7 @@ function slotIn(page: Page, slot: number): Slot {
 
 const ID_MAX = 0xffff_ffff_ffff;
 
-/** A page of 64 slots and what is expected of them, in the memory of a page that was full of other things. */
+/** A page of 64 slots in recycled memory, together with the expected contents of its slots. */
 class Pair {
   readonly random: Prng;
   readonly page: Page;
@@ -174,7 +175,7 @@ class Pair {
     this.page.chain = new Uint32Array(64);
   }
 
-  /** At an end of what has room, or anywhere in it. */
+  /** Returns a boundary value or a random value from 0 to `max`. */
   number(max: number): number {
     return this.random.pick([0, 1, max, this.random.between(0, Math.min(max, 2 ** 31))]);
   }
@@ -197,7 +198,7 @@ class Pair {
     this.slots.push({ ...words, ...rest, ready: [false, false] });
   }
 
-  /** Changes one thing of a slot. */
+  /** Changes one random field of a slot. */
   change(slot: number, expected: Slot): void {
     const { page, random } = this;
     switch (random.between(0, 7)) {
@@ -240,7 +241,7 @@ class Pair {
       queue: 1 + this.number(ID_MAX - 1),
       sequence: 1 + this.number(ID_MAX - 1),
       source: this.number(ID_MAX),
-      // It may have been sent before this group's time began.
+      // The message may have been sent before this Raft group's time 0.
       enqueuedSecond: this.random.pick([-(2 ** 39), -1, 0, 1, 2 ** 33]),
       countOnArrival: this.number(0xffff_ffff),
     };
@@ -248,7 +249,7 @@ class Pair {
     this.page.setOrigin(slot, expected.origin);
   }
 
-  /** Into a ready set or out of it: it is told who is the first there, and the last. */
+  /** Toggles a ready bit, and checks that the page reports when the bitmap becomes empty or non-empty. */
   turnReady(slot: number, expected: Slot, kind: 0 | 1): void {
     expected.ready[kind] = !expected.ready[kind];
     const turn = expected.ready[kind] ? "setReady" : "clearReady";
@@ -256,7 +257,7 @@ class Pair {
     expect(this.page[turn](slot, kind === 1)).toBe(others.length === 0);
   }
 
-  /** The next ready slot of both kinds, from any slot on. */
+  /** Checks `nextReady` for both bitmaps from a random slot. */
   expectNext(): void {
     const from = this.random.between(0, 64);
     const found = [false, true].map((redelivered) => this.page.nextReady(from, redelivered));

@@ -1,31 +1,31 @@
 /**
- * The index of messages: pages of slots, slot i of a page being the message with sequence
- * `firstSequence + i`. No object per message; a slot has words in up to three planes.
+ * A page of the message index. Slot i holds the message with sequence number `firstSequence + i`. There is no object
+ * per message: a slot is a row of 32-bit words in each of several typed arrays, called planes.
  *
- * base, 24 bytes, always there:
- *     0  entry, low 32 bits
+ * base plane, 24 bytes, always present:
+ *     0  log index of the body's entry, low 32 bits
  *     1  offset of the body record in its entry (24 bits) << 8 | flags (8 bits)
- *     2  visible-at, low 32 bits: when a delay or a lease ends, cluster ms
+ *     2  visible-at, low 32 bits: the cluster time at which a delay or lease ends
  *     3  message group (24 bits, 0: none) << 8 | size class of the body record
- *     4  next of the message group, as a reference into the page pool: no part of the state
- *         (in a standard queue: left child in the tree of its group's ready messages)
- *     5  entry, high 8 bits << 24 | visible-at, high 8 bits << 16 | enqueued: seconds after the page's base
+ *     4  next message of the group, as a reference into the page pool; not checkpointed
+ *         (in a standard queue: left child in the heap of the group's ready messages)
+ *     5  log index, high 8 bits << 24 | visible-at, high 8 bits << 16 | enqueue time in seconds after the page's base
  *
- * chain, 4 bytes, in pages of FIFO queues: previous of the message group.
+ * chain plane, 4 bytes, in FIFO queues: previous message of the group.
  *
- * tree, 12 bytes, in pages of standard queues that hold a message with a group: right child, parent and rank.
+ * tree plane, 12 bytes, in pages of standard queues with grouped messages: right child, parent and rank in the heap.
  *
- * lease, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
+ * lease plane, 20 bytes, from the first lease or delay in the page: see lease-plane.ts.
  *
- * origin, 28 bytes, in pages that hold a moved message:
+ * origin plane, 28 bytes, in pages that hold a moved message:
  *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
  *     3  origin queue, high 16 | origin sequence, high 16 << 16
- *     4  source queue, high 16 | enqueued second, high 16 << 16
- *     5  enqueued second (shifted by 2^40: it may be before this group's time began), low 32
+ *     4  source queue, high 16 | enqueue second, high 16 << 16
+ *     5  enqueue second, low 32 (biased by 2^40, because it may precede this Raft group's time 0)
  *     6  receive count on arrival
  *
- * A plane has a row for each slot, or, once the page is packed, for those that had a live message then: see
- * packing.ts. References, links and ready bitmaps name slots in any case.
+ * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
+ * References, links and ready bitmaps always use slot numbers.
  */
 import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Key } from "../remembered/key-index.ts";
@@ -46,7 +46,9 @@ import {
   widenColumn,
 } from "./lease-plane.ts";
 
-/** Where a message is: exactly one of these. */
+/**
+ * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
+ */
 export const PLACE = {
   dead: 0,
   delayed: 1,
@@ -56,41 +58,49 @@ export const PLACE = {
   outbox: 5,
 } as const;
 
+/** Extracts the state from a slot's flags. */
 export const PLACE_MASK = 7;
-/** The lease plane says something: the message has a receive count, and maybe a token. */
+/** The slot's lease words are valid: the message has a receive count and possibly a token. */
 export const FLAG_LEASE = 8;
-/** The origin plane says something: the message was moved here. */
+/** The slot's origin words are valid: the message was moved here. */
 export const FLAG_ORIGIN = 16;
-/** The lease was given out again under its receive's attempt id: nobody may take it back as unseen. */
+/** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
 export const FLAG_SHOWN_AGAIN = 32;
-/** Why work on the message failed last stands in the queue's table. */
+/** The message has a failure reason in the queue's `failures` table. */
 export const FLAG_FAILED = 64;
+/** All defined bits of a slot's flags. */
 export const FLAGS_ALL: number =
   PLACE_MASK | FLAG_LEASE | FLAG_ORIGIN | FLAG_SHOWN_AGAIN | FLAG_FAILED;
+/** The number of words per row of the base plane. */
 export const BASE_WORDS = 6;
+/** The number of words per row of the origin plane. */
 export const ORIGIN_WORDS = 7;
+/** The smallest page size. Page sizes are powers of two. */
 export const PAGE_SLOTS_MIN = 16;
+/** The largest page size. */
 export const PAGE_SLOTS_MAX = 512;
+/** The number of words per row of the tree plane. */
 export const TREE_WORDS = 3;
 const LINK_WORD = 4;
 const HIGH = 0x1_0000_0000;
 const SECOND_BIAS = 0x100_0000_0000;
-/** Seconds that a slot may be younger than its page's base. */
+/** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
 export const PAGE_SECONDS_MAX = 0xffff;
+/** The unit version of a page without failure reasons. */
 export const PAGE_UNIT_VERSION = 2;
-/** Of a page with a message that failed: the reason follows each such slot. */
+/** The unit version of a page with failure reasons, each of which follows its slot. */
 export const FAILED_PAGE_UNIT_VERSION = 3;
 
-/** What a page knows of its queue. */
+/** The parts of its queue that a page needs. */
 export interface PageOwner {
   readonly id: number;
-  /** Receive counts that have no room in a slot, by sequence. */
+  /** Receive counts that are too large for a slot, by sequence number. */
   readonly countsInTable: Map<number, number>;
-  /** Why work on messages failed last, by sequence. */
+  /** The last failure reason of each failed message, by sequence number. */
   readonly failures: Map<number, string>;
 }
 
-/** Where a page's numbers begin. */
+/** The fixed properties of a new page. */
 export interface PageStart<Owner extends PageOwner = PageOwner> {
   readonly number: number;
   readonly queue: Owner;
@@ -99,14 +109,15 @@ export interface PageStart<Owner extends PageOwner = PageOwner> {
   readonly baseSecond: number;
 }
 
-/** Memory of a page: base plane and ready bitmaps (fresh, then redelivered). */
+/** The initial arrays of a page: the base plane and the ready bitmaps (fresh, then redelivered). */
 export interface PageMemory {
   readonly base: Uint32Array;
   readonly ready: Uint32Array;
 }
 
+/** The metadata of up to 512 consecutive messages of a queue. Each page is one checkpoint unit. */
 export class Page<Owner extends PageOwner = PageOwner> implements Unit {
-  /** Place in the pool's table, for references from the timing wheel; no replica shares it. */
+  /** The page's index in the pool, used in message references. It differs between replicas. */
   readonly index: number;
   readonly key: number;
   readonly queue: Owner;
@@ -115,33 +126,33 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   readonly baseSecond: number;
   base: Uint32Array;
   readonly ready: Uint32Array;
-  /** Of a packed page: each slot's row in the planes. Row 0 is zeroes, for all slots that were dead. */
+  /** In a packed page, the row of each slot. Slots that were dead at packing share row 0, which is all zero. */
   rows: Uint8Array | undefined = undefined;
-  /** Live messages with which the page is to be packed; 0: not with any. */
+  /** The live message count at which the page will be packed, or 0 for never. */
   packAt = 0;
   lease: Uint32Array | undefined = undefined;
-  /** What the lease plane's tokens count from; then their high bits, once the column is wide. */
+  /** The base of the lease plane's token offsets. `tokenHighs` replaces it once the column is wide. */
   tokenBase: number = NO_BASE;
   tokenHighs: Uint16Array | undefined = undefined;
-  /** The same of the times of first receives. */
+  /** The base of the first-receive time offsets. `firstReceivedHighs` replaces it once the column is wide. */
   firstReceivedBase: number = NO_BASE;
   firstReceivedHighs: Uint16Array | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
-  /** In a FIFO queue. */
+  /** Only in FIFO queues. */
   chain: Uint32Array | undefined = undefined;
-  /** In a standard queue, from the first ready message with a group on. */
+  /** Only in standard queues, from the first ready message with a group. */
   tree: Uint32Array | undefined = undefined;
-  /** Slots given out, from 0. */
+  /** The number of slots assigned so far. */
   used = 0;
-  /** Slots whose message is not dead. */
+  /** The number of slots whose message has not been deleted. */
   live = 0;
   freshCount = 0;
   redeliveredCount = 0;
-  /** Ready messages with a group of a standard queue: they are in no ready bitmap. */
+  /** The number of ready messages with a group in a standard queue. These are not in the ready bitmaps. */
   groupedReady = 0;
-  /** No live message here was enqueued before this second. */
+  /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
-  /** Purged: not part of the state any more, waiting to be swept. */
+  /** True once the page is purged: it is no longer part of the state and is waiting to be swept. */
   doomed = false;
   mark: Mark = MARK.clean;
   position = 0;
@@ -162,13 +173,13 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.used === this.size;
   }
 
-  /** The slot's row in every plane. */
+  /** Returns the slot's row in the planes. */
   row(slot: number): number {
     const { rows } = this;
     return rows === undefined ? slot : (rows[slot] ?? 0);
   }
 
-  /** Rows of every plane. */
+  /** The number of rows in each plane. */
   get rowCount(): number {
     return this.base.length / BASE_WORDS;
   }
@@ -209,7 +220,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) & 0xff;
   }
 
-  /** Number of the message's group in its queue; 0: none. */
+  /** Returns the number of the message's group within its queue, or 0 if it has none. */
   group(slot: number): number {
     return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) >>> 8;
   }
@@ -219,7 +230,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.base[at] = (group << 8) | ((this.base[at] ?? 0) & 0xff);
   }
 
-  /** The message behind this one in its group. */
+  /** Returns the next message in the group. */
   next(slot: number): number {
     return this.base[this.row(slot) * BASE_WORDS + 4] ?? 0;
   }
@@ -228,7 +239,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.base[this.row(slot) * BASE_WORDS + 4] = reference;
   }
 
-  /** The message before this one in its group. */
+  /** Returns the previous message in the group. */
   previous(slot: number): number {
     return this.chain?.[this.row(slot)] ?? 0;
   }
@@ -255,7 +266,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.base[at + 5] = word | (Math.floor(time / HIGH) << 16);
   }
 
-  /** Cluster second in which the message was enqueued, in its first queue. May be negative for an accepted one. */
+  /**
+   * Returns the cluster second from which retention counts. It may be negative for a message from another Raft group.
+   */
   enqueuedSecond(slot: number): number {
     if ((this.flags(slot) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
       const at = this.row(slot) * ORIGIN_WORDS;
@@ -265,9 +278,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.baseSecond + ((this.base[this.row(slot) * BASE_WORDS + 5] ?? 0) & 0xffff);
   }
 
-  /** Fills a new slot's base words; the place is set by who puts it there. Gives the slot. */
+  /** Fills the base words of the next slot and returns that slot. The caller must then set its state. */
   append(entry: number, offset: number, rest: { sizeClass: number; second: number }): number {
-    // Words behind a plane's end are written to nowhere.
+    // Assert, because a typed array silently ignores writes beyond its end.
     assert(!this.full, "a full page takes no message");
     assert(this.rows === undefined, "a packed page takes no message");
     const slot = this.used;
@@ -285,7 +298,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return slot;
   }
 
-  /** Gives no slot out any more: those that are left are as if their messages were dead. */
+  /** Stops assigning slots. The unused slots are marked as dead. */
   close(): void {
     if (this.rows === undefined) this.base.fill(0, this.used * BASE_WORDS);
     this.used = this.size;
@@ -312,7 +325,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.lease?.[this.row(slot) * LEASE_WORDS + 1] ?? 0;
   }
 
-  /** Grants so far that were not undone. */
+  /** Returns the number of grants so far, excluding those that were undone. */
   receiveCount(slot: number): number {
     if ((this.flags(slot) & FLAG_LEASE) === 0) return 0;
     const count = this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS;
@@ -323,7 +336,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.queue.countsInTable.get(this.firstSequence + slot) ?? COUNT_IN_TABLE;
   }
 
-  /** Why work on the message failed last; "" when nothing is known. */
+  /** Returns the message's last failure reason, or "" if it has none. */
   failure(slot: number): string {
     if ((this.flags(slot) & FLAG_FAILED) === 0) return "";
     return this.queue.failures.get(this.firstSequence + slot) ?? "";
@@ -340,7 +353,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.queue.failures.set(sequence, failure);
   }
 
-  /** Grants so far in this queue: a moved message brought some along. */
+  /** Returns the number of grants in this queue, excluding those from before the message was moved here. */
   receivesHere(slot: number): number {
     const flags = this.flags(slot);
     if ((flags & FLAG_LEASE) === 0) return 0;
@@ -353,7 +366,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.origin?.[this.row(slot) * ORIGIN_WORDS + 6] ?? 0;
   }
 
-  /** Writes the lease words but the wheel's; sets FLAG_LEASE. The plane must be there. */
+  /** Writes the lease words except the wheel links, and sets `FLAG_LEASE`. The lease plane must exist. */
   setLease(slot: number, value: Lease): void {
     const lease = this.lease;
     assert(lease !== undefined, "a lease without its plane");
@@ -374,7 +387,10 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.setFlag(slot, FLAG_LEASE);
   }
 
-  /** The word of a token that is not near the base: the first one sets it, and any later one makes the column wide. */
+  /**
+   * Returns the word for a token that is not near the base. The first such token sets the base; a later one widens the
+   * column.
+   */
   #farToken(lease: Uint32Array, slot: number, token: number): number {
     if (this.tokenHighs === undefined) {
       if (token === 0) return 0;
@@ -410,7 +426,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.lease[at] = ((this.lease[at] ?? 0) & ~LEASE_MS_MASK) | leaseMs;
   }
 
-  /** Bytes of the lease plane and its wide columns. */
+  /** The size in bytes of the lease plane and its wide columns. */
   get leaseBytes(): number {
     const wide = this.tokenHighs?.byteLength ?? 0;
     return (this.lease?.byteLength ?? 0) + wide + (this.firstReceivedHighs?.byteLength ?? 0);
@@ -445,7 +461,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0) + high * HIGH;
   }
 
-  /** Writes the origin words; sets FLAG_ORIGIN. */
+  /** Writes the origin words and sets `FLAG_ORIGIN`. */
   setOrigin(slot: number, origin: Origin): void {
     this.origin ??= new Uint32Array(this.rowCount * ORIGIN_WORDS);
     const at = this.row(slot) * ORIGIN_WORDS;
@@ -462,7 +478,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 
-  /** In the outbox: where to. Writes over the wheel's words. */
+  /** Stores the destination of an outbox message, overwriting the lease duration and the wheel links. */
   setTarget(slot: number, group: number, queue: number): void {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message without a lease plane");
@@ -476,7 +492,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.lease?.[at + NEXT_WORD] ?? 0) + (this.lease?.[at + PREVIOUS_WORD] ?? 0) * HIGH;
   }
 
-  /** Marks a slot ready in a class; true when it is the page's first of that class. */
+  /** Sets a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap was empty. */
   setReady(slot: number, redelivered: boolean): boolean {
     const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
     this.ready[word] = (this.ready[word] ?? 0) | (1 << (slot & 31));
@@ -488,7 +504,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.freshCount === 1;
   }
 
-  /** The opposite; true when it was the page's last of that class. */
+  /** Clears a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap is now empty. */
   clearReady(slot: number, redelivered: boolean): boolean {
     const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
     this.ready[word] = (this.ready[word] ?? 0) & ~(1 << (slot & 31));
@@ -505,7 +521,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (((this.ready[word] ?? 0) >>> (slot & 31)) & 1) === 1;
   }
 
-  /** The first ready slot of a class at or after `from`, or -1. */
+  /** Returns the first slot at or after `from` in the fresh or redelivered bitmap, or -1. */
   nextReady(from: number, redelivered: boolean): number {
     const words = this.ready.length >>> 1;
     const start = redelivered ? words : 0;
@@ -521,7 +537,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   encode(writer: ByteWriter): void {
-    // A page that no program needs to read anew is written as older ones read it.
+    // Use the newer version only when necessary, so that older builds can read the page.
     writer.u8(this.#hasFailures() ? FAILED_PAGE_UNIT_VERSION : PAGE_UNIT_VERSION);
     writer.u48(this.queue.id);
     writer.u48(this.firstSequence);
@@ -550,7 +566,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     }
     const flags = this.flags(slot);
     if ((flags & FLAG_LEASE) !== 0) {
-      // Numbers, and nothing of how the columns hold them: equal states give equal bytes.
+      // Write absolute values instead of offsets, so that equal states produce equal bytes.
       writer.u48(this.token(slot));
       writer.u32(this.#leaseMsAndCount(slot));
       writer.u48(this.firstReceived(slot));
@@ -568,15 +584,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 }
 
-/** Where a moved message comes from. */
+/** The origin metadata of a moved message. */
 export interface Origin {
-  /** The queue and sequence that took it in at first: its message id. */
+  /** With `sequence`, where the message was first enqueued. Its id is derived from the two. */
   readonly queue: number;
   readonly sequence: number;
-  /** The queue it was moved from at last, as a dead letter; 0 when a task moved it. */
+  /** The queue that most recently dead-lettered the message, or 0 if a move task moved it. */
   readonly source: number;
   readonly enqueuedSecond: number;
   readonly countOnArrival: number;
-  /** Of its group, when it has one. */
+  /** The key of the message's group, if it has one. */
   readonly groupKey?: Key | undefined;
 }

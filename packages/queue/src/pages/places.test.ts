@@ -1,4 +1,6 @@
-/** Messages on their ways through a queue of each kind, against a plain list of them. */
+/**
+ * Tests message state transitions in standard, fair and FIFO queues against a list model, and the life cycle of pages.
+ */
 import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
@@ -31,11 +33,11 @@ type Kind = "plain" | "fair" | "fifo";
 
 interface Message {
   readonly sequence: number;
-  /** 0: none. */
+  /** 0 if the message has no group. */
   readonly group: number;
   readonly second: number;
   place: "nowhere" | "delayed" | "ready" | "leased" | "outbox";
-  /** When its delay or lease ends. */
+  /** When the delay or lease ends. */
   until: number;
   received: boolean;
 }
@@ -46,12 +48,12 @@ function keyOf(group: number): Key {
   return new Uint32Array([group, 0, 0, 1]);
 }
 
-/** What should be: a list, looked through for everything. */
+/** The reference model: a plain list of messages that is scanned for every query. */
 class Model {
   messages: Message[] = [];
-  /** Groups of a FIFO queue whose first message is ready, in the order of their turns. */
+  /** The groups of a FIFO queue whose head is ready, in round-robin order. */
   readonly round: number[] = [];
-  /** Somebody who waits was to be told. */
+  /** Whether long polls should have been woken. */
   woken = false;
   readonly #kind: Kind;
 
@@ -89,13 +91,13 @@ class Model {
     return this.messages.filter((each) => each.place === place);
   }
 
-  /** The order in which messages without a turn are given: those received before first, each class by sequence. */
+  /** Returns the ready messages in the order of a standard queue: redelivered before fresh, then by sequence number. */
   ready(without: readonly number[] = []): Message[] {
     const ready = this.in("ready").filter(({ group }) => !without.includes(group));
     return [...ready.filter((each) => each.received), ...ready.filter((each) => !each.received)];
   }
 
-  /** The messages that receives choose from: of a standard queue the first without a group, and with one. */
+  /** Returns the next messages to be received. For a standard queue, the first ungrouped and the first grouped one. */
   heads(): (number | undefined)[] {
     if (this.#kind === "fifo") return [this.chain(this.round[0] ?? -1)[0]?.sequence];
     const ready = this.ready();
@@ -103,7 +105,7 @@ class Model {
     return heads.map((message) => message?.sequence);
   }
 
-  /** Delays and leases that end, then messages that are too old. */
+  /** Expires delays and leases, then enforces retention. */
   keepHouse(now: number): void {
     const timed = [...this.in("delayed"), ...this.in("leased")].filter(({ until }) => until <= now);
     for (const message of timed.sort((a, b) => a.until - b.until || a.sequence - b.sequence)) {
@@ -116,7 +118,7 @@ class Model {
   }
 }
 
-/** A queue and its model, which go through the same. */
+/** A queue and its model, to which every operation is applied alike. */
 class Pair {
   readonly core = new Core(groupId(0));
   readonly queue = new QueueState(queueId(1));
@@ -179,7 +181,7 @@ class Pair {
     this.outbox.push(message);
   }
 
-  /** Messages leave the outbox in their order: for another group, or back to where they were. */
+  /** Removes messages from the front of the outbox, and either deletes or requeues them. */
   fromOutbox(count: number, returned: boolean): void {
     const { core, queue, model } = this;
     const returnedLast = new Map<number, number>();
@@ -212,7 +214,7 @@ class Pair {
     return this.core.pool.pageOf(reference).firstSequence + slotOf(reference);
   }
 
-  /** What the model calls so. */
+  /** The queue's counterpart of `Model.heads`. */
   heads(): (number | undefined)[] {
     const { fifo, fair, pages } = this.queue;
     if (fifo !== undefined) {
@@ -256,7 +258,7 @@ function step(pair: Pair, kind: Kind, random: Prng): void {
     const group = kind === "plain" ? 0 : random.between(kind === "fifo" ? 1 : 0, 6);
     pair.send(group, random.chance(1, 5) ? random.between(1, 20_000) : 0);
   } else if (dice < 13 && next !== undefined) {
-    // A group gives the run at its front to one receive.
+    // One receive takes several messages from the front of a FIFO group.
     const run = kind === "fifo" ? model.chain(next.group).slice(0, random.between(1, 3)) : [next];
     const end = run.findIndex(({ place }) => place !== "ready");
     for (const message of run.slice(0, end < 0 ? run.length : end))
@@ -282,7 +284,7 @@ describe.each<Kind>(["plain", "fair", "fifo"])("the messages of a %s queue", (ki
     for (const message of [...model.messages]) pair.kill(message);
     pair.expectSame();
     expect(findViolation(core)).toBeUndefined();
-    // At most a small page is kept for the next message.
+    // At most one small page is kept for the next message.
     expect([...core.pool.all()].filter(({ size }) => size > 16)).toEqual([]);
     expect(core.wheel.size).toBe(0);
   });

@@ -1,9 +1,12 @@
 /**
- * The moves of a message between the places where it can be. Every change of place goes through here,
- * so that counters, ready sets, the wheel and the unit marks agree with the place at every step.
+ * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
+ * timing wheel and checkpoint marks consistent with the slot states.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
  *     (new) --> ready                      leased --> delayed (release with delay) · outbox --> dead
+ *
+ * A transition has two halves: `detach` removes a message from its current state, and a `put` function or a deletion
+ * must follow. In between, the message is "detached". A newly appended message is detached too.
  */
 import { assert, unreachable } from "@kqueuey/base";
 import type { Core } from "../core.ts";
@@ -17,8 +20,8 @@ import { isMostlyGone } from "./page-list.ts";
 import { referenceTo } from "./page-pool.ts";
 
 /**
- * The page that takes the queue's next message, which was enqueued in `second`. A new page is as large
- * as the queue is deep, or as `expected` more messages need, so that a small queue costs little.
+ * Returns the page for the queue's next message, which is enqueued in `second`. A new page is sized for the larger of
+ * the queue's depth and `expected` more messages, so that small queues use little memory.
  */
 export function openPage(
   core: Core,
@@ -34,7 +37,7 @@ export function openPage(
   const wanted = Math.max(queue.stored, expected);
   let size = PAGE_SLOTS_MIN;
   while (size < wanted && size < PAGE_SLOTS_MAX) size *= 2;
-  // A tail that can't be filled any more and has nobody in it would stay for ever.
+  // Free an empty last page now, because no later deletion would free it.
   if (last !== undefined && last.live === 0) freePage(core, last);
   if (last !== undefined && last.live > 0) core.pool.noteClosed(last);
   const page = core.pool.allocate({
@@ -50,13 +53,13 @@ export function openPage(
   return page;
 }
 
-/** Whether a queue's last page takes a message that is enqueued in `second`. */
+/** Whether a queue's last page can accept a message that is enqueued in `second`. */
 export function takesMessages(last: QueuePage, second: number): boolean {
   const age = second - last.baseSecond;
   return !last.full && age >= 0 && age <= PAGE_SECONDS_MAX;
 }
 
-/** The queue's next message begins a page of its own, whatever sequence it has. */
+/** Closes the queue's last page, so that the next message starts a new page and may have any sequence number. */
 export function closeTail(core: Core, queue: QueueState): void {
   const last = queue.pages.last();
   if (last === undefined || last.full) return;
@@ -68,14 +71,14 @@ export function closeTail(core: Core, queue: QueueState): void {
   last.close();
 }
 
-/** Where a message's body is and how large. */
+/** The location of a message's body record in the Raft log, and its size class. */
 export interface BodyPlace {
   readonly entry: number;
   readonly offset: number;
   readonly sizeClass: number;
 }
 
-/** Appends a message, in no place yet, enqueued now; gives its slot in `page`, which has room. */
+/** Appends a detached message that is enqueued now, and returns its slot. `page` must not be full. */
 export function appendMessage(core: Core, page: QueuePage, body: BodyPlace): number {
   const queue = page.queue;
   const second = Math.floor(core.now / 1_000);
@@ -86,14 +89,14 @@ export function appendMessage(core: Core, page: QueuePage, body: BodyPlace): num
   return slot;
 }
 
-/** A message of `queue` was enqueued in `second`: keeps the lower bounds that retention looks at. */
+/** Updates the lower bounds that retention uses for a message that was enqueued in `second`. */
 export function noteSecond(core: Core, queue: QueueState, second: number): void {
   if (second < queue.oldestSecond) queue.oldestSecond = second;
   const due = second + queue.retentionSeconds + 1;
   if (due < core.retentionDue) core.retentionDue = due;
 }
 
-/** To the ready set of its class: redelivered when it was received in this queue before. */
+/** Makes a detached message ready: as redelivered if it was received in this queue before, otherwise as fresh. */
 export function putReady(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const redelivered = page.receivesHere(slot) > 0;
@@ -105,7 +108,7 @@ export function putReady(core: Core, page: QueuePage, slot: number): void {
   else if (!queue.woken) core.wake(queue);
 }
 
-/** To the delayed, until `time`. */
+/** Makes a detached message delayed until `time`. */
 export function putDelayed(core: Core, page: QueuePage, slot: number, time: number): void {
   core.pool.needLease(page);
   page.setPlace(slot, PLACE.delayed);
@@ -114,7 +117,7 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
   page.queue.delayed += 1;
 }
 
-/** To the leased, until `time`. The lease words are written already. */
+/** Makes a detached message leased until `time`. Its lease words must already be written. */
 export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
   page.setPlace(slot, PLACE.leased);
   page.setVisibleAt(slot, time);
@@ -123,7 +126,7 @@ export function putLeased(core: Core, page: QueuePage, slot: number, time: numbe
   if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
 }
 
-/** To the end of the outbox, for a queue of another group. The slot has a lease. */
+/** Appends a detached message to the outbox, addressed to a queue in another Raft group. It must have lease words. */
 export function putOutbox(
   core: Core,
   page: QueuePage,
@@ -145,7 +148,7 @@ export function putOutbox(
   queue.outbox += 1;
 }
 
-/** Out of the place where it is; it must be put somewhere, or killed, next. Not for the outbox. */
+/** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
 export function takeOut(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const place = page.place(slot);
@@ -174,7 +177,7 @@ export function takeOut(core: Core, page: QueuePage, slot: number): void {
   if (queue.fifo !== undefined) groupTakenOut(page, slot);
 }
 
-/** Takes the first message out of the outbox; gives its sequence. */
+/** Removes the first message from the outbox and returns its sequence number. */
 export function takeOutbox(queue: QueueState): number {
   const sequence = queue.outboxSequences[queue.outboxHead] ?? 0;
   queue.outboxHead += 1;
@@ -187,13 +190,13 @@ export function takeOutbox(queue: QueueState): number {
   return sequence;
 }
 
-/** The end of a message that was taken out, and of its body. Frees the page with its last message. */
+/** Deletes a detached message and releases its body. The page is freed with its last message. */
 export function kill(core: Core, page: QueuePage, slot: number): void {
   core.deaths.add(page.entry(slot), 1);
   forget(core, page, slot);
 }
 
-/** The end of a message here, while its body lives on elsewhere. */
+/** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
 export function forget(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   if (queue.fifo !== undefined) leaveGroup(core, page, slot);
@@ -209,9 +212,9 @@ export function forget(core: Core, page: QueuePage, slot: number): void {
   }
   const last = queue.pages.last();
   if (page !== last || page.full) freePage(core, page);
-  // Kept for the next message: what was in it says nothing of that one's age.
+  // The page is kept for the next message, so reset its lower bound of enqueue times.
   else page.oldestSecond = Number.POSITIVE_INFINITY;
-  // An empty queue keeps a small page for its next message; a large one is worth giving back.
+  // An empty queue keeps a small page for its next message, but frees a large one.
   if (queue.stored === 0) freeTail(core, queue);
 }
 
@@ -230,7 +233,7 @@ function freePage(core: Core, page: QueuePage): void {
   core.pool.free(page);
 }
 
-/** A place by name, for messages of checks. */
+/** Returns the name of a slot state, for invariant violation reports. */
 export function placeName(place: number): keyof typeof PLACE {
   switch (place) {
     case PLACE.dead:

@@ -1,9 +1,9 @@
 /**
- * The class of a body record's size in bytes, as 8 bits: 5 of exponent, 3 of mantissa, rounded up by at most 1/8, so
- * that the index knows what a message weighs.
+ * Encodes the size of a body record in 8 bits (5 of exponent, 3 of mantissa), rounding up by at most 1/8. This lets the
+ * index enforce byte limits without reading bodies.
  */
 
-/** The class of `bytes`. */
+/** Returns the size class for `bytes`. */
 export function sizeClassOf(bytes: number): number {
   if (bytes < 16) return bytes;
   let exponent = 31 - Math.clz32(bytes);
@@ -16,7 +16,7 @@ export function sizeClassOf(bytes: number): number {
   return ((exponent - 2) << 3) | (mantissa - 8);
 }
 
-/** The largest size of a class. */
+/** Returns the largest size in a size class. */
 export function sizeOfClass(sizeClass: number): number {
   if (sizeClass < 16) return sizeClass;
   return ((sizeClass & 7) + 8) * (1 << ((sizeClass >>> 3) - 1));

@@ -1,4 +1,4 @@
-/** Pages get the memory of purged ones as it was left: nobody must see messages in it that are no more. */
+/** New pages reuse the memory of purged pages without clearing it. Tests that stale slots never appear as messages. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
@@ -14,7 +14,7 @@ function receive(queue: number, visibilityMs: number): TestCommand {
   return { op: "receive", queue, limit: 32, visibilityMs };
 }
 
-/** A machine whose next pages get memory that is full of such messages. */
+/** Creates a machine whose spare page memory is full of the stale messages that `fill` produced. */
 function used(attributes: object, fill: (queue: number) => readonly TestCommand[]): Driver {
   const driver = new Driver();
   driver.run(QUEUES.map((queue) => ({ op: "create", queue, attributes })));
@@ -25,7 +25,7 @@ function used(attributes: object, fill: (queue: number) => readonly TestCommand[
   return driver;
 }
 
-/** All that can be seen of it. */
+/** Collects everything that the machine's views expose. */
 function looks(machine: QueueMachine): unknown {
   const orders = ["all", "ready", "delayed", "in-flight", "next"] as const;
   const bodies: string[] = [];
