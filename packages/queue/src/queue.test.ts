@@ -45,35 +45,35 @@ function read(bytes: Uint8Array): QueueState | undefined {
   return decodeQueue(ID, new ByteReader(bytes), core);
 }
 
-describe("the unit of a queue", () => {
+describe("the checkpoint unit of a queue", () => {
   it.each([
     ["a standard queue", standard, undefined, 1],
     ["a FIFO queue", fifo, undefined, 2],
     ["a purged queue", standard, 5_000, 3],
     ["a purged FIFO queue", fifo, 5_000, 4],
-  ])("of %s brings all of it back", (_, make, purgedAtMs, version) => {
+  ])("the unit of %s round-trips", (_, make, purgedAtMs, version) => {
     const queue = make();
     queue.purgedAtMs = purgedAtMs;
     const bytes = bytesOf(queue);
     expect(bytes[0]).toBe(version);
-    const again = read(bytes);
-    if (again === undefined) throw new Error("not read");
-    expect(bytesOf(again)).toEqual(bytes);
+    const decoded = read(bytes);
+    if (decoded === undefined) throw new Error("the unit was rejected");
+    expect(bytesOf(decoded)).toEqual(bytes);
     const { name, placement, extra, tags, createdAtMs, modifiedAtMs, stored } = queue;
     const { nextSequence, nextToken, outboxFirst, acceptedThrough } = queue;
     const texts = { name, placement, extra, tags, createdAtMs, modifiedAtMs, stored, purgedAtMs };
-    expect(again).toMatchObject({
+    expect(decoded).toMatchObject({
       ...texts,
       nextSequence,
       nextToken,
       outboxFirst,
       acceptedThrough,
     });
-    expect(again.stored).toBe(4_321);
-    expect(again.fifo?.nextTurn).toBe(queue.fifo && 77);
+    expect(decoded.stored).toBe(4_321);
+    expect(decoded.fifo?.nextTurn).toBe(queue.fifo && 77);
   });
 
-  it("may have 4,096 sources of accepted messages, and no more", () => {
+  it("a queue unit with more than 4,096 accept sources is rejected", () => {
     const queue = standard();
     for (let source = 1; source <= 4_096; source++) queue.acceptedThrough.set(source, source);
     expect(read(bytesOf(queue))?.acceptedThrough.size).toBe(4_096);
@@ -101,48 +101,51 @@ describe("the unit of a queue", () => {
       },
     ],
     [
-      "turn",
+      "ticket",
       ({ fifo: state }) => {
         if (state !== undefined) state.nextTurn = 0;
       },
     ],
-  ])("is none when the next %s is 0", (_, damage) => {
+  ])("a queue unit whose next %s is 0 is rejected", (_, corrupt) => {
     const queue = fifo();
-    damage(queue);
+    corrupt(queue);
     expect(read(bytesOf(queue))).toBeUndefined();
   });
 
   it.each<[string, (bytes: Uint8Array) => Uint8Array]>([
-    ["of version 0", (bytes) => bytes.with(0, 0)],
-    ["of version 5", (bytes) => bytes.with(0, 5)],
-    ["of the other kind of queue", (bytes) => bytes.with(0, 3 - (bytes[0] ?? 0))],
-    ["cut short", (bytes) => bytes.subarray(0, -1)],
-    ["with a byte too many", (bytes) => new Uint8Array([...bytes, 0])],
-  ])("is none %s", (_, damage) => {
-    for (const queue of [standard(), fifo()]) expect(read(damage(bytesOf(queue)))).toBeUndefined();
+    ["has version 0", (bytes) => bytes.with(0, 0)],
+    ["has version 5", (bytes) => bytes.with(0, 5)],
+    ["has the version of the other queue type", (bytes) => bytes.with(0, 3 - (bytes[0] ?? 0))],
+    ["is truncated", (bytes) => bytes.subarray(0, -1)],
+    ["has an extra byte", (bytes) => new Uint8Array([...bytes, 0])],
+  ])("a queue unit that %s is rejected", (_, corrupt) => {
+    for (const queue of [standard(), fifo()]) expect(read(corrupt(bytesOf(queue)))).toBeUndefined();
   });
 
-  it.each(["Policy", "team"])("is none when the text %s is a removal", (name) => {
-    const bytes = bytesOf(standard());
-    // An entry consists of the name, a presence flag, the value's length and the value.
-    const at = [...bytes.keys()].find((start) =>
-      [...name].every((letter, i) => bytes[start + i] === letter.charCodeAt(0)),
-    );
-    const flag = (at ?? 0) + name.length;
-    const length = 1 + (bytes[flag + 1] ?? 0);
-    const removed = [...bytes.subarray(0, flag), 0, ...bytes.subarray(flag + 1 + length)];
-    expect(read(new Uint8Array(removed))).toBeUndefined();
-  });
+  it.each(["Policy", "team"])(
+    "a queue unit in which the text %s is a removal is rejected",
+    (name) => {
+      const bytes = bytesOf(standard());
+      // An entry consists of the name, a presence flag, the value's length and the value.
+      const at = [...bytes.keys()].find((start) =>
+        [...name].every((letter, i) => bytes[start + i] === letter.charCodeAt(0)),
+      );
+      const flag = (at ?? 0) + name.length;
+      const length = 1 + (bytes[flag + 1] ?? 0);
+      const removed = [...bytes.subarray(0, flag), 0, ...bytes.subarray(flag + 1 + length)];
+      expect(read(new Uint8Array(removed))).toBeUndefined();
+    },
+  );
 });
 
-describe("a queue", () => {
-  it("keeps messages for whole seconds", () => {
+describe("QueueState", () => {
+  it("the retention period is rounded up to whole seconds", () => {
     const queue = new QueueState(ID);
     queue.attributes = { ...DEFAULT_ATTRIBUTES, retentionMs: 1_001 };
     expect(queue.retentionSeconds).toBe(2);
   });
 
-  it("weighs what its list of pages, its tables and its groups do", () => {
+  it("tableBytes adds up the page list, the tables and the FIFO state", () => {
     const queue = new QueueState(ID);
     queue.countsInTable.set(1, 70).set(2, 70);
     queue.failures.set(1, "a time-out");

@@ -193,7 +193,7 @@ export function decodeQueue(
 /** Assigns the queue's next sequence number. */
 export function takeSequence(queue: QueueState): number {
   const sequence = queue.nextSequence;
-  assert(sequence < ID_END - 1, "a queue's sequences are used up");
+  assert(sequence < ID_END - 1, "the queue has run out of sequence numbers");
   queue.nextSequence = sequence + 1;
   return sequence;
 }

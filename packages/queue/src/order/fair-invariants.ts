@@ -22,14 +22,15 @@ export function checkFair(queue: QueueState, fair: FairState): string | undefine
   const counted = countTenants(queue, fair);
   if (typeof counted === "string") return counted;
   const { tenants } = fair;
-  if (tenants.count !== counted.size) return "a group without messages";
+  if (tenants.count !== counted.size) return "a message group has no messages";
   for (const [tenant, { held, ready, inFlight, first }] of counted) {
     const name = `group ${tenant}`;
-    if (tenants.held(tenant) !== held) return `${name} holds ${tenants.held(tenant)}, not ${held}`;
+    if (tenants.held(tenant) !== held)
+      return `${name} has ${tenants.held(tenant)} messages, counted ${held}`;
     if (fair.ready(tenant) !== ready)
-      return `${name} has ready ${fair.ready(tenant)}, not ${ready}`;
-    if (fair.inFlight(tenant) !== inFlight) return `${name} miscounts what is in flight`;
-    if (fair.first(tenant) !== first) return `${name} has another first message`;
+      return `${name} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
+    if (fair.inFlight(tenant) !== inFlight) return `${name} has the wrong in-flight count`;
+    if (fair.first(tenant) !== first) return `${name} has the wrong first ready message`;
   }
   return checkFirst(fair, counted) ?? checkNoisy(queue, counted);
 }
@@ -39,20 +40,21 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
   for (const page of queue.pages.all()) {
     let grouped = 0;
     for (let slot = 0; slot < page.used; slot++) {
-      const place = page.place(slot);
+      const state = page.place(slot);
       const group = page.group(slot);
-      if (place === PLACE.dead || group === 0) continue;
-      if (!fair.tenants.has(group)) return "a message of a group that is not there";
+      if (state === PLACE.dead || group === 0) continue;
+      if (!fair.tenants.has(group)) return "a message belongs to a missing group";
       const tenant = counted.get(group) ?? { held: 0, ready: 0, inFlight: 0, first: NO_REFERENCE };
       counted.set(group, tenant);
       tenant.held += 1;
-      if (place === PLACE.leased) tenant.inFlight += 1;
-      if (place !== PLACE.fresh && place !== PLACE.redelivered) continue;
+      if (state === PLACE.leased) tenant.inFlight += 1;
+      if (state !== PLACE.fresh && state !== PLACE.redelivered) continue;
       tenant.ready += 1;
       grouped += 1;
       tenant.first = earlier(fair, tenant.first, referenceTo(page, slot));
     }
-    if (page.groupedReady !== grouped) return "a page miscounts its grouped";
+    if (page.groupedReady !== grouped)
+      return "a page has the wrong count of grouped ready messages";
   }
   return counted;
 }
@@ -60,7 +62,9 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
 function checkFirst(fair: FairState, counted: ReadonlyMap<number, Tenant>): string | undefined {
   let first = NO_REFERENCE;
   for (const tenant of counted.values()) first = earlier(fair, first, tenant.first);
-  return fair.firstOfAll() === first ? undefined : "another message is first of all groups'";
+  return fair.firstOfAll() === first
+    ? undefined
+    : "the first ready message across all groups is wrong";
 }
 
 function checkNoisy(queue: QueueState, counted: ReadonlyMap<number, Tenant>): string | undefined {
@@ -74,7 +78,9 @@ function checkNoisy(queue: QueueState, counted: ReadonlyMap<number, Tenant>): st
   const found = noisyTenants(queue).sort((a, b) => a - b);
   const numbers = noisy.map(([tenant]) => tenant).sort((a, b) => a - b);
   const same = found.length === numbers.length && found.every((each, i) => each === numbers[i]);
-  return same ? undefined : `the noisy groups are ${numbers.join()}, not ${found.join()}`;
+  return same
+    ? undefined
+    : `the noisy groups are ${numbers.join()}, but the heap reports ${found.join()}`;
 }
 
 function earlier(fair: FairState, a: number, b: number): number {

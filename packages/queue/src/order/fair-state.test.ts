@@ -47,7 +47,7 @@ function setUp(groups: number, count: number) {
 }
 
 /** Toggles whether a message is ready. */
-function turn(fair: FairState, message: Message, wasReceived: boolean): void {
+function toggleReady(fair: FairState, message: Message, wasReceived: boolean): void {
   const { page, slot, reference, tenant } = message;
   if (!message.isReady) {
     message.wasReceived = wasReceived;
@@ -57,67 +57,70 @@ function turn(fair: FairState, message: Message, wasReceived: boolean): void {
   message.isReady = !message.isReady;
 }
 
-describe("the groups of a standard queue", () => {
-  it.each([1, 2, 3])("are in order by their first messages, some put aside (seed %i)", (seed) => {
-    const random = new Prng(seed);
-    const { fair, messages } = setUp(7, 192);
-    const tenants = [1, 2, 3, 4, 5, 6, 7];
-    const inFlight = new Map(tenants.map((tenant) => [tenant, 0]));
-    let aside: number[] = [];
-    for (let step = 0; step < 1_500; step++) {
-      turn(fair, random.pick(messages), random.chance(1, 3));
-      const tenant = random.pick(tenants);
-      const held = inFlight.get(tenant) ?? 0;
-      const by = held > 0 && random.chance(1, 2) ? -1 : 1;
-      fair.changeInFlight(tenant, by);
-      inFlight.set(tenant, held + by);
-      if (random.chance(1, 6)) {
-        aside = tenants.filter(() => random.chance(1, 3));
-        fair.putAside(aside);
+describe("FairState", () => {
+  it.each([1, 2, 3])(
+    "the tenant heaps match a model under random changes and exclusions (seed %i)",
+    (seed) => {
+      const random = new Prng(seed);
+      const { fair, messages } = setUp(7, 192);
+      const tenants = [1, 2, 3, 4, 5, 6, 7];
+      const inFlight = new Map(tenants.map((tenant) => [tenant, 0]));
+      let excluded: number[] = [];
+      for (let step = 0; step < 1_500; step++) {
+        toggleReady(fair, random.pick(messages), random.chance(1, 3));
+        const tenant = random.pick(tenants);
+        const held = inFlight.get(tenant) ?? 0;
+        const by = held > 0 && random.chance(1, 2) ? -1 : 1;
+        fair.changeInFlight(tenant, by);
+        inFlight.set(tenant, held + by);
+        if (random.chance(1, 6)) {
+          excluded = tenants.filter(() => random.chance(1, 3));
+          fair.putAside(excluded);
+        }
+        const ready = messages.filter(({ isReady }) => isReady);
+        const inOrder = [
+          ...ready.filter((each) => each.wasReceived),
+          ...ready.filter((each) => !each.wasReceived),
+        ];
+        const firstOf = (some: readonly number[]): number =>
+          inOrder.find((each) => some.includes(each.tenant))?.reference ?? NO_REFERENCE;
+        const least = random.between(1, 9);
+        const own = ready.filter((each) => each.tenant === tenant);
+        expect([
+          fair.firstOfAll(),
+          fair.first(tenant),
+          fair.ready(tenant),
+          ...fair.busiest((count) => count >= least).sort((a, b) => a - b),
+        ]).toEqual([
+          firstOf(tenants.filter((each) => !excluded.includes(each))),
+          firstOf([tenant]),
+          own.length,
+          ...tenants.filter((each) => (inFlight.get(each) ?? 0) >= least),
+        ]);
       }
-      const ready = messages.filter(({ isReady }) => isReady);
-      const inOrder = [
-        ...ready.filter((each) => each.wasReceived),
-        ...ready.filter((each) => !each.wasReceived),
-      ];
-      const firstOf = (some: readonly number[]): number =>
-        inOrder.find((each) => some.includes(each.tenant))?.reference ?? NO_REFERENCE;
-      const least = random.between(1, 9);
-      const own = ready.filter((each) => each.tenant === tenant);
-      expect([
-        fair.firstOfAll(),
-        fair.first(tenant),
-        fair.ready(tenant),
-        ...fair.busiest((count) => count >= least).sort((a, b) => a - b),
-      ]).toEqual([
-        firstOf(tenants.filter((each) => !aside.includes(each))),
-        firstOf([tenant]),
-        own.length,
-        ...tenants.filter((each) => (inFlight.get(each) ?? 0) >= least),
-      ]);
-    }
-  });
+    },
+  );
 
-  it("may lose one that is put aside", () => {
+  it("an excluded tenant can be removed before its exclusion ends", () => {
     const { fair, messages } = setUp(64, 64);
     const [message] = messages;
     if (message === undefined) throw new Error("no message");
-    turn(fair, message, false);
+    toggleReady(fair, message, false);
     fair.putAside([message.tenant]);
-    turn(fair, message, false);
+    toggleReady(fair, message, false);
     for (const { tenant } of messages) fair.tenants.letGo(tenant);
     fair.putAside([]);
     expect(fair.firstOfAll()).toBe(NO_REFERENCE);
   });
 
-  it("weigh 88 bytes each and a bit, by the 256", () => {
+  it("tenants take 88 bytes and one bit each, allocated in chunks of 256", () => {
     const fair = new FairState(new Core(groupId(0)), 1);
     const before = fair.bytes;
     fair.tenants.open(keyOf(1));
     expect(fair.bytes).toBe(before + 256 * 88 + 256 / 8);
   });
 
-  it("are no more than there are numbers: a message past them is of none", () => {
+  it("a message of a new group stays ungrouped when all group numbers are in use", () => {
     const { core, fair, messages } = setUp(1, 64);
     const [message] = messages;
     if (message === undefined) throw new Error("no message");
@@ -131,32 +134,35 @@ describe("the groups of a standard queue", () => {
   });
 });
 
-describe("a noisy group", () => {
+describe("noisy groups", () => {
   it.each<[string, number, number, { min: number; percent: number } | undefined, boolean]>([
-    ["30 messages in flight of 299", 30, 299, undefined, true],
-    ["just 10 %", 30, 300, undefined, false],
-    ["29 messages in flight", 29, 29, undefined, false],
-    ["what the queue's settings ask for", 3, 5, { min: 3, percent: 59 }, true],
-    ["fewer than they ask for", 3, 3, { min: 4, percent: 59 }, false],
-    ["a smaller share than they ask for", 3, 5, { min: 3, percent: 60 }, false],
-  ])("has %s", (_, inFlight, all, settings, isNoisy) => {
-    const { queue, fair, messages } = setUp(2, 64);
-    const [noisy, quiet] = messages;
-    if (noisy === undefined || quiet === undefined) throw new Error("no messages");
-    const fairness = settings && { inFlightMin: settings.min, inFlightPercent: settings.percent };
-    queue.attributes = { ...DEFAULT_ATTRIBUTES, fairness };
-    for (let i = 0; i < inFlight; i++) fair.changeInFlight(noisy.tenant, 1);
-    queue.inFlight = all;
-    turn(fair, noisy, false);
-    turn(fair, quiet, false);
-    queue.available = 2;
-    expect(noisyTenants(queue)).toEqual(isNoisy ? [noisy.tenant] : []);
-    expect(viewFairness(queue)).toEqual(
-      isNoisy ? { noisyGroups: 1, availableQuiet: 1 } : { noisyGroups: 0, availableQuiet: 2 },
-    );
-  });
+    ["30 of 299 in-flight messages", 30, 299, undefined, true],
+    ["exactly 10 % of the in-flight messages", 30, 300, undefined, false],
+    ["only 29 in-flight messages", 29, 29, undefined, false],
+    ["enough to meet custom thresholds", 3, 5, { min: 3, percent: 59 }, true],
+    ["less than a custom minimum count", 3, 3, { min: 4, percent: 59 }, false],
+    ["no more than a custom percentage", 3, 5, { min: 3, percent: 60 }, false],
+  ])(
+    "a group that holds %s is classified by the thresholds",
+    (_, inFlight, all, settings, isNoisy) => {
+      const { queue, fair, messages } = setUp(2, 64);
+      const [noisy, quiet] = messages;
+      if (noisy === undefined || quiet === undefined) throw new Error("no messages");
+      const fairness = settings && { inFlightMin: settings.min, inFlightPercent: settings.percent };
+      queue.attributes = { ...DEFAULT_ATTRIBUTES, fairness };
+      for (let i = 0; i < inFlight; i++) fair.changeInFlight(noisy.tenant, 1);
+      queue.inFlight = all;
+      toggleReady(fair, noisy, false);
+      toggleReady(fair, quiet, false);
+      queue.available = 2;
+      expect(noisyTenants(queue)).toEqual(isNoisy ? [noisy.tenant] : []);
+      expect(viewFairness(queue)).toEqual(
+        isNoisy ? { noisyGroups: 1, availableQuiet: 1 } : { noisyGroups: 0, availableQuiet: 2 },
+      );
+    },
+  );
 
-  it("is in no queue without groups", () => {
+  it("a queue without message groups has no noisy groups", () => {
     const queue = new QueueState(queueId(1));
     queue.available = 3;
     expect(viewFairness(queue)).toEqual({ noisyGroups: 0, availableQuiet: 3 });

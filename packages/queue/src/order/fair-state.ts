@@ -22,8 +22,8 @@ const IN_FLIGHT: number = GROUP_WORDS + 2;
 /**
  * The tenant's heap nodes, in the ready heap and in the in-flight heap. Each has four words: left, right, parent, rank.
  */
-const FRONT: number = GROUP_WORDS + 3;
-const BUSY: number = GROUP_WORDS + 7;
+const READY_NODE: number = GROUP_WORDS + 3;
+const IN_FLIGHT_NODE: number = GROUP_WORDS + 7;
 const TENANT_WORDS: number = GROUP_WORDS + 11;
 
 /** The parts of the machine that `FairState` needs. */
@@ -37,23 +37,23 @@ export class FairState {
   /** The heap nodes of each tenant's ready messages, ordered redelivered before fresh, then by sequence number. */
   readonly messages: HeapNodes;
   /** The heap of tenants that have ready messages, ordered by their first one. */
-  readonly #front: HeapNodes;
-  #frontTop = NO_REFERENCE;
+  readonly #readyTenants: HeapNodes;
+  #readyTop = NO_REFERENCE;
   /** The heap of tenants that have in-flight messages, with the highest count on top. */
-  readonly #busy: HeapNodes;
+  readonly #busyTenants: HeapNodes;
   #busyTop = NO_REFERENCE;
   /** The tenants that the current receive skips. */
-  #aside: readonly number[] = [];
+  #excluded: readonly number[] = [];
 
   constructor(host: FairHost, queueId: number) {
     const tenants = new GroupTable(host, queueId, TENANT_WORDS);
     this.tenants = tenants;
     const messages = new MessageNodes(host.pool);
     this.messages = messages;
-    this.#front = tenantNodes(tenants, FRONT, (a, b) =>
+    this.#readyTenants = tenantNodes(tenants, READY_NODE, (a, b) =>
       messages.isBefore(tenants.word(a, TOP), tenants.word(b, TOP)),
     );
-    this.#busy = tenantNodes(tenants, BUSY, (a, b) => {
+    this.#busyTenants = tenantNodes(tenants, IN_FLIGHT_NODE, (a, b) => {
       return tenants.word(a, IN_FLIGHT) > tenants.word(b, IN_FLIGHT);
     });
   }
@@ -81,14 +81,14 @@ export class FairState {
 
   /** Returns the first ready message of all tenants that are not excluded. */
   firstOfAll(): number {
-    return this.#frontTop === NO_REFERENCE ? NO_REFERENCE : this.first(this.#frontTop);
+    return this.#readyTop === NO_REFERENCE ? NO_REFERENCE : this.first(this.#readyTop);
   }
 
   /** Excludes these tenants from `firstOfAll`, replacing the previous exclusion. */
   putAside(tenants: readonly number[]): void {
-    for (const tenant of this.#aside) this.#enterFront(tenant);
-    for (const tenant of tenants) this.#leaveFront(tenant);
-    this.#aside = tenants;
+    for (const tenant of this.#excluded) this.#addReadyTenant(tenant);
+    for (const tenant of tenants) this.#removeReadyTenant(tenant);
+    this.#excluded = tenants;
   }
 
   /** Adds a message to the tenant's ready messages (`by` is 1) or removes it (-1). */
@@ -98,28 +98,28 @@ export class FairState {
     const after = (by === 1 ? insertNode : removeNode)(messages, before, reference);
     tenants.setWord(tenant, READY, this.ready(tenant) + by);
     if (after === before) return;
-    const isAside = this.#aside.includes(tenant);
-    if (!isAside) this.#leaveFront(tenant);
+    const isExcluded = this.#excluded.includes(tenant);
+    if (!isExcluded) this.#removeReadyTenant(tenant);
     tenants.setWord(tenant, TOP, after);
-    if (!isAside) this.#enterFront(tenant);
+    if (!isExcluded) this.#addReadyTenant(tenant);
   }
 
-  #enterFront(tenant: number): void {
+  #addReadyTenant(tenant: number): void {
     if (!this.tenants.has(tenant) || this.first(tenant) === NO_REFERENCE) return;
-    this.#frontTop = insertNode(this.#front, this.#frontTop, tenant);
+    this.#readyTop = insertNode(this.#readyTenants, this.#readyTop, tenant);
   }
 
-  #leaveFront(tenant: number): void {
+  #removeReadyTenant(tenant: number): void {
     if (this.first(tenant) === NO_REFERENCE) return;
-    this.#frontTop = removeNode(this.#front, this.#frontTop, tenant);
+    this.#readyTop = removeNode(this.#readyTenants, this.#readyTop, tenant);
   }
 
   /** Increments or decrements the tenant's in-flight count. */
   changeInFlight(tenant: number, by: 1 | -1): void {
     const before = this.inFlight(tenant);
-    if (before > 0) this.#busyTop = removeNode(this.#busy, this.#busyTop, tenant);
+    if (before > 0) this.#busyTop = removeNode(this.#busyTenants, this.#busyTop, tenant);
     this.tenants.setWord(tenant, IN_FLIGHT, before + by);
-    if (before + by > 0) this.#busyTop = insertNode(this.#busy, this.#busyTop, tenant);
+    if (before + by > 0) this.#busyTop = insertNode(this.#busyTenants, this.#busyTop, tenant);
   }
 
   /**
@@ -132,7 +132,7 @@ export class FairState {
     for (let tenant = open.pop(); tenant !== undefined; tenant = open.pop()) {
       if (tenant === NO_REFERENCE || !isEnough(this.inFlight(tenant))) continue;
       found.push(tenant);
-      open.push(this.#busy.left(tenant), this.#busy.right(tenant));
+      open.push(this.#busyTenants.left(tenant), this.#busyTenants.right(tenant));
     }
     return found;
   }
@@ -142,7 +142,7 @@ export class FairState {
    * few steps, regardless of the size of the backlog.
    */
   *inOrder(noisy: ReadonlySet<number>, isOfNoisy: boolean): Generator<number, undefined> {
-    const next = new Heap<Next>((a, b) => this.messages.isBefore(a.message, b.message));
+    const next = new Heap<Candidate>((a, b) => this.messages.isBefore(a.message, b.message));
     const open = (message: number, tenant: number): void => {
       if (message !== NO_REFERENCE) next.push({ message, tenant });
     };
@@ -150,12 +150,12 @@ export class FairState {
       if (tenant !== NO_REFERENCE) open(this.first(tenant), tenant);
     };
     if (isOfNoisy) noisy.forEach(openTenant);
-    else openTenant(this.#frontTop);
+    else openTenant(this.#readyTop);
     for (let found = next.pop(); found !== undefined; found = next.pop()) {
       const { message, tenant } = found;
       if (!isOfNoisy && tenant !== NO_REFERENCE) {
-        openTenant(this.#front.left(tenant));
-        openTenant(this.#front.right(tenant));
+        openTenant(this.#readyTenants.left(tenant));
+        openTenant(this.#readyTenants.right(tenant));
         if (noisy.has(tenant)) continue;
       }
       yield message;
@@ -167,7 +167,7 @@ export class FairState {
 }
 
 /** A candidate for the next ready message. `tenant` is set if the message is that tenant's first. */
-interface Next {
+interface Candidate {
   readonly message: number;
   readonly tenant: number;
 }
@@ -218,9 +218,9 @@ class MessageNodes implements HeapNodes {
   isBefore(a: number, b: number): boolean {
     const pageA = this.#pool.pageOf(a);
     const pageB = this.#pool.pageOf(b);
-    const isAgainA = pageA.place(slotOf(a)) === PLACE.redelivered;
-    const isAgainB = pageB.place(slotOf(b)) === PLACE.redelivered;
-    if (isAgainA !== isAgainB) return isAgainA;
+    const isRedeliveredA = pageA.place(slotOf(a)) === PLACE.redelivered;
+    const isRedeliveredB = pageB.place(slotOf(b)) === PLACE.redelivered;
+    if (isRedeliveredA !== isRedeliveredB) return isRedeliveredA;
     return pageA.firstSequence + slotOf(a) < pageB.firstSequence + slotOf(b);
   }
 

@@ -15,7 +15,7 @@ import { FifoState } from "./fifo-state.ts";
 const NOW = 1_000;
 
 /** Creates a FIFO queue with messages delayed until the given times, and one ready message. */
-function setUp(...untils: readonly number[]) {
+function setUp(...deadlines: readonly number[]) {
   const core = new Core(groupId(0));
   core.now = NOW;
   const queue = new QueueState(queueId(1));
@@ -27,7 +27,7 @@ function setUp(...untils: readonly number[]) {
   before.base.fill(PLACE.delayed);
   core.pool.free(before);
   const page = openPage(core, queue, 1, 1);
-  for (const until of [...untils, 0]) {
+  for (const until of [...deadlines, 0]) {
     const slot = appendMessage(core, page, { entry: 1, offset: 1, sizeClass: 1 });
     joinGroup(core.pool, page, slot, new Uint32Array([slot, 0, 0, 1]));
     if (until > 0) putDelayed(core, page, slot, until);
@@ -39,32 +39,32 @@ function setUp(...untils: readonly number[]) {
   return { core, queue, page };
 }
 
-describe("a change of a FIFO queue's delay", () => {
-  it("holds for messages that wait since they were sent, and makes none of them overdue", () => {
+describe("changeDelays", () => {
+  it("changing the delay shifts initial delays, but never into the past", () => {
     const { core, queue, page } = setUp(5_000, 9_000, 7_000);
     // The last message was released with a delay, which it keeps.
     page.setLease(2, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
-    const untils = (): number[] => [0, 1, 2].map((slot) => page.visibleAt(slot));
+    const deadlines = (): number[] => [0, 1, 2].map((slot) => page.visibleAt(slot));
     changeDelays(core, queue, 3_000);
-    expect(untils()).toEqual([8_000, 12_000, 7_000]);
+    expect(deadlines()).toEqual([8_000, 12_000, 7_000]);
     expect(core.wheel.nextDeadline()).toBe(7_000);
     expect(page.mark).toBe(MARK.changed);
     changeDelays(core, queue, -10_000);
-    expect(untils()).toEqual([NOW, 2_000, 7_000]);
+    expect(deadlines()).toEqual([NOW, 2_000, 7_000]);
     expect([queue.delayed, queue.available, core.wheel.size]).toEqual([3, 1, 3]);
   });
 
-  it("leaves a trace for replicas to compare only when messages wait, and it is one", () => {
-    const traces = [
+  it("changing the delay affects the chain hash only if the change is non-zero and messages are delayed", () => {
+    const cases = [
       [setUp(5_000), 0],
       [setUp(), 3_000],
       [setUp(5_000), 3_000],
     ] as const;
-    const isTraced = traces.map(([{ core, queue }, changeMs]) => {
+    const isHashed = cases.map(([{ core, queue }, changeMs]) => {
       const before = core.chain.text;
       changeDelays(core, queue, changeMs);
       return core.chain.text !== before;
     });
-    expect(isTraced).toEqual([false, false, true]);
+    expect(isHashed).toEqual([false, false, true]);
   });
 });

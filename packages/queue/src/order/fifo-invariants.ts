@@ -17,9 +17,11 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
     if (typeof found === "string") return `group ${group} ${found}`;
     chained += found;
   }
-  if (held !== queue.stored) return `its groups hold ${held} messages of ${queue.stored}`;
-  if (chained !== queue.stored - queue.outbox) return "not every message is in its group's chain";
-  return checkRound(fifo) ?? checkMemory(core, queue, fifo);
+  if (held !== queue.stored)
+    return `its groups hold ${held} messages, but it stores ${queue.stored}`;
+  if (chained !== queue.stored - queue.outbox)
+    return "not every message is linked into its group's chain";
+  return checkRound(fifo) ?? checkWindowLogs(core, queue, fifo);
 }
 
 /** Returns the length of the group's chain, or a description of what is wrong with the group. */
@@ -32,47 +34,51 @@ function checkGroup(core: Core, fifo: FifoState, group: number): number | string
   for (let reference = first; reference !== NO_REFERENCE; ) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    const place = page.place(slot);
-    if (place === PLACE.dead || place === PLACE.outbox) return "has one that is not there";
-    if (page.group(slot) !== group) return "has a message of another";
-    if (page.previous(slot) !== previous) return "has a torn chain";
+    const state = page.place(slot);
+    if (state === PLACE.dead || state === PLACE.outbox)
+      return "links to a deleted or outbox message";
+    if (page.group(slot) !== group) return "links to a message of another group";
+    if (page.previous(slot) !== previous) return "has a broken backward link";
     if (page.firstSequence + slot <= sequence) return "is out of order";
     sequence = page.firstSequence + slot;
     previous = reference;
     reference = page.next(slot);
     count += 1;
   }
-  if (groups.last(group) !== previous) return "has another last message";
+  if (groups.last(group) !== previous) return "has the wrong last message";
   if (groups.held(group) === 0) return "has no messages";
-  if (groups.held(group) < count) return "holds fewer messages than its chain";
+  if (groups.held(group) < count) return "has a message count below the length of its chain";
   const page = first === NO_REFERENCE ? undefined : core.pool.pageOf(first);
-  const place = page?.place(slotOf(first));
-  const isReady = place === PLACE.fresh || place === PLACE.redelivered;
-  if (isReady !== groups.turn(group) > 0) return isReady ? "has no turn" : "has a turn";
-  const isPassedOver = page !== undefined && !fifo.firsts.has(page.firstSequence + slotOf(first));
-  if (isReady && isPassedOver) return "is passed over by move tasks";
-  return groups.turn(group) >= fifo.nextTurn ? "has a turn of the future" : count;
+  const state = page?.place(slotOf(first));
+  const isReady = state === PLACE.fresh || state === PLACE.redelivered;
+  if (isReady !== groups.turn(group) > 0)
+    return isReady ? "has a ready head but no ticket" : "has a ticket but no ready head";
+  const isMissed = page !== undefined && !fifo.firsts.has(page.firstSequence + slotOf(first));
+  if (isReady && isMissed) return "has a ready head that move tasks would miss";
+  return groups.turn(group) >= fifo.nextTurn ? "has a ticket that has not been issued" : count;
 }
 
 function checkRound(fifo: FifoState): string | undefined {
   const { groups } = fifo;
-  let turn = 0;
+  let ticket = 0;
   let count = 0;
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
-    if (groups.turn(group) <= turn) return "the round is out of order";
-    turn = groups.turn(group);
+    if (groups.turn(group) <= ticket) return "the round is not in ticket order";
+    ticket = groups.turn(group);
     count += 1;
   }
   if (count !== groups.inRound) return `${groups.inRound} groups in the round, counted ${count}`;
   for (const group of groups.all()) if (groups.turn(group) > 0) count -= 1;
-  return count === 0 ? undefined : "a group with a turn is not in the round";
+  return count === 0 ? undefined : "a group with a ticket is not in the round";
 }
 
-function checkMemory(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
+function checkWindowLogs(core: Core, queue: QueueState, fifo: FifoState): string | undefined {
   const checkSent = (reader: ByteReader): string | undefined => {
     const sequence = reader.u48();
     const known = reader.ok && reader.remaining === 0 && sequence > 0;
-    return known && sequence < queue.nextSequence ? undefined : "remembers a message of the future";
+    return known && sequence < queue.nextSequence
+      ? undefined
+      : "a deduplication record has an invalid sequence number";
   };
   return (
     fifo.deduplications.check(core.now, checkSent) ??

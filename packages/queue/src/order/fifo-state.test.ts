@@ -7,8 +7,8 @@ import { FifoState } from "./fifo-state.ts";
 
 const KEY = new Uint32Array([1, 2, 3, 4]);
 
-describe("the state of a FIFO queue", () => {
-  it("is its groups, and what it remembers of sends and of receive attempts", () => {
+describe("FifoState", () => {
+  it("the groups, deduplication log and attempt log are checkpointed, measured and dropped together", () => {
     const core = new Core(groupId(0));
     const fifo = new FifoState(core, 1);
     /** Takes an incremental checkpoint and returns the numbers of written and removed units. */

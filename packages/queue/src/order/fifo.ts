@@ -7,13 +7,13 @@ import type { QueuePage } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
 import type { FifoState } from "./fifo-state.ts";
 
-const OF_FIFO = "the groups of a FIFO queue";
+const FIFO_STATE = "the FIFO state of the queue";
 /** Up to this many groups, a move task reads all heads in every step, which takes some tens of microseconds. */
-const ROUND_LOOKS_MAX = 1_000;
+const ROUND_SCAN_MAX = 1_000;
 
 /** Appends a detached message to the group with this key, creating the group if necessary. */
 export function joinGroup(pool: PagePool, page: QueuePage, slot: number, key: Key): void {
-  const fifo = must(page.queue.fifo, OF_FIFO);
+  const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = fifo.groups.open(key);
   page.setGroup(slot, group);
   linkLast(pool, fifo, page, slot);
@@ -34,7 +34,7 @@ export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, slot:
 
 /** Removes a message from its group's chain. It still counts towards the group. */
 export function unlink(core: Core, page: QueuePage, slot: number): void {
-  const fifo = must(page.queue.fifo, OF_FIFO);
+  const fifo = must(page.queue.fifo, FIFO_STATE);
   const { groups } = fifo;
   const group = page.group(slot);
   const next = page.next(slot);
@@ -46,12 +46,12 @@ export function unlink(core: Core, page: QueuePage, slot: number): void {
     return;
   }
   groups.setFirst(group, next);
-  if (next !== NO_REFERENCE) lookAtFirst(core, fifo, page, group);
+  if (next !== NO_REFERENCE) joinRoundIfReady(core, fifo, page, group);
 }
 
 /** Removes a message from its group for deletion. An outbox message is already unlinked. */
 export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
-  const fifo = must(page.queue.fifo, OF_FIFO);
+  const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = page.group(slot);
   if (page.place(slot) !== PLACE.outbox) unlink(core, page, slot);
   fifo.groups.letGo(group);
@@ -104,14 +104,15 @@ function isBefore(pool: PagePool, reference: number, sequence: number): boolean 
 
 /** Updates the round after the message became ready. */
 export function groupReady(core: Core, page: QueuePage, slot: number): void {
-  const fifo = must(page.queue.fifo, OF_FIFO);
+  const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = page.group(slot);
-  if (fifo.groups.first(group) === referenceTo(page, slot)) lookAtFirst(core, fifo, page, group);
+  if (fifo.groups.first(group) === referenceTo(page, slot))
+    joinRoundIfReady(core, fifo, page, group);
 }
 
 /** Updates the round after the message was detached from its state. */
 export function groupTakenOut(page: QueuePage, slot: number): void {
-  const fifo = must(page.queue.fifo, OF_FIFO);
+  const fifo = must(page.queue.fifo, FIFO_STATE);
   page.setPlace(slot, PLACE.dead);
   const group = page.group(slot);
   const isFirst = fifo.groups.first(group) === referenceTo(page, slot);
@@ -124,7 +125,7 @@ export function groupTakenOut(page: QueuePage, slot: number): void {
  */
 export function seekFirsts(pool: PagePool, { groups, firsts }: FifoState, end: number): void {
   // With many groups, rebuild only when most of the tracked heads are stale.
-  if (groups.inRound > ROUND_LOOKS_MAX && firsts.size <= 2 * groups.inRound) return;
+  if (groups.inRound > ROUND_SCAN_MAX && firsts.size <= 2 * groups.inRound) return;
   const sequences: number[] = [];
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
     const first = groups.first(group);
@@ -134,12 +135,12 @@ export function seekFirsts(pool: PagePool, { groups, firsts }: FifoState, end: n
 }
 
 /** Adds the group to the round if its head is ready. Called when the head, or the head's state, changes. */
-function lookAtFirst(core: Core, fifo: FifoState, page: QueuePage, group: number): void {
+function joinRoundIfReady(core: Core, fifo: FifoState, page: QueuePage, group: number): void {
   const { groups } = fifo;
   const first = groups.first(group);
   const pageOfFirst = core.pool.pageOf(first);
-  const place = pageOfFirst.place(slotOf(first));
-  const isReady = place === PLACE.fresh || place === PLACE.redelivered;
+  const state = pageOfFirst.place(slotOf(first));
+  const isReady = state === PLACE.fresh || state === PLACE.redelivered;
   if (!isReady || groups.turn(group) > 0) return;
   fifo.firsts.note(pageOfFirst.firstSequence + slotOf(first));
   groups.joinRound(group, fifo.nextTurn);

@@ -20,7 +20,7 @@ interface Group {
 }
 
 /** A table together with a model of it, and the units that its checkpoints have produced. */
-class Pair {
+class TableWithModel {
   readonly core = new Core(groupId(0));
   readonly table = new GroupTable(this.core, QUEUE, WORDS);
   readonly groups = new Map<number, Group>();
@@ -128,25 +128,25 @@ function roundOf(table: GroupTable): number[] {
   return round;
 }
 
-describe("a table of groups", () => {
-  it.each([1, 2])("has the groups that have messages, also restored (seed %i)", (seed) => {
+describe("GroupTable", () => {
+  it.each([1, 2])("the table matches a model, also after a restore (seed %i)", (seed) => {
     const random = new Prng(seed);
-    const pair = new Pair();
-    const { table, groups } = pair;
+    const fixture = new TableWithModel();
+    const { table, groups } = fixture;
     for (let step = 1; step <= 4_000; step++) {
       const key = random.between(0, 700);
       const group = groups.get(key);
       // The table grows to three chunks and then shrinks to almost nothing.
       const isGrowing = step < 2_000;
       if (group === undefined) {
-        if (isGrowing || random.chance(1, 20)) pair.hold(key);
-      } else if (random.chance(1, 3)) pair.turn(group);
-      else if (random.chance(isGrowing ? 3 : 1, 4)) pair.hold(key);
-      else pair.letGo(key, group);
-      if (step % 80 === 0) pair.checkpoint();
+        if (isGrowing || random.chance(1, 20)) fixture.hold(key);
+      } else if (random.chance(1, 3)) fixture.turn(group);
+      else if (random.chance(isGrowing ? 3 : 1, 4)) fixture.hold(key);
+      else fixture.letGo(key, group);
+      if (step % 80 === 0) fixture.checkpoint();
       if (step % 400 !== 0) continue;
-      pair.expectSame(table);
-      pair.expectSame(pair.restored());
+      fixture.expectSame(table);
+      fixture.expectSame(fixture.restored());
       const words = [...groups.values()].map(({ number }) => {
         return [
           table.held(number),
@@ -161,15 +161,15 @@ describe("a table of groups", () => {
         }),
       );
     }
-    for (const [key, group] of groups) while (group.held > 0) pair.letGo(key, group);
-    pair.checkpoint();
+    for (const [key, group] of groups) while (group.held > 0) fixture.letGo(key, group);
+    fixture.checkpoint();
     expect([...table.units()]).toEqual([]);
     // Only the header unit remains.
-    expect([...pair.units.keys()]).toEqual([0]);
+    expect([...fixture.units.keys()]).toEqual([0]);
   });
 
-  it("weighs 44 bytes a group and a bit for each, by the 256", () => {
-    const { table, keyOf } = new Pair();
+  it("groups take 44 bytes and one bit each, allocated in chunks of 256", () => {
+    const { table, keyOf } = new TableWithModel();
     const plain = new GroupTable(new Core(groupId(0)), QUEUE);
     const before = plain.bytes;
     plain.open(keyOf(1));
@@ -177,43 +177,43 @@ describe("a table of groups", () => {
     expect(table.bytes).toBe(before);
   });
 
-  it("has no group 0, none past its last one, and none that is gone", () => {
-    const pair = new Pair();
-    pair.hold(1);
-    pair.hold(2);
-    expect([0, 1, 2, 3, 257].map((group) => pair.table.has(group))).toEqual([
+  it("has() is false for group 0, unassigned numbers and removed groups", () => {
+    const fixture = new TableWithModel();
+    fixture.hold(1);
+    fixture.hold(2);
+    expect([0, 1, 2, 3, 257].map((group) => fixture.table.has(group))).toEqual([
       false,
       true,
       true,
       false,
       false,
     ]);
-    pair.table.letGo(1);
-    expect([1, 2].map((group) => pair.table.has(group))).toEqual([false, true]);
+    fixture.table.letGo(1);
+    expect([1, 2].map((group) => fixture.table.has(group))).toEqual([false, true]);
   });
 
-  it("is no more once it is dropped", () => {
-    const pair = new Pair();
-    for (let key = 0; key < 300; key++) pair.hold(key);
-    pair.checkpoint();
-    expect(pair.units.size).toBe(3);
-    pair.table.drop();
-    pair.checkpoint();
-    expect([...pair.units.keys()]).toEqual([0]);
+  it("dropping the table removes its checkpoint units", () => {
+    const fixture = new TableWithModel();
+    for (let key = 0; key < 300; key++) fixture.hold(key);
+    fixture.checkpoint();
+    expect(fixture.units.size).toBe(3);
+    fixture.table.drop();
+    fixture.checkpoint();
+    expect([...fixture.units.keys()]).toEqual([0]);
   });
 });
 
-describe("a unit of groups", () => {
+describe("loading a chunk of groups", () => {
   type Written = readonly [slot: number, key: number, turn: number];
 
   function load(
     table: GroupTable,
-    place: number,
+    chunkIndex: number,
     groups: readonly Written[],
     count = groups.length,
   ): boolean {
     const writer = new ByteWriter();
-    writer.u32(place);
+    writer.u32(chunkIndex);
     writer.u16(count);
     for (const [slot, key, turn] of groups) {
       writer.u16(slot);
@@ -224,9 +224,9 @@ describe("a unit of groups", () => {
   }
 
   it.each<[string, number, readonly Written[], number | undefined]>([
-    ["in the last place that numbers have", 65_535, [[0, 2, 0]], undefined],
+    ["with the highest chunk index", 65_535, [[0, 2, 0]], undefined],
     [
-      "with the first slot and the last",
+      "with the first and the last slot",
       1,
       [
         [0, 2, 0],
@@ -234,20 +234,20 @@ describe("a unit of groups", () => {
       ],
       undefined,
     ],
-  ])("%s is taken", (_, place, groups, count) => {
+  ])("a unit %s is accepted", (_, chunkIndex, groups, count) => {
     const table = new GroupTable(new Core(groupId(0)), QUEUE);
     expect(load(table, 0, [[0, 1, 0]])).toBe(true);
-    expect(load(table, place, groups, count)).toBe(true);
+    expect(load(table, chunkIndex, groups, count)).toBe(true);
     expect(table.count).toBe(1 + groups.length);
   });
 
   it.each<[string, number, readonly Written[], number | undefined]>([
-    ["past the last place", 65_536, [[0, 2, 0]], undefined],
-    ["in a place that is taken", 0, [[1, 2, 0]], undefined],
+    ["beyond the highest chunk index", 65_536, [[0, 2, 0]], undefined],
+    ["with a chunk index that is already loaded", 0, [[1, 2, 0]], undefined],
     ["without groups", 1, [], undefined],
-    ["with fewer groups than it says", 1, [[0, 2, 0]], 2],
+    ["with fewer groups than its count", 1, [[0, 2, 0]], 2],
     [
-      "with more groups than it says",
+      "with more groups than its count",
       1,
       [
         [0, 2, 0],
@@ -255,9 +255,9 @@ describe("a unit of groups", () => {
       ],
       1,
     ],
-    ["with a slot too many", 1, [[256, 2, 0]], undefined],
+    ["with a slot out of range", 1, [[256, 2, 0]], undefined],
     [
-      "with a slot twice",
+      "with a duplicate slot",
       1,
       [
         [3, 2, 0],
@@ -274,10 +274,10 @@ describe("a unit of groups", () => {
       ],
       undefined,
     ],
-    ["with a group of another unit", 1, [[0, 1, 0]], undefined],
-  ])("%s is none", (_, place, groups, count) => {
+    ["with a key that another unit has", 1, [[0, 1, 0]], undefined],
+  ])("a unit %s is rejected", (_, chunkIndex, groups, count) => {
     const table = new GroupTable(new Core(groupId(0)), QUEUE);
     expect(load(table, 0, [[0, 1, 0]])).toBe(true);
-    expect(load(table, place, groups, count)).toBe(false);
+    expect(load(table, chunkIndex, groups, count)).toBe(false);
   });
 });

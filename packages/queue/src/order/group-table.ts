@@ -23,10 +23,10 @@ import { encodeFifoUnit, FIFO_UNIT, type WindowHost } from "../remembered/window
 const CHUNK_GROUPS = 256;
 /** The number of words per group in a FIFO queue. Standard queues append more. */
 export const GROUP_WORDS = 11;
-const TURN = 4;
+const TICKET = 4;
 const FIRST = 6;
 const LAST = 7;
-const HELD = 8;
+const MESSAGE_COUNT = 8;
 const NEXT = 9;
 const PREVIOUS = 10;
 const HIGH = 0x1_0000_0000;
@@ -48,10 +48,10 @@ class GroupChunk implements Unit {
 
   constructor(
     number: number,
-    of: { readonly place: number; readonly queueId: number; readonly stride: number },
+    of: { readonly index: number; readonly queueId: number; readonly stride: number },
   ) {
     this.key = unitKey(UNIT_KIND.fifo, number);
-    this.place = of.place;
+    this.place = of.index;
     this.#queueId = of.queueId;
     this.stride = of.stride;
     this.words = new Uint32Array(CHUNK_GROUPS * of.stride);
@@ -86,7 +86,7 @@ class GroupChunk implements Unit {
       const at = slot * this.stride;
       writer.u16(slot);
       for (let word = 0; word < KEY_WORDS; word++) writer.u32(this.words[at + word] ?? 0);
-      writer.u48((this.words[at + TURN] ?? 0) + (this.words[at + TURN + 1] ?? 0) * HIGH);
+      writer.u48((this.words[at + TICKET] ?? 0) + (this.words[at + TICKET + 1] ?? 0) * HIGH);
     }
   }
 }
@@ -99,7 +99,7 @@ export class GroupTable implements KeyOwner {
   readonly #chunks: (GroupChunk | undefined)[] = [];
   readonly #index: KeyIndex = new KeyIndex(this);
   /** All chunks before this index are full. */
-  #roomFrom = 0;
+  #firstFreeChunk = 0;
   #count = 0;
   /** The round: a linked list of the groups whose head can be received, in ticket order. */
   #roundFirst = 0;
@@ -143,8 +143,8 @@ export class GroupTable implements KeyOwner {
   open(key: Key): number {
     const found = this.find(key);
     if (found !== 0) return found;
-    assert(this.#count < FIFO_GROUPS_MAX, "more groups than numbers");
-    const chunk = this.#chunkWithRoom();
+    assert(this.#count < FIFO_GROUPS_MAX, "the queue has run out of message group numbers");
+    const chunk = this.#chunkWithFreeSlot();
     const slot = chunk.free();
     this.#touch(chunk);
     this.#put(chunk, slot, key);
@@ -162,22 +162,22 @@ export class GroupTable implements KeyOwner {
     this.#index.set(key, chunk.place * CHUNK_GROUPS + slot);
   }
 
-  #chunkWithRoom(): GroupChunk {
+  #chunkWithFreeSlot(): GroupChunk {
     for (;;) {
-      const chunk = this.#chunks[this.#roomFrom];
+      const chunk = this.#chunks[this.#firstFreeChunk];
       if (chunk === undefined) {
-        const made = this.#newChunk(this.#host.takeUnit(), this.#roomFrom);
-        this.#chunks[this.#roomFrom] = made;
-        this.#host.units.add(made);
-        return made;
+        const created = this.#newChunk(this.#host.takeUnit(), this.#firstFreeChunk);
+        this.#chunks[this.#firstFreeChunk] = created;
+        this.#host.units.add(created);
+        return created;
       }
       if (chunk.count < CHUNK_GROUPS) return chunk;
-      this.#roomFrom += 1;
+      this.#firstFreeChunk += 1;
     }
   }
 
-  #newChunk(number: number, place: number): GroupChunk {
-    return new GroupChunk(number, { place, queueId: this.#queueId, stride: this.#stride });
+  #newChunk(number: number, index: number): GroupChunk {
+    return new GroupChunk(number, { index, queueId: this.#queueId, stride: this.#stride });
   }
 
   #close(group: number): void {
@@ -186,7 +186,7 @@ export class GroupTable implements KeyOwner {
     this.#index.remove(this.keyOf(group), group - 1);
     chunk.setTaken(at / this.#stride, false);
     this.#count -= 1;
-    this.#roomFrom = Math.min(this.#roomFrom, chunk.place);
+    this.#firstFreeChunk = Math.min(this.#firstFreeChunk, chunk.place);
     if (chunk.count > 0) return;
     this.#chunks[chunk.place] = undefined;
     this.#host.units.remove(chunk);
@@ -219,31 +219,31 @@ export class GroupTable implements KeyOwner {
   }
 
   held(group: number): number {
-    return this.word(group, HELD);
+    return this.word(group, MESSAGE_COUNT);
   }
 
   /** Increments the group's message count. */
   hold(group: number): void {
-    this.setWord(group, HELD, this.held(group) + 1);
+    this.setWord(group, MESSAGE_COUNT, this.held(group) + 1);
   }
 
   /** Decrements the group's message count, and removes the group when it reaches 0. */
   letGo(group: number): void {
-    const held = this.held(group) - 1;
-    this.setWord(group, HELD, held);
-    if (held === 0) this.#close(group);
+    const messageCount = this.held(group) - 1;
+    this.setWord(group, MESSAGE_COUNT, messageCount);
+    if (messageCount === 0) this.#close(group);
   }
 
   turn(group: number): number {
-    return this.word(group, TURN) + this.word(group, TURN + 1) * HIGH;
+    return this.word(group, TICKET) + this.word(group, TICKET + 1) * HIGH;
   }
 
   /** Appends the group to the round. Tickets only increase, so the round stays in ticket order. */
-  joinRound(group: number, turn: number): void {
+  joinRound(group: number, ticket: number): void {
     const { chunk, at } = this.#at(group);
     this.#touch(chunk);
-    chunk.words[at + TURN] = turn;
-    chunk.words[at + TURN + 1] = Math.floor(turn / HIGH);
+    chunk.words[at + TICKET] = ticket;
+    chunk.words[at + TICKET + 1] = Math.floor(ticket / HIGH);
     this.#append(group);
   }
 
@@ -259,8 +259,8 @@ export class GroupTable implements KeyOwner {
   leaveRound(group: number): void {
     const { chunk, at } = this.#at(group);
     this.#touch(chunk);
-    chunk.words[at + TURN] = 0;
-    chunk.words[at + TURN + 1] = 0;
+    chunk.words[at + TICKET] = 0;
+    chunk.words[at + TICKET + 1] = 0;
     const next = chunk.words[at + NEXT] ?? 0;
     const previous = chunk.words[at + PREVIOUS] ?? 0;
     if (next === 0) this.#roundLast = previous;
@@ -294,8 +294,8 @@ export class GroupTable implements KeyOwner {
     for (const chunk of this.#chunks) if (chunk !== undefined) yield chunk;
   }
 
-  holdsKey(place: number, key: Key): boolean {
-    const { chunk, at } = this.#at(place + 1);
+  holdsKey(index: number, key: Key): boolean {
+    const { chunk, at } = this.#at(index + 1);
     for (let word = 0; word < KEY_WORDS; word++) {
       if (chunk.words[at + word] !== key[word]) return false;
     }
@@ -304,25 +304,25 @@ export class GroupTable implements KeyOwner {
 
   /** Loads a chunk from its checkpoint unit. Returns false if the unit is malformed. */
   load(number: number, reader: ByteReader): boolean {
-    const place = reader.u32();
+    const index = reader.u32();
     const count = reader.u16();
-    const fits = place <= FIFO_GROUPS_MAX >>> 8 && count > 0;
-    if (!fits || this.#chunks[place] !== undefined) return false;
-    while (this.#chunks.length < place) this.#chunks.push(undefined);
-    const chunk = this.#newChunk(number, place);
+    const fits = index <= FIFO_GROUPS_MAX >>> 8 && count > 0;
+    if (!fits || this.#chunks[index] !== undefined) return false;
+    while (this.#chunks.length < index) this.#chunks.push(undefined);
+    const chunk = this.#newChunk(number, index);
     chunk.saved = true;
-    this.#chunks[place] = chunk;
+    this.#chunks[index] = chunk;
     const key: Key = new Uint32Array(KEY_WORDS);
     let least = 0;
     for (let i = 0; i < count; i++) {
       const slot = reader.u16();
       for (let word = 0; word < KEY_WORDS; word++) key[word] = reader.u32();
-      const turn = reader.u48();
+      const ticket = reader.u48();
       if (!reader.ok || slot < least || slot >= CHUNK_GROUPS || this.find(key) !== 0) return false;
       least = slot + 1;
       this.#put(chunk, slot, key);
-      chunk.words[slot * this.#stride + TURN] = turn;
-      chunk.words[slot * this.#stride + TURN + 1] = Math.floor(turn / HIGH);
+      chunk.words[slot * this.#stride + TICKET] = ticket;
+      chunk.words[slot * this.#stride + TICKET + 1] = Math.floor(ticket / HIGH);
     }
     return reader.remaining === 0;
   }

@@ -5,11 +5,11 @@ import { NO_REFERENCE } from "../pages/page-pool.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
 
 const NODES = 200;
-const RUBBISH = 0xdead;
+const GARBAGE = 0xdead;
 
 /** Creates numbered nodes that are ordered by weight. Nodes outside the heap start with garbage in their fields. */
 function nodesOf(weights: readonly number[]): HeapNodes {
-  const words = Array.from({ length: NODES }, () => Array<number>(4).fill(RUBBISH));
+  const words = Array.from({ length: NODES }, () => Array<number>(4).fill(GARBAGE));
   const word = (node: number, at: number): number => words[node]?.[at] ?? Number.NaN;
   const set = (node: number, at: number, value: number): void => {
     const all = words[node];
@@ -40,32 +40,38 @@ function walk(nodes: HeapNodes, node: number, parent: number): number[] {
     nodes.rank(node) === rankOf(right) + 1 &&
     rankOf(left) >= rankOf(right) &&
     (parent === NO_REFERENCE || nodes.isBefore(parent, node));
-  if (!isSound) throw new Error(`node ${node} is not where it belongs`);
+  if (!isSound) throw new Error(`node ${node} violates a heap invariant`);
   return [node, ...walk(nodes, left, node), ...walk(nodes, right, node)];
 }
 
-describe("a leftist heap", () => {
-  it.each([1, 2, 3])("has the least node at its top, whatever comes and goes (seed %i)", (seed) => {
-    const random = new Prng(seed);
-    const weights = Array.from({ length: NODES }, (_, node) => node + 1_000 * random.between(0, 9));
-    const nodes = nodesOf(weights);
-    const inside = new Set<number>();
-    let top = NO_REFERENCE;
-    for (let step = 0; step < 500; step++) {
-      const node = random.between(0, NODES - 1);
-      if (inside.delete(node)) top = removeNode(nodes, top, node);
-      else {
-        inside.add(node);
-        top = insertNode(nodes, top, node);
+describe("the leftist heap", () => {
+  it.each([1, 2, 3])(
+    "the root is the minimum after random insertions and removals (seed %i)",
+    (seed) => {
+      const random = new Prng(seed);
+      const weights = Array.from(
+        { length: NODES },
+        (_, node) => node + 1_000 * random.between(0, 9),
+      );
+      const nodes = nodesOf(weights);
+      const inside = new Set<number>();
+      let top = NO_REFERENCE;
+      for (let step = 0; step < 500; step++) {
+        const node = random.between(0, NODES - 1);
+        if (inside.delete(node)) top = removeNode(nodes, top, node);
+        else {
+          inside.add(node);
+          top = insertNode(nodes, top, node);
+        }
+        const least = Math.min(...[...inside].map((each) => weights[each] ?? 0));
+        expect(weights[top] ?? Number.POSITIVE_INFINITY).toBe(least);
+        if (step % 10 !== 0) continue;
+        expect(new Set(walk(nodes, top, NO_REFERENCE))).toEqual(inside);
       }
-      const least = Math.min(...[...inside].map((each) => weights[each] ?? 0));
-      expect(weights[top] ?? Number.POSITIVE_INFINITY).toBe(least);
-      if (step % 10 !== 0) continue;
-      expect(new Set(walk(nodes, top, NO_REFERENCE))).toEqual(inside);
-    }
-  });
+    },
+  );
 
-  it("takes a node out in few steps, however deep it is", () => {
+  it("removing a node takes few steps regardless of its depth", () => {
     const nodes = nodesOf(Array.from({ length: NODES }, (_, node) => NODES - node));
     let steps = 0;
     const parent = (node: number): number => {

@@ -40,7 +40,7 @@ export function removeNode(nodes: HeapNodes, top: number, node: number): number 
   else nodes.setRight(parent, merged);
   // Ranks increase along the path on which they change, so this loop takes logarithmic time.
   for (let at = parent; at !== NO_REFERENCE; at = nodes.parent(at)) {
-    if (!settleNode(nodes, at)) break;
+    if (!rebalance(nodes, at)) break;
   }
   return top;
 }
@@ -53,7 +53,7 @@ function merge(nodes: HeapNodes, a: number, b: number): number {
   const right = merge(nodes, nodes.right(top), isFirst ? b : a);
   nodes.setRight(top, right);
   nodes.setParent(right, top);
-  settleNode(nodes, top);
+  rebalance(nodes, top);
   return top;
 }
 
@@ -61,7 +61,7 @@ function merge(nodes: HeapNodes, a: number, b: number): number {
  * Restores the leftist property by putting the higher-ranked child on the left. Returns whether the node's rank
  * changed.
  */
-function settleNode(nodes: HeapNodes, node: number): boolean {
+function rebalance(nodes: HeapNodes, node: number): boolean {
   const left = nodes.left(node);
   const right = nodes.right(node);
   const leftRank = left === NO_REFERENCE ? 0 : nodes.rank(left);

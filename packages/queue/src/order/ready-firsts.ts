@@ -9,44 +9,44 @@ import { Heap } from "@kqueuey/base";
 export class ReadyFirsts {
   /** The scan cursor. Every ready head with a lower sequence number is tracked. */
   from = 0;
-  readonly #noted: Set<number> = new Set();
+  readonly #tracked: Set<number> = new Set();
   /** The same sequence numbers as a min-heap. */
   readonly #order: Heap<number> = new Heap((a, b) => a < b);
 
   /** The number of tracked messages, including those that are no longer ready heads. */
   get size(): number {
-    return this.#noted.size;
+    return this.#tracked.size;
   }
 
   /** Whether a task will reach this message, either by scanning or because it is tracked. */
   has(sequence: number): boolean {
-    return sequence >= this.from || this.#noted.has(sequence);
+    return sequence >= this.from || this.#tracked.has(sequence);
   }
 
   /** Records that the message has become a ready head. */
   note(sequence: number): void {
     if (this.has(sequence)) return;
-    this.#noted.add(sequence);
+    this.#tracked.add(sequence);
     this.#order.push(sequence);
   }
 
   /** Returns the lowest tracked sequence number that is still a ready head, discarding stale ones on the way. */
-  least(isReadyFirst: (sequence: number) => boolean): number | undefined {
+  least(isReadyHead: (sequence: number) => boolean): number | undefined {
     for (;;) {
       const sequence = this.#order.peek();
-      if (sequence === undefined || isReadyFirst(sequence)) return sequence;
+      if (sequence === undefined || isReadyHead(sequence)) return sequence;
       this.#order.pop();
-      this.#noted.delete(sequence);
+      this.#tracked.delete(sequence);
     }
   }
 
   /** Rebuilds from the complete list of ready heads. `end` is the queue's next sequence number. */
   gather(sequences: Iterable<number>, end: number): void {
-    const walked = this.from;
+    const scanned = this.from;
     this.reset();
     this.from = end;
     for (const sequence of sequences) {
-      if (sequence < walked) this.note(sequence);
+      if (sequence < scanned) this.note(sequence);
       else this.from = Math.min(this.from, sequence);
     }
   }
@@ -54,7 +54,7 @@ export class ReadyFirsts {
   /** Clears everything when the task ends. */
   reset(): void {
     this.from = 0;
-    this.#noted.clear();
+    this.#tracked.clear();
     this.#order.clear();
   }
 }

@@ -33,57 +33,60 @@ function setUp(slots: number) {
 }
 
 describe("the timing wheel", () => {
-  it.each([1, 2, 3, 4, 5, 6])("gives deadlines as a sorted list does (seed %i)", (seed) => {
-    const random = new Prng(seed);
-    const { wheel, references, insert } = setUp(2_048);
-    const held = new Map<number, number>();
-    let now = random.between(0, 100_000);
-    const steps = [1, 20, 1_023, 1_024, 5_000, 70_000, 43_200_000];
-    const spans = [...steps, 4_000_000_000];
-    for (let step = 0; step < 4_000; step++) {
-      const reference = random.pick(references);
-      const deadline = held.get(reference);
-      if (deadline !== undefined && random.chance(1, 2)) {
-        wheel.remove(reference, deadline);
-        held.delete(reference);
-      } else if (deadline === undefined) {
-        const next = now + random.between(1, random.pick(spans));
-        insert(reference, next);
-        held.set(reference, next);
-      }
-      if (random.chance(1, 4)) now += random.between(0, random.pick(steps));
-      // Sometimes leave due slots in the wheel, like an entry that runs out of steps.
-      for (let round = 0; round < 50; round++) {
-        const due = wheel.due(now);
-        const least = Math.min(...held.values());
-        expect(due).toBe(least <= now ? least : -1);
-        if (due < 0 || random.chance(1, 20)) break;
-        const found: number[] = [];
-        wheel.collect(due, found);
-        const expected = [...held].filter(([, at]) => at === due).map(([r]) => r);
-        expected.sort((a, b) => a - b);
-        if (wheel.isArranged(due)) expect(found).toEqual(expected);
-        expect(found.sort((a, b) => a - b)).toEqual(expected);
-        if (random.chance(1, 4)) {
-          wheel.arrange(due, found);
-          const few: number[] = [];
-          wheel.collect(due, few, 2);
-          expect(few).toEqual(expected.slice(0, 2));
-          break;
+  it.each([1, 2, 3, 4, 5, 6])(
+    "the wheel returns deadlines in the same order as a sorted list (seed %i)",
+    (seed) => {
+      const random = new Prng(seed);
+      const { wheel, references, insert } = setUp(2_048);
+      const held = new Map<number, number>();
+      let now = random.between(0, 100_000);
+      const steps = [1, 20, 1_023, 1_024, 5_000, 70_000, 43_200_000];
+      const spans = [...steps, 4_000_000_000];
+      for (let step = 0; step < 4_000; step++) {
+        const reference = random.pick(references);
+        const deadline = held.get(reference);
+        if (deadline !== undefined && random.chance(1, 2)) {
+          wheel.remove(reference, deadline);
+          held.delete(reference);
+        } else if (deadline === undefined) {
+          const next = now + random.between(1, random.pick(spans));
+          insert(reference, next);
+          held.set(reference, next);
         }
-        for (const r of found) {
-          wheel.remove(r, due);
-          held.delete(r);
+        if (random.chance(1, 4)) now += random.between(0, random.pick(steps));
+        // Sometimes leave due slots in the wheel, like an entry that runs out of steps.
+        for (let round = 0; round < 50; round++) {
+          const due = wheel.due(now);
+          const least = Math.min(...held.values());
+          expect(due).toBe(least <= now ? least : -1);
+          if (due < 0 || random.chance(1, 20)) break;
+          const found: number[] = [];
+          wheel.collect(due, found);
+          const expected = [...held].filter(([, at]) => at === due).map(([r]) => r);
+          expected.sort((a, b) => a - b);
+          if (wheel.isArranged(due)) expect(found).toEqual(expected);
+          expect(found.sort((a, b) => a - b)).toEqual(expected);
+          if (random.chance(1, 4)) {
+            wheel.arrange(due, found);
+            const few: number[] = [];
+            wheel.collect(due, few, 2);
+            expect(few).toEqual(expected.slice(0, 2));
+            break;
+          }
+          for (const r of found) {
+            wheel.remove(r, due);
+            held.delete(r);
+          }
         }
+        const bound = wheel.nextDeadline();
+        if (held.size === 0) expect(bound).toBeUndefined();
+        else expect(bound).toBeLessThanOrEqual(Math.min(...held.values()));
+        expect(wheel.size).toBe(held.size);
       }
-      const bound = wheel.nextDeadline();
-      if (held.size === 0) expect(bound).toBeUndefined();
-      else expect(bound).toBeLessThanOrEqual(Math.min(...held.values()));
-      expect(wheel.size).toBe(held.size);
-    }
-  });
+    },
+  );
 
-  it("tells the least deadline exactly while none is taken out before its time", () => {
+  it("nextDeadline is exact as long as no slot is removed early", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0, two = 0, three = 0] = references;
     // A restored machine starts at its own cluster time, far from zero.
@@ -110,7 +113,7 @@ describe("the timing wheel", () => {
     expect(wheel.nextDeadline()).toBe(again);
   });
 
-  it("weighs 396 KiB, whatever is in it", () => {
+  it("the wheel takes 396 KiB regardless of its contents", () => {
     const { wheel, references, insert } = setUp(512);
     references.forEach((reference, i) => {
       insert(reference, i * 1_000);
@@ -118,7 +121,7 @@ describe("the timing wheel", () => {
     expect(wheel.bytes).toBe(1_024 * 4 + 65_536 * 6 + (1_024 + 65_536) / 8);
   });
 
-  it("looks for the next deadline anew when the second of the least one is empty", () => {
+  it("nextDeadline moves on when the earliest bucket becomes empty", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0, two = 0] = references;
     insert(one, 5_000);
@@ -128,14 +131,14 @@ describe("the timing wheel", () => {
   });
 
   // One rotation takes 18.6 hours.
-  it("tells a deadline exactly that is more than a turn away", () => {
+  it("nextDeadline is exact for a deadline more than one rotation away", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0] = references;
     insert(one, 100_000_000);
     expect(wheel.nextDeadline()).toBe(100_000_000);
   });
 
-  it("tells no deadline that is over after a turn without any", () => {
+  it("nextDeadline is not in the past after the wheel was idle for a full rotation", () => {
     const { wheel, references, insert } = setUp(512);
     const [one = 0, two = 0] = references;
     expect(wheel.due(100_000_000)).toBe(-1);

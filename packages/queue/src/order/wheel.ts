@@ -50,7 +50,7 @@ export class TimingWheel {
 
   /** Sets the current second of an empty wheel after a restore. No deadline may be earlier than `time`. */
   start(time: number): void {
-    assert(this.#size === 0, "a wheel starts empty");
+    assert(this.#size === 0, "the timing wheel must be empty when it is started");
     this.#second = Math.floor(time / FINE);
   }
 
@@ -60,7 +60,7 @@ export class TimingWheel {
     const within = deadline - second * FINE;
     if (deadline === this.#arranged) this.#arranged = -1;
     if (second <= this.#second) {
-      assert(second === this.#second, "a deadline before the second at hand");
+      assert(second === this.#second, "a deadline must not be before the wheel's current second");
       this.#link(this.#fine, within, reference);
       this.#fineBits[within >>> 5] = (this.#fineBits[within >>> 5] ?? 0) | (1 << (within & 31));
     } else {
@@ -215,7 +215,7 @@ export class TimingWheel {
       this.#setLink(previous, NEXT_WORD, next);
       return false;
     }
-    assert(heads[bucket] === reference, "a slot in the bucket of its deadline");
+    assert(heads[bucket] === reference, "a slot must be in the bucket of its deadline");
     heads[bucket] = next;
     return next === NO_REFERENCE;
   }
@@ -230,6 +230,6 @@ function leaseOf(page: Page): Uint32Array {
   return must(page.lease, "a linked slot has a lease plane");
 }
 
-function clearBit(bits: Uint32Array, place: number): void {
-  bits[place >>> 5] = (bits[place >>> 5] ?? 0) & ~(1 << (place & 31));
+function clearBit(bits: Uint32Array, bit: number): void {
+  bits[bit >>> 5] = (bits[bit >>> 5] ?? 0) & ~(1 << (bit & 31));
 }

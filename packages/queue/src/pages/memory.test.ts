@@ -21,16 +21,16 @@ function setUp(): { core: Core; page: QueuePage } {
   return { core, page };
 }
 
-describe("the memory of a machine", () => {
+describe("measureMemory", () => {
   it.each<[string, (page: QueuePage, core: Core) => void, Partial<MemoryView>]>([
-    ["as it was sent", () => undefined, {}],
+    ["that was only sent", () => undefined, {}],
     [
       "that was leased",
       (page, core) => core.pool.needLease(page),
       { planeBytes: 16 * 44, objectBytes: OBJECTS + 272 },
     ],
     [
-      "with leases far from each other",
+      "with widely separated tokens and times",
       (page, core) => {
         core.pool.needLease(page);
         for (const far of [1, 2 ** 40])
@@ -44,20 +44,20 @@ describe("the memory of a machine", () => {
       { originBytes: 16 * 28, objectBytes: OBJECTS + 272 },
     ],
     [
-      "of a FIFO queue",
+      "in a FIFO queue",
       (page) => {
         page.chain = new Uint32Array(16);
       },
       { chainBytes: 16 * 4, objectBytes: OBJECTS + 272 },
     ],
     [
-      "of a group in a standard queue",
+      "with a group in a standard queue",
       (page) => {
         page.tree = new Uint32Array(16 * 3);
       },
       { chainBytes: 16 * 12, objectBytes: OBJECTS + 272 },
     ],
-  ])("is that of a page with a message %s", (_, change, more) => {
+  ])("the measured memory is exact for a page with a message %s", (_, change, more) => {
     const { core, page } = setUp();
     change(page, core);
     const plain = {

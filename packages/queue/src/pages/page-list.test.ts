@@ -12,8 +12,8 @@ import { isMostlyGone, PageList } from "./page-list.ts";
 setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
 
-describe("the list of pages", () => {
-  it.each([1, 2, 3, 4, 5])("finds what an array finds (seed %i)", (seed) => {
+describe("PageList", () => {
+  it.each([1, 2, 3, 4, 5])("lookups in the page list match a plain array (seed %i)", (seed) => {
     const random = new Prng(seed);
     const core = new Core(groupId(0));
     const queue = new QueueState(queueId(1));
@@ -62,8 +62,8 @@ describe("the list of pages", () => {
         (p) => sequence >= p.firstSequence && sequence < p.firstSequence + 16,
       );
       const expected = [fresh, redelivered, holder, naive.at(-1), naive.length];
-      const [first, again] = [list.firstReady(false), list.firstReady(true)];
-      const found = [first, again, list.find(sequence), list.last(), list.length];
+      const [first, firstRedelivered] = [list.firstReady(false), list.firstReady(true)];
+      const found = [first, firstRedelivered, list.find(sequence), list.last(), list.length];
       expect(found.findIndex((each, i) => each !== expected[i])).toBe(-1);
     }
   });
@@ -80,7 +80,7 @@ describe("the list of pages", () => {
     });
   }
 
-  it("weighs 16 bytes a page and a few bits, and little when its pages are gone", () => {
+  it("the page list takes 16 bytes and a few bits per page, and shrinks when pages are removed", () => {
     const list = new PageList();
     const pages = pagesOf(65);
     expect(list.bytes).toBe(16);
@@ -96,7 +96,7 @@ describe("the list of pages", () => {
     expect(list.bytes).toBeLessThan(64 * 16 + 100);
   });
 
-  it("lets go of the memory of each page that is gone", async () => {
+  it("removed pages can be garbage-collected", async () => {
     const list = new PageList();
     const fill = (): WeakRef<Page>[] => {
       const pages = pagesOf(70);
@@ -108,8 +108,8 @@ describe("the list of pages", () => {
     // A new WeakRef keeps its target alive until the current event-loop iteration ends.
     await new Promise((resolve) => setImmediate(resolve));
     if (typeof collect === "function") collect();
-    const isThere = pages.map((page) => page.deref() !== undefined);
-    expect(isThere).toEqual(pages.map((_, place) => place >= 50));
+    const isAlive = pages.map((page) => page.deref() !== undefined);
+    expect(isAlive).toEqual(pages.map((_, index) => index >= 50));
     expect(list.length).toBe(20);
   });
 
@@ -119,7 +119,7 @@ describe("the list of pages", () => {
     [64, 128, true],
     [64, 129, false],
     [65, 129, true],
-  ])("is cut off when %i of %i are gone: %s", (gone, length, expected) => {
-    expect(isMostlyGone(gone, length)).toBe(expected);
+  ])("shouldCompact with %i of %i elements removed is %s", (removed, length, expected) => {
+    expect(isMostlyGone(removed, length)).toBe(expected);
   });
 });

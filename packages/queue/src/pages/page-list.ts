@@ -8,8 +8,8 @@ import type { Page, PageOwner } from "./page.ts";
 /**
  * Whether an array's removed prefix is worth compacting: it has at least 64 elements and is at least half of the array.
  */
-export function isMostlyGone(gone: number, length: number): boolean {
-  return gone >= 64 && gone * 2 >= length;
+export function isMostlyGone(removed: number, length: number): boolean {
+  return removed >= 64 && removed * 2 >= length;
 }
 
 /** The ordered pages of one queue. */
@@ -20,8 +20,8 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   #firsts: number[] = [];
   /** The index of the first page. The removed prefix is cut off once it makes up half of the array. */
   #head = 0;
-  readonly #fresh: Summary = new Summary();
-  readonly #redelivered: Summary = new Summary();
+  readonly #fresh: BitSet = new BitSet();
+  readonly #redelivered: BitSet = new BitSet();
 
   get length(): number {
     return this.#pages.length - this.#head;
@@ -33,8 +33,8 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   }
 
   /** Returns the page at a zero-based position. */
-  at(place: number): Page<Owner> | undefined {
-    return this.#pages[this.#head + place];
+  at(position: number): Page<Owner> | undefined {
+    return this.#pages[this.#head + position];
   }
 
   /** Returns the position of the first page that may hold a message after `sequence`. */
@@ -64,7 +64,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     const last = this.last();
     assert(
       last === undefined || last.firstSequence + last.used <= page.firstSequence,
-      "pages in order",
+      "pages must be appended in sequence order",
     );
     this.#pages.push(page);
     this.#firsts.push(page.firstSequence);
@@ -72,27 +72,27 @@ export class PageList<Owner extends PageOwner = PageOwner> {
 
   /** Returns the page whose range contains `sequence`, or undefined. */
   find(sequence: number): Page<Owner> | undefined {
-    const place = this.#search(sequence);
-    if (place < this.#head) return undefined;
-    const page = must(this.#pages[place], "page of a place");
+    const position = this.#search(sequence);
+    if (position < this.#head) return undefined;
+    const page = must(this.#pages[position], "a page at the position found");
     return sequence < page.firstSequence + page.used ? page : undefined;
   }
 
   remove(page: Page<Owner>): void {
-    const place = this.#placeOf(page);
-    if (place === this.#head) {
-      this.#fresh.clear(place);
-      this.#redelivered.clear(place);
+    const position = this.#positionOf(page);
+    if (position === this.#head) {
+      this.#fresh.clear(position);
+      this.#redelivered.clear(position);
       // Drop the reference, or the page's memory could stay reachable for as long as the queue exists.
-      this.#pages[place] = undefined;
+      this.#pages[position] = undefined;
       this.#head += 1;
       if (isMostlyGone(this.#head, this.#pages.length)) this.#compact();
       return;
     }
-    this.#pages.splice(place, 1);
-    this.#firsts.splice(place, 1);
-    this.#fresh.remove(place);
-    this.#redelivered.remove(place);
+    this.#pages.splice(position, 1);
+    this.#firsts.splice(position, 1);
+    this.#fresh.remove(position);
+    this.#redelivered.remove(position);
   }
 
   /** Empties the list and returns its pages. */
@@ -108,22 +108,22 @@ export class PageList<Owner extends PageOwner = PageOwner> {
 
   /** Records whether the page has ready messages of one class (redelivered or fresh). */
   setReady(page: Page<Owner>, redelivered: boolean, ready: boolean): void {
-    const summary = redelivered ? this.#redelivered : this.#fresh;
-    const place = this.#placeOf(page);
-    if (ready) summary.set(place);
-    else summary.clear(place);
+    const bits = redelivered ? this.#redelivered : this.#fresh;
+    const position = this.#positionOf(page);
+    if (ready) bits.set(position);
+    else bits.clear(position);
   }
 
   /** Returns the first page that has ready messages of one class (redelivered or fresh). */
   firstReady(redelivered: boolean): Page<Owner> | undefined {
-    const place = (redelivered ? this.#redelivered : this.#fresh).first();
-    return place < 0 ? undefined : this.#pages[place];
+    const position = (redelivered ? this.#redelivered : this.#fresh).first();
+    return position < 0 ? undefined : this.#pages[position];
   }
 
-  #placeOf(page: Page<Owner>): number {
-    const place = this.#search(page.firstSequence);
-    assert(this.#pages[place] === page, "a page of this queue");
-    return place;
+  #positionOf(page: Page<Owner>): number {
+    const position = this.#search(page.firstSequence);
+    assert(this.#pages[position] === page, "the page must belong to this queue");
+    return position;
   }
 
   /** Returns the last index whose first sequence number is at most `sequence`, or `#head - 1` if there is none. */
@@ -146,16 +146,16 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     this.#head = 0;
     this.#fresh.reset();
     this.#redelivered.reset();
-    this.#pages.forEach((page, place) => {
+    this.#pages.forEach((page, position) => {
       if (page === undefined) return;
-      if (page.freshCount > 0) this.#fresh.set(place);
-      if (page.redeliveredCount > 0) this.#redelivered.set(place);
+      if (page.freshCount > 0) this.#fresh.set(position);
+      if (page.redeliveredCount > 0) this.#redelivered.set(position);
     });
   }
 }
 
 /** A growable bit set that caches a lower bound of its minimum. */
-class Summary {
+class BitSet {
   #words = new Uint32Array(2);
   /** All words before this index are zero. */
   #hint = 0;
@@ -164,20 +164,20 @@ class Summary {
     return this.#words.byteLength;
   }
 
-  set(place: number): void {
-    const word = place >>> 5;
+  set(position: number): void {
+    const word = position >>> 5;
     if (word >= this.#words.length) {
       const grown = new Uint32Array((word + 1) * 2);
       grown.set(this.#words);
       this.#words = grown;
     }
-    this.#words[word] = (this.#words[word] ?? 0) | (1 << (place & 31));
+    this.#words[word] = (this.#words[word] ?? 0) | (1 << (position & 31));
     this.#hint = Math.min(this.#hint, word);
   }
 
-  clear(place: number): void {
-    const word = place >>> 5;
-    this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (place & 31));
+  clear(position: number): void {
+    const word = position >>> 5;
+    this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (position & 31));
   }
 
   /** Returns the lowest set bit, or -1. */
@@ -195,10 +195,10 @@ class Summary {
   }
 
   /** Deletes a bit and shifts all higher bits down by one. */
-  remove(place: number): void {
+  remove(position: number): void {
     const words = this.#words;
-    const first = place >>> 5;
-    const below = (1 << (place & 31)) - 1;
+    const first = position >>> 5;
+    const below = (1 << (position & 31)) - 1;
     for (let word = first; word < words.length; word++) {
       const keep = word === first ? below : 0;
       const bits = words[word] ?? 0;

@@ -13,20 +13,23 @@ function setUp(): { pool: PagePool; allocate: (size: number) => Page } {
   return { pool, allocate };
 }
 
-describe("the pool of pages", () => {
-  it.each([16, 32, 64, 128, 256, 512])("finds each of %i slots by its reference", (size) => {
-    const { pool, allocate } = setUp();
-    const pages = [allocate(512), allocate(size), allocate(16)];
-    for (const page of pages) {
-      for (const slot of [0, page.size - 1]) {
-        const reference = referenceTo(page, slot);
-        expect([pool.pageOf(reference) === page, slotOf(reference)]).toEqual([true, slot]);
+describe("PagePool", () => {
+  it.each([16, 32, 64, 128, 256, 512])(
+    "references resolve to the right page and slot in a page of %i slots",
+    (size) => {
+      const { pool, allocate } = setUp();
+      const pages = [allocate(512), allocate(size), allocate(16)];
+      for (const page of pages) {
+        for (const slot of [0, page.size - 1]) {
+          const reference = referenceTo(page, slot);
+          expect([pool.pageOf(reference) === page, slotOf(reference)]).toEqual([true, slot]);
+        }
       }
-    }
-    expect([...pool.all()]).toEqual(pages);
-  });
+      expect([...pool.all()]).toEqual(pages);
+    },
+  );
 
-  it("gives the place of a freed page to the next one, and its memory without what was ready", () => {
+  it("the next page reuses a freed page's index and memory, with cleared ready bitmaps", () => {
     const { pool, allocate } = setUp();
     const [first, second] = [allocate(64), allocate(64)];
     pool.needLease(first);
@@ -45,7 +48,7 @@ describe("the pool of pages", () => {
     expect(pool.spareBytes).toBe(0);
   });
 
-  it("gives the memory of a page that was packed to the next one", () => {
+  it("the next page reuses the original planes of a packed page", () => {
     const { pool, allocate } = setUp();
     const page = allocate(512);
     const { base } = page;
@@ -55,7 +58,7 @@ describe("the pool of pages", () => {
     expect([page.base === base, allocate(512).base === base]).toEqual([false, true]);
   });
 
-  it("gives a page one lease plane for good", () => {
+  it("a page's lease plane is allocated only once", () => {
     const { pool, allocate } = setUp();
     const page = allocate(16);
     pool.needLease(page);
@@ -65,7 +68,7 @@ describe("the pool of pages", () => {
     expect(lease?.byteLength).toBe(16 * 20);
   });
 
-  it("keeps the memory of 64 freed pages of a size", () => {
+  it("the pool keeps the memory of at most 64 freed pages per size", () => {
     const { pool, allocate } = setUp();
     const pages = Array.from({ length: 70 }, () => allocate(32));
     pages.push(allocate(16));

@@ -6,12 +6,12 @@ import type { PageOwner, PageStart } from "./page.ts";
 import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, Page } from "./page.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
-const KEPT_MAX = 64;
+const SPARE_MAX = 64;
 const SIZES = 6;
 /** The null message reference. */
 export const NO_REFERENCE = 0xffff_ffff;
 
-interface Kept {
+interface SpareMemory {
   readonly bases: Uint32Array[];
   readonly bitmaps: Uint32Array[];
   readonly leases: Uint32Array[];
@@ -21,7 +21,7 @@ interface Kept {
 export class PagePool<Owner extends PageOwner = PageOwner> {
   readonly #pages: (Page<Owner> | undefined)[] = [];
   readonly #freeIndexes: number[] = [];
-  readonly #kept: readonly Kept[] = Array.from({ length: SIZES }, () => ({
+  readonly #spare: readonly SpareMemory[] = Array.from({ length: SIZES }, () => ({
     bases: [],
     bitmaps: [],
     leases: [],
@@ -36,13 +36,13 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
 
   allocate(start: PageStart<Owner>): Page<Owner> {
     const { size } = start;
-    assert(size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX, "size of a page");
+    assert(size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX, "page size out of range");
     const index = this.#freeIndexes.pop() ?? this.#pages.length;
-    assert(index < 0x7f_ffff, "more pages than references can name");
-    const kept = this.#keptFor(size);
+    assert(index < 0x7f_ffff, "too many pages for 32-bit message references");
+    const spare = this.#spareFor(size);
     const page = new Page(index, start, {
-      base: kept.bases.pop() ?? new Uint32Array(size * BASE_WORDS),
-      ready: kept.bitmaps.pop() ?? new Uint32Array(2 * Math.ceil(size / 32)),
+      base: spare.bases.pop() ?? new Uint32Array(size * BASE_WORDS),
+      ready: spare.bitmaps.pop() ?? new Uint32Array(2 * Math.ceil(size / 32)),
     });
     this.#pages[index] = page;
     return page;
@@ -51,8 +51,8 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   /** Allocates the page's lease plane if it has none. Its contents are undefined until written. */
   needLease(page: Page<Owner>): void {
     if (page.lease !== undefined) return;
-    const kept = page.rows === undefined ? this.#keptFor(page.size).leases.pop() : undefined;
-    page.lease = kept ?? new Uint32Array(page.rowCount * LEASE_WORDS);
+    const spare = page.rows === undefined ? this.#spareFor(page.size).leases.pop() : undefined;
+    page.lease = spare ?? new Uint32Array(page.rowCount * LEASE_WORDS);
   }
 
   /** Called when a page stops accepting messages, which makes it eligible for packing. */
@@ -73,7 +73,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     if (this.#sparse.length === 0) return;
     for (const page of this.#sparse) {
       if (page.live === 0 || page.doomed) continue;
-      this.#keepPlanes(page);
+      this.#recyclePlanes(page);
       packPage(page);
     }
     this.#sparse = [];
@@ -81,20 +81,20 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
 
   /** Frees a page and recycles its memory. Nothing may refer to the page any more. */
   free(page: Page<Owner>): void {
-    assert(this.#pages[page.index] === page, "a page is freed once");
+    assert(this.#pages[page.index] === page, "a page must not be freed twice");
     this.#pages[page.index] = undefined;
     this.#freeIndexes.push(page.index);
-    const { bitmaps } = this.#keptFor(page.size);
-    if (bitmaps.length < KEPT_MAX) bitmaps.push(page.ready.fill(0));
-    this.#keepPlanes(page);
+    const { bitmaps } = this.#spareFor(page.size);
+    if (bitmaps.length < SPARE_MAX) bitmaps.push(page.ready.fill(0));
+    this.#recyclePlanes(page);
   }
 
   /** Keeps the planes for the next page of this size. The planes of a packed page are too small to reuse. */
-  #keepPlanes({ size, rows, base, lease }: Page<Owner>): void {
+  #recyclePlanes({ size, rows, base, lease }: Page<Owner>): void {
     if (rows !== undefined) return;
-    const { bases, leases } = this.#keptFor(size);
-    if (bases.length < KEPT_MAX) bases.push(base);
-    if (lease !== undefined && leases.length < KEPT_MAX) leases.push(lease);
+    const { bases, leases } = this.#spareFor(size);
+    if (bases.length < SPARE_MAX) bases.push(base);
+    if (lease !== undefined && leases.length < SPARE_MAX) leases.push(lease);
   }
 
   /** Returns the page of a reference. A reference is page index * 512 + slot. */
@@ -115,14 +115,14 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   /** The size in bytes of the recycled memory. */
   get spareBytes(): number {
     let bytes = 0;
-    for (const { bases, bitmaps, leases } of this.#kept) {
+    for (const { bases, bitmaps, leases } of this.#spare) {
       for (const array of [...bases, ...bitmaps, ...leases]) bytes += array.byteLength;
     }
     return bytes;
   }
 
-  #keptFor(size: number): Kept {
-    return must(this.#kept[31 - Math.clz32(size) - 4], "size of a page");
+  #spareFor(size: number): SpareMemory {
+    return must(this.#spare[31 - Math.clz32(size) - 4], "a valid page size");
   }
 }
 

@@ -34,52 +34,52 @@ function leaseOf(page: Page, slot: number): Lease {
 }
 
 /** Stores each lease in the next slot, and verifies all stored leases after each one. */
-function expectKept(leases: readonly Partial<Lease>[]): Page {
+function expectStored(leases: readonly Partial<Lease>[]): Page {
   const page = pageOf(SLOTS);
-  const kept = new Map<number, Lease>();
+  const stored = new Map<number, Lease>();
   leases.forEach((part, i) => {
     const lease = { token: 1, leaseMs: 30_000, firstReceived: WALL, count: 1, ...part };
     page.setLease(i % SLOTS, lease);
-    kept.set(i % SLOTS, lease);
-    for (const [slot, expected] of kept) {
+    stored.set(i % SLOTS, lease);
+    for (const [slot, expected] of stored) {
       expect({ slot, ...leaseOf(page, slot) }).toEqual({ slot, ...expected });
     }
   });
   return page;
 }
 
-describe("the leases of a page", () => {
+describe("the lease plane", () => {
   const far = 0x100_0000_0000;
   it.each<[string, readonly number[], number]>([
-    ["near each other", [far, far + 1, far - 1, far - HALF + 1, far + HALF - 1], 0],
-    ["none, then one, then none", [0, 0, far, 0, far + 5, 0], 0],
+    ["close together", [far, far + 1, far - 1, far - HALF + 1, far + HALF - 1], 0],
+    ["mixed with zeroes", [0, 0, far, 0, far + 5, 0], 0],
     ["on both sides of 2^32", [0xffff_fffe, 0xffff_ffff, 0x1_0000_0000, 0x1_0000_0001], 0],
-    ["the first of all", [1, 2, 0, HALF, 0xffff_ffff], 0],
-    ["as far below the first as its distance to the base", [far, far - HALF], 2],
-    ["further on than a word holds", [far, far + HALF], 2],
-    ["raised by 2^32", [7, 8, 0x1_0000_0007, 0, 9, 0x2_0000_0007], 2],
-    ["the largest there are", [1, 0xffff_ffff_ffff, 0, 0xffff_0000_0000], 2],
-    ["back near each other", [far, 1, far, far + 1, 0, far + 2], 2],
-  ])("are exact with numbers %s", (_, numbers, extraBytes) => {
+    ["close to zero", [1, 2, 0, HALF, 0xffff_ffff], 0],
+    ["that reach the base", [far, far - HALF], 2],
+    ["beyond the range of a word", [far, far + HALF], 2],
+    ["that jump by 2^32", [7, 8, 0x1_0000_0007, 0, 9, 0x2_0000_0007], 2],
+    ["up to 2^48 - 1", [1, 0xffff_ffff_ffff, 0, 0xffff_0000_0000], 2],
+    ["that come close together again", [far, 1, far, far + 1, 0, far + 2], 2],
+  ])("tokens and times are stored exactly for values %s", (_, numbers, extraBytes) => {
     const plane = SLOTS * 5 * 4;
-    const byToken = expectKept(numbers.map((token) => ({ token })));
+    const byToken = expectStored(numbers.map((token) => ({ token })));
     expect(byToken.leaseBytes).toBe(plane + SLOTS * extraBytes);
-    const byTime = expectKept(numbers.map((firstReceived) => ({ firstReceived })));
+    const byTime = expectStored(numbers.map((firstReceived) => ({ firstReceived })));
     expect(byTime.leaseBytes).toBe(plane + SLOTS * extraBytes);
-    const byBoth = expectKept(numbers.map((token) => ({ token, firstReceived: token })));
+    const byBoth = expectStored(numbers.map((token) => ({ token, firstReceived: token })));
     expect(byBoth.leaseBytes).toBe(plane + SLOTS * 2 * extraBytes);
   });
 
-  it("have receive counts of any size, and the queue's table only the large ones", () => {
+  it("receive counts of any size are stored, and only large ones use the queue's table", () => {
     const counts = [1, 62, 63, 64, 254, 255, 256, 0xffff_ffff];
-    const page = expectKept(counts.map((count) => ({ count })));
+    const page = expectStored(counts.map((count) => ({ count })));
     expect(page.queue.countsInTable.size).toBe(6);
     page.setLease(2, { token: 1, leaseMs: 0, firstReceived: WALL, count: 62 });
     expect(page.receiveCount(2)).toBe(62);
     expect(page.queue.countsInTable.size).toBe(5);
   });
 
-  it("leave each other and the wheel's words alone", () => {
+  it("writing one lease field changes neither other fields nor the wheel links", () => {
     const page = pageOf(SLOTS);
     page.setLease(3, { token: 1, leaseMs: 43_200_000, firstReceived: WALL, count: 62 });
     const wheel = [page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]];
@@ -94,7 +94,7 @@ describe("the leases of a page", () => {
     expect(leaseOf(page, 3)).toEqual({ ...expected, leaseMs: 0xffff });
   });
 
-  it.each([1, 2, 3, 4])("are what was set last, in any order (seed %i)", (seed) => {
+  it.each([1, 2, 3, 4])("random leases read back as they were last written (seed %i)", (seed) => {
     const random = new Prng(seed);
     const number = (): number => {
       const about = random.pick([0, 1, 0x1_0000_0000, WALL, WALL + HALF, 0xffff_ffff_fff0]);
@@ -106,13 +106,13 @@ describe("the leases of a page", () => {
       firstReceived: random.chance(1, 20) ? number() : WALL + random.between(-1_000, 1_000),
       count: random.pick([1, 2, 61, 62, 63, 64, 300]),
     }));
-    expectKept(steps);
+    expectStored(steps);
   });
 });
 
 /** All fields of a slot except its lease. */
 interface Slot {
-  place: number;
+  state: number;
   readonly entry: number;
   readonly offset: number;
   readonly sizeClass: number;
@@ -121,7 +121,7 @@ interface Slot {
   next: number;
   previous: number;
   visibleAt: number;
-  shownAgain: boolean;
+  reissued: boolean;
   failure: string;
   origin: Origin | undefined;
   /** Whether the slot is in the fresh bitmap and in the redelivered bitmap. */
@@ -131,7 +131,7 @@ interface Slot {
 function slotIn(page: Page, slot: number): Slot {
   const isMoved = page.originQueue(slot) > 0;
   return {
-    place: page.place(slot),
+    state: page.place(slot),
     entry: page.entry(slot),
     offset: page.offset(slot),
     sizeClass: page.sizeClass(slot),
@@ -140,7 +140,7 @@ function slotIn(page: Page, slot: number): Slot {
     next: page.next(slot),
     previous: page.previous(slot),
     visibleAt: page.visibleAt(slot),
-    shownAgain: (page.flags(slot) & FLAG_SHOWN_AGAIN) !== 0,
+    reissued: (page.flags(slot) & FLAG_SHOWN_AGAIN) !== 0,
     failure: page.failure(slot),
     origin: isMoved
       ? {
@@ -158,7 +158,7 @@ function slotIn(page: Page, slot: number): Slot {
 const ID_MAX = 0xffff_ffff_ffff;
 
 /** A page of 64 slots in recycled memory, together with the expected contents of its slots. */
-class Pair {
+class PageWithModel {
   readonly random: Prng;
   readonly page: Page;
   readonly slots: Slot[] = [];
@@ -194,7 +194,7 @@ class Pair {
       previous: 0,
       visibleAt: 0,
     };
-    const rest = { place: PLACE.dead, shownAgain: false, failure: "", origin: undefined };
+    const rest = { state: PLACE.dead, reissued: false, failure: "", origin: undefined };
     this.slots.push({ ...words, ...rest, ready: [false, false] });
   }
 
@@ -203,8 +203,8 @@ class Pair {
     const { page, random } = this;
     switch (random.between(0, 7)) {
       case 0:
-        expected.place = random.pick(Object.values(PLACE));
-        page.setPlace(slot, expected.place);
+        expected.state = random.pick(Object.values(PLACE));
+        page.setPlace(slot, expected.state);
         break;
       case 1:
         expected.group = this.number(0xff_ffff);
@@ -220,8 +220,8 @@ class Pair {
         page.setVisibleAt(slot, expected.visibleAt);
         break;
       case 4:
-        expected.shownAgain = !expected.shownAgain;
-        if (expected.shownAgain) page.setFlag(slot, FLAG_SHOWN_AGAIN);
+        expected.reissued = !expected.reissued;
+        if (expected.reissued) page.setFlag(slot, FLAG_SHOWN_AGAIN);
         else page.clearFlag(slot, FLAG_SHOWN_AGAIN);
         break;
       case 5:
@@ -252,9 +252,9 @@ class Pair {
   /** Toggles a ready bit, and checks that the page reports when the bitmap becomes empty or non-empty. */
   turnReady(slot: number, expected: Slot, kind: 0 | 1): void {
     expected.ready[kind] = !expected.ready[kind];
-    const turn = expected.ready[kind] ? "setReady" : "clearReady";
+    const method = expected.ready[kind] ? "setReady" : "clearReady";
     const others = this.slots.filter((other) => other !== expected && other.ready[kind]);
-    expect(this.page[turn](slot, kind === 1)).toBe(others.length === 0);
+    expect(this.page[method](slot, kind === 1)).toBe(others.length === 0);
   }
 
   /** Checks `nextReady` for both bitmaps from a random slot. */
@@ -269,7 +269,7 @@ class Pair {
 }
 
 describe("the slots of a page", () => {
-  it("are written as older programs read them once no message has failed any more", () => {
+  it("a page is encoded in the older version again once it has no failure reasons", () => {
     const page = pageOf(SLOTS);
     for (let slot = 0; slot < SLOTS; slot++) page.setPlace(slot, PLACE.fresh);
     const bytesOf = (): number[] => {
@@ -285,17 +285,17 @@ describe("the slots of a page", () => {
   });
 
   it.each([1, 2, 3])(
-    "say what was written to each, and leave the others alone (seed %i)",
+    "random writes to a slot read back exactly and leave other slots unchanged (seed %i)",
     (seed) => {
-      const pair = new Pair(new Prng(seed));
-      const { page, slots, random } = pair;
+      const fixture = new PageWithModel(new Prng(seed));
+      const { page, slots, random } = fixture;
       let oldest = Number.POSITIVE_INFINITY;
-      pair.append();
+      fixture.append();
       for (let step = 0; step < 600; step++) {
-        if (slots.length < 64 && random.chance(1, 5)) pair.append();
+        if (slots.length < 64 && random.chance(1, 5)) fixture.append();
         const slot = random.between(0, slots.length - 1);
-        pair.change(slot, random.pick(slots.slice(slot, slot + 1)));
-        pair.expectNext();
+        fixture.change(slot, random.pick(slots.slice(slot, slot + 1)));
+        fixture.expectNext();
         oldest = Math.min(oldest, ...slots.map(({ second }) => second));
         if (step % 20 === 0) expect(slots.map((_, each) => slotIn(page, each))).toEqual(slots);
       }
@@ -306,20 +306,20 @@ describe("the slots of a page", () => {
   );
 });
 
-describe("a page takes no message, which would be lost", () => {
+describe("Page.append", () => {
   const append = (page: Page): number => page.append(1, 16, { sizeClass: 1, second: 0 });
 
-  it("when it is full", () => {
+  it("appending to a full page throws instead of losing the message", () => {
     const page = pageOf(SLOTS);
-    expect(() => append(page)).toThrow("a full page takes no message");
+    expect(() => append(page)).toThrow("cannot append to a full page");
     expect([page.used, page.live]).toEqual([SLOTS, SLOTS]);
   });
 
-  it("when it is packed", () => {
+  it("appending to a packed page throws instead of losing the message", () => {
     const page = pageOf(SLOTS);
     page.used = SLOTS - 1;
     packPage(page);
-    expect(() => append(page)).toThrow("a packed page takes no message");
+    expect(() => append(page)).toThrow("cannot append to a packed page");
     expect(page.used).toBe(SLOTS - 1);
   });
 });

@@ -192,9 +192,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & PLACE_MASK;
   }
 
-  setPlace(slot: number, place: number): void {
+  setPlace(slot: number, state: number): void {
     const at = this.row(slot) * BASE_WORDS + 1;
-    this.base[at] = ((this.base[at] ?? 0) & ~PLACE_MASK) | place;
+    this.base[at] = ((this.base[at] ?? 0) & ~PLACE_MASK) | state;
   }
 
   setFlag(slot: number, flag: number): void {
@@ -260,7 +260,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   setVisibleAt(slot: number, time: number): void {
     const at = this.row(slot) * BASE_WORDS;
-    assert(time < 0x100 * HIGH, "cluster time past 40 bits");
+    assert(time < 0x100 * HIGH, "cluster time exceeds 40 bits");
     this.base[at + 2] = time;
     const word = (this.base[at + 5] ?? 0) & 0xff00ffff;
     this.base[at + 5] = word | (Math.floor(time / HIGH) << 16);
@@ -281,8 +281,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** Fills the base words of the next slot and returns that slot. The caller must then set its state. */
   append(entry: number, offset: number, rest: { sizeClass: number; second: number }): number {
     // Assert, because a typed array silently ignores writes beyond its end.
-    assert(!this.full, "a full page takes no message");
-    assert(this.rows === undefined, "a packed page takes no message");
+    assert(!this.full, "cannot append to a full page");
+    assert(this.rows === undefined, "cannot append to a packed page");
     const slot = this.used;
     const at = slot * BASE_WORDS;
     const base = this.base;
@@ -369,7 +369,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** Writes the lease words except the wheel links, and sets `FLAG_LEASE`. The lease plane must exist. */
   setLease(slot: number, value: Lease): void {
     const lease = this.lease;
-    assert(lease !== undefined, "a lease without its plane");
+    assert(lease !== undefined, "setting a lease requires a lease plane");
     if (value.count >= COUNT_IN_TABLE) {
       this.queue.countsInTable.set(this.firstSequence + slot, value.count);
     } else if (this.queue.countsInTable.size > 0) {
@@ -481,7 +481,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** Stores the destination of an outbox message, overwriting the lease duration and the wheel links. */
   setTarget(slot: number, group: number, queue: number): void {
     const lease = this.lease;
-    assert(lease !== undefined, "an outbox message without a lease plane");
+    assert(lease !== undefined, "an outbox message requires a lease plane");
     this.setLeaseMs(slot, group);
     lease[this.row(slot) * LEASE_WORDS + NEXT_WORD] = queue;
     lease[this.row(slot) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);

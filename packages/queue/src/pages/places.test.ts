@@ -36,7 +36,7 @@ interface Message {
   /** 0 if the message has no group. */
   readonly group: number;
   readonly second: number;
-  place: "nowhere" | "delayed" | "ready" | "leased" | "outbox";
+  place: "detached" | "delayed" | "ready" | "leased" | "outbox";
   /** When the delay or lease ends. */
   until: number;
   received: boolean;
@@ -63,17 +63,17 @@ class Model {
 
   move(message: Message, place: Message["place"]): void {
     message.place = place;
-    if (this.#kind === "fifo") this.#lookAt(message.group);
+    if (this.#kind === "fifo") this.#updateRound(message.group);
     else if (place === "ready") this.woken = true;
   }
 
   kill(message: Message): void {
-    if (message.place !== "outbox") this.move(message, "nowhere");
+    if (message.place !== "outbox") this.move(message, "detached");
     this.messages.splice(this.messages.indexOf(message), 1);
-    if (this.#kind === "fifo") this.#lookAt(message.group);
+    if (this.#kind === "fifo") this.#updateRound(message.group);
   }
 
-  #lookAt(group: number): void {
+  #updateRound(group: number): void {
     const place = this.round.indexOf(group);
     if (this.chain(group)[0]?.place !== "ready") {
       if (place >= 0) this.round.splice(place, 1);
@@ -109,7 +109,7 @@ class Model {
   keepHouse(now: number): void {
     const timed = [...this.in("delayed"), ...this.in("leased")].filter(({ until }) => until <= now);
     for (const message of timed.sort((a, b) => a.until - b.until || a.sequence - b.sequence)) {
-      this.move(message, "nowhere");
+      this.move(message, "detached");
       this.move(message, "ready");
     }
     const before = Math.floor(now / 1_000) - RETENTION_SECONDS;
@@ -119,7 +119,7 @@ class Model {
 }
 
 /** A queue and its model, to which every operation is applied alike. */
-class Pair {
+class QueueWithModel {
   readonly core = new Core(groupId(0));
   readonly queue = new QueueState(queueId(1));
   readonly model: Model;
@@ -136,7 +136,7 @@ class Pair {
 
   at({ sequence }: Message): { page: QueuePage; slot: number } {
     const page = this.queue.find(sequence);
-    if (page === undefined) throw new Error(`message ${sequence} is not there`);
+    if (page === undefined) throw new Error(`message ${sequence} does not exist`);
     return { page, slot: sequence - page.firstSequence };
   }
 
@@ -148,7 +148,7 @@ class Pair {
     const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
     expect(page.firstSequence + slot).toBe(sequence);
     const until = core.now + delayMs;
-    const message: Message = { sequence, group, second, place: "nowhere", until, received: false };
+    const message: Message = { sequence, group, second, place: "detached", until, received: false };
     model.messages.push(message);
     if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, keyOf(group));
     else if (group > 0) joinTenant(core, page, slot, keyOf(group));
@@ -175,7 +175,7 @@ class Pair {
   toOutbox(message: Message): void {
     const { page, slot } = this.at(message);
     takeOut(this.core, page, slot);
-    this.model.move(message, "nowhere");
+    this.model.move(message, "detached");
     putOutbox(this.core, page, slot, { group: 3, queue: 9 });
     this.model.move(message, "outbox");
     this.outbox.push(message);
@@ -197,7 +197,7 @@ class Pair {
       page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count: page.receiveCount(slot) });
       page.setPlace(slot, PLACE.dead);
       rejoinGroup(core, page, slot, returnedLast);
-      model.move(message, "nowhere");
+      model.move(message, "detached");
       putReady(core, page, slot);
       model.move(message, "ready");
     }
@@ -221,16 +221,16 @@ class Pair {
       const { groups } = fifo;
       return [groups.roundFirst > 0 ? this.sequenceOf(groups.first(groups.roundFirst)) : undefined];
     }
-    const again = pages.firstReady(true);
-    const page = again ?? pages.firstReady(false);
-    const plain = page && page.firstSequence + page.nextReady(0, again !== undefined);
+    const redeliveredPage = pages.firstReady(true);
+    const page = redeliveredPage ?? pages.firstReady(false);
+    const plain = page && page.firstSequence + page.nextReady(0, redeliveredPage !== undefined);
     return [plain, fair && this.sequenceOf(fair.firstOfAll())];
   }
 
   expectSame(): void {
     const { core, queue, model } = this;
-    const places = ["ready", "leased", "delayed", "outbox"] as const;
-    const counted = places.map((place) => model.in(place).length);
+    const states = ["ready", "leased", "delayed", "outbox"] as const;
+    const counted = states.map((place) => model.in(place).length);
     const expected = [...counted, model.messages.length, model.woken, ...model.heads()];
     const { available, inFlight, delayed, outbox } = queue;
     const found = [available, inFlight, delayed, outbox, core.stored, core.woken.length > 0];
@@ -241,8 +241,8 @@ class Pair {
   }
 }
 
-function step(pair: Pair, kind: Kind, random: Prng): void {
-  const { model } = pair;
+function step(fixture: QueueWithModel, kind: Kind, random: Prng): void {
+  const { model } = fixture;
   const [head = 0, other = head] =
     kind !== "fifo" && random.chance(1, 3)
       ? model
@@ -256,53 +256,56 @@ function step(pair: Pair, kind: Kind, random: Prng): void {
   const dice = random.between(0, 19);
   if (dice < 7) {
     const group = kind === "plain" ? 0 : random.between(kind === "fifo" ? 1 : 0, 6);
-    pair.send(group, random.chance(1, 5) ? random.between(1, 20_000) : 0);
+    fixture.send(group, random.chance(1, 5) ? random.between(1, 20_000) : 0);
   } else if (dice < 13 && next !== undefined) {
     // One receive takes several messages from the front of a FIFO group.
     const run = kind === "fifo" ? model.chain(next.group).slice(0, random.between(1, 3)) : [next];
     const end = run.findIndex(({ place }) => place !== "ready");
     for (const message of run.slice(0, end < 0 ? run.length : end))
-      pair.grant(message, random.between(1, 60_000));
-  } else if (dice < 16 && leased.length > 0) pair.kill(random.pick(leased));
-  else if (dice === 16 && leased.length > 0) pair.toOutbox(random.pick(leased));
-  else if (dice === 17) pair.fromOutbox(random.between(1, 5), random.chance(1, 2));
-  else if (dice === 18 && next !== undefined) pair.kill(next);
-  else pair.passTime(random.between(0, 8_000));
+      fixture.grant(message, random.between(1, 60_000));
+  } else if (dice < 16 && leased.length > 0) fixture.kill(random.pick(leased));
+  else if (dice === 16 && leased.length > 0) fixture.toOutbox(random.pick(leased));
+  else if (dice === 17) fixture.fromOutbox(random.between(1, 5), random.chance(1, 2));
+  else if (dice === 18 && next !== undefined) fixture.kill(next);
+  else fixture.passTime(random.between(0, 8_000));
 }
 
-describe.each<Kind>(["plain", "fair", "fifo"])("the messages of a %s queue", (kind) => {
-  it.each([1, 2, 3, 4])("are where a list has them (seed %i)", (seed) => {
-    const random = new Prng(seed);
-    const pair = new Pair(kind);
-    const { core, model } = pair;
-    for (let at = 0; at < 800; at++) {
-      step(pair, kind, random);
-      pair.expectSame();
-      if (at % 20 === 0) expect(findViolation(core)).toBeUndefined();
-    }
-    pair.fromOutbox(pair.outbox.length, false);
-    for (const message of [...model.messages]) pair.kill(message);
-    pair.expectSame();
-    expect(findViolation(core)).toBeUndefined();
-    // At most one small page is kept for the next message.
-    expect([...core.pool.all()].filter(({ size }) => size > 16)).toEqual([]);
-    expect(core.wheel.size).toBe(0);
-  });
+describe.each<Kind>(["plain", "fair", "fifo"])("state transitions in a %s queue", (kind) => {
+  it.each([1, 2, 3, 4])(
+    "counts, wake-ups and the next messages match the model (seed %i)",
+    (seed) => {
+      const random = new Prng(seed);
+      const fixture = new QueueWithModel(kind);
+      const { core, model } = fixture;
+      for (let at = 0; at < 800; at++) {
+        step(fixture, kind, random);
+        fixture.expectSame();
+        if (at % 20 === 0) expect(findViolation(core)).toBeUndefined();
+      }
+      fixture.fromOutbox(fixture.outbox.length, false);
+      for (const message of [...model.messages]) fixture.kill(message);
+      fixture.expectSame();
+      expect(findViolation(core)).toBeUndefined();
+      // At most one small page is kept for the next message.
+      expect([...core.pool.all()].filter(({ size }) => size > 16)).toEqual([]);
+      expect(core.wheel.size).toBe(0);
+    },
+  );
 });
 
-describe("a queue with as much in flight as may be", () => {
+describe("the in-flight limit", () => {
   it.each<[Kind, number, boolean]>([
     ["fifo", 120_000, true],
     ["fifo", 119_999, false],
     ["plain", 120_000, false],
   ])(
-    "of kind %s wakes who waits when it has room again (%i in flight: %s)",
+    "ending a lease in a %s queue with %i messages in flight wakes long polls: %s",
     (kind, inFlight, isWoken) => {
-      const pair = new Pair(kind);
-      const { core, queue, model } = pair;
-      pair.send(1, 0);
-      for (const message of model.messages) pair.grant(message, 1_000);
-      pair.expectSame();
+      const fixture = new QueueWithModel(kind);
+      const { core, queue, model } = fixture;
+      fixture.send(1, 0);
+      for (const message of model.messages) fixture.grant(message, 1_000);
+      fixture.expectSame();
       const page = openPage(core, queue, 1, 0);
       queue.inFlight = inFlight;
       takeOut(core, page, 0);
@@ -321,23 +324,20 @@ describe("the pages of a queue", () => {
     [512, 0, 512],
     [5_000, 0, 512],
     [1, 33, 64],
-  ])(
-    "are as large as %i more messages need, or the %i that are there: %i slots",
-    (more, held, size) => {
-      const { core, queue } = new Pair("plain");
-      queue.available = held;
-      expect(openPage(core, queue, more, 5).size).toBe(size);
-      expect(queue.pages.last()?.mark).toBe(MARK.changed);
-    },
-  );
+  ])("a new page for %i more messages in a queue of %i has %i slots", (more, held, size) => {
+    const { core, queue } = new QueueWithModel("plain");
+    queue.available = held;
+    expect(openPage(core, queue, more, 5).size).toBe(size);
+    expect(queue.pages.last()?.mark).toBe(MARK.changed);
+  });
 
   it.each<[string, number, boolean]>([
-    ["of the same second", 0, true],
-    ["of as many seconds later as a slot can say", 65_535, true],
-    ["of a second more", 65_536, false],
-    ["of before", -1, false],
-  ])("take messages %s (%i): %s", (_, later, isSame) => {
-    const { core, queue } = new Pair("plain");
+    ["in the same second", 0, true],
+    ["at the maximum offset", 65_535, true],
+    ["one second beyond the maximum offset", 65_536, false],
+    ["before the base second", -1, false],
+  ])("a message enqueued %s (%i s) goes into the open page: %s", (_, later, isSame) => {
+    const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 1, 100);
     const slot = appendMessage(core, page, body);
     putReady(core, page, slot);
@@ -345,35 +345,35 @@ describe("the pages of a queue", () => {
     expect(queue.pages.length).toBe(isSame ? 1 : 2);
   });
 
-  it("are freed when they can take no more and have nothing", () => {
-    const pair = new Pair("plain");
-    const { core, queue, model } = pair;
-    pair.send(0, 0);
-    for (const message of [...model.messages]) pair.kill(message);
+  it("an empty page is freed when it can no longer accept messages", () => {
+    const fixture = new QueueWithModel("plain");
+    const { core, queue, model } = fixture;
+    fixture.send(0, 0);
+    for (const message of [...model.messages]) fixture.kill(message);
     const before = queue.pages.last();
     expect(openPage(core, queue, 1, 70_000) === before).toBe(false);
     expect(queue.pages.length).toBe(1);
     expect(queue.find(1)).toBeUndefined();
   });
 
-  it("are in a running checkpoint as they were, though another has their memory", () => {
-    const pair = new Pair("plain");
-    const { core, queue, model } = pair;
-    pair.send(0, 0);
-    for (const message of [...model.messages]) pair.kill(message);
+  it("a running checkpoint keeps the original contents of a page whose memory is reused", () => {
+    const fixture = new QueueWithModel("plain");
+    const { core, queue, model } = fixture;
+    fixture.send(0, 0);
+    for (const message of [...model.messages]) fixture.kill(message);
     const pages = queue.pages.all();
     const before = pages.map((page) => core.units.bytesOf(page));
     core.units.begin(core.allUnits(), new HeaderUnit(core));
     core.now = 70_000_000;
-    pair.send(0, 0);
+    fixture.send(0, 0);
     expect(queue.pages.last()?.base === pages[0]?.base).toBe(true);
     const { units } = core.units.next(Number.POSITIVE_INFINITY);
     const kept = units.filter(({ key }) => key === pages[0]?.key).map(({ bytes }) => bytes);
     expect(kept).toEqual(before);
   });
 
-  it("leave nothing in the queue's tables with their messages", () => {
-    const { core, queue } = new Pair("plain");
+  it("deleting a message removes its receive count and failure reason from the queue's tables", () => {
+    const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 1, 0);
     const [first = 0, slot = 0] = [1, 2].map(() => appendMessage(core, page, body));
     putReady(core, page, first);
@@ -387,8 +387,8 @@ describe("the pages of a queue", () => {
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([0, 0]);
   });
 
-  it("stay while they have a message that is in no place yet", () => {
-    const { core, queue } = new Pair("plain");
+  it("a page is not freed while it holds a detached message", () => {
+    const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 100, 0);
     const slots = [1, 2].map(() => appendMessage(core, page, body));
     for (const slot of slots) putReady(core, page, slot);
@@ -403,14 +403,14 @@ describe("the pages of a queue", () => {
     expect([queue.pages.length, ...core.pool.all()]).toEqual([0]);
   });
 
-  it("that are empty say nothing of the age of their next message", () => {
-    const pair = new Pair("plain");
-    pair.send(0, 0);
-    for (const message of [...pair.model.messages]) pair.kill(message);
-    expect(pair.queue.pages.length).toBe(1);
-    pair.passTime((RETENTION_SECONDS + 10) * 1_000);
-    pair.send(0, 0);
-    expect(pair.queue.pages.last()?.oldestSecond).toBe(RETENTION_SECONDS + 10);
-    expect(findViolation(pair.core)).toBeUndefined();
+  it("an empty page that is reused resets its lower bound of enqueue times", () => {
+    const fixture = new QueueWithModel("plain");
+    fixture.send(0, 0);
+    for (const message of [...fixture.model.messages]) fixture.kill(message);
+    expect(fixture.queue.pages.length).toBe(1);
+    fixture.passTime((RETENTION_SECONDS + 10) * 1_000);
+    fixture.send(0, 0);
+    expect(fixture.queue.pages.last()?.oldestSecond).toBe(RETENTION_SECONDS + 10);
+    expect(findViolation(fixture.core)).toBeUndefined();
   });
 });

@@ -134,7 +134,7 @@ export function putOutbox(
   target: { group: number; queue: number },
 ): void {
   const queue = page.queue;
-  assert((page.flags(slot) & FLAG_LEASE) !== 0, "only a received message becomes a dead letter");
+  assert((page.flags(slot) & FLAG_LEASE) !== 0, "only a received message can become a dead letter");
   if (queue.fifo !== undefined) unlink(core, page, slot);
   page.setPlace(slot, PLACE.outbox);
   page.setLease(slot, {
@@ -151,11 +151,11 @@ export function putOutbox(
 /** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
 export function takeOut(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
-  const place = page.place(slot);
-  switch (place) {
+  const state = page.place(slot);
+  switch (state) {
     case PLACE.fresh:
     case PLACE.redelivered: {
-      const redelivered = place === PLACE.redelivered;
+      const redelivered = state === PLACE.redelivered;
       if (isOfTenant(page, slot)) tenantNotReady(page, slot);
       else if (page.clearReady(slot, redelivered)) queue.pages.setReady(page, redelivered, false);
       queue.available -= 1;
@@ -172,7 +172,7 @@ export function takeOut(core: Core, page: QueuePage, slot: number): void {
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
       break;
     default:
-      assert(false, "a message that is nowhere can't be taken out");
+      assert(false, "only a ready, delayed or leased message can be detached");
   }
   if (queue.fifo !== undefined) groupTakenOut(page, slot);
 }
@@ -225,7 +225,7 @@ function freeTail(core: Core, queue: QueueState): void {
 
 function freePage(core: Core, page: QueuePage): void {
   const queue = page.queue;
-  assert(page.live === 0, "a page with live messages was freed");
+  assert(page.live === 0, "a page with live messages must not be freed");
   core.touch(page);
   queue.recent = undefined;
   queue.pages.remove(page);
@@ -234,8 +234,8 @@ function freePage(core: Core, page: QueuePage): void {
 }
 
 /** Returns the name of a slot state, for invariant violation reports. */
-export function placeName(place: number): keyof typeof PLACE {
-  switch (place) {
+export function placeName(state: number): keyof typeof PLACE {
+  switch (state) {
     case PLACE.dead:
       return "dead";
     case PLACE.delayed:
@@ -249,6 +249,6 @@ export function placeName(place: number): keyof typeof PLACE {
     case PLACE.outbox:
       return "outbox";
     default:
-      return unreachable(place as never);
+      return unreachable(state as never);
   }
 }

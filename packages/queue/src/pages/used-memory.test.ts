@@ -15,7 +15,10 @@ function receive(queue: number, visibilityMs: number): TestCommand {
 }
 
 /** Creates a machine whose spare page memory is full of the stale messages that `fill` produced. */
-function used(attributes: object, fill: (queue: number) => readonly TestCommand[]): Driver {
+function withRecycledMemory(
+  attributes: object,
+  fill: (queue: number) => readonly TestCommand[],
+): Driver {
   const driver = new Driver();
   driver.run(QUEUES.map((queue) => ({ op: "create", queue, attributes })));
   driver.run(QUEUES.flatMap(fill));
@@ -26,7 +29,7 @@ function used(attributes: object, fill: (queue: number) => readonly TestCommand[
 }
 
 /** Collects everything that the machine's views expose. */
-function looks(machine: QueueMachine): unknown {
+function observe(machine: QueueMachine): unknown {
   const orders = ["all", "ready", "delayed", "in-flight", "next"] as const;
   const bodies: string[] = [];
   machine.forEachLiveBody((...body) => bodies.push(body.join()));
@@ -46,13 +49,13 @@ test.each<[string, object, (queue: number) => readonly TestCommand[]]>([
   ["ready", {}, (queue) => [send(queue, 16)]],
   ["delayed", {}, (queue) => [send(queue, 16, { delayMs: HOUR })]],
   ["in flight", {}, (queue) => [send(queue, 16), receive(queue, HOUR)]],
-  ["ready again", {}, (queue) => [send(queue, 16), receive(queue, 0)]],
-  ["on their way", { deadLetter }, (queue) => [send(queue, 16), receive(queue, 0)]],
-])("no message is seen in memory where others were %s", (_, attributes, fill) => {
-  const driver = used(attributes, fill);
+  ["redelivered", {}, (queue) => [send(queue, 16), receive(queue, 0)]],
+  ["in the outbox", { deadLetter }, (queue) => [send(queue, 16), receive(queue, 0)]],
+])("recycled memory of messages that were %s exposes no stale message", (_, attributes, fill) => {
+  const driver = withRecycledMemory(attributes, fill);
   const both = [driver, resumed(driver)] as const;
   const expectSame = (): void => {
-    const [a, b] = both.map(({ machine, bodies }) => [bodies, looks(machine)]);
+    const [a, b] = both.map(({ machine, bodies }) => [bodies, observe(machine)]);
     expect(a).toEqual(b);
   };
   for (const each of both) lived(each);
