@@ -1,9 +1,9 @@
 /**
- * Dead letters that a handler declares. The cluster moves such a message in one step, with its reason.
+ * Dead-letters a message at a handler's request. The cluster normally moves the message atomically, with its reason.
  *
- * A cluster that an older version began can't do that before `kqueuey cluster upgrade`: there a copy with the reason
- * goes to the dead-letter queue, then the message is deleted. The copy is stored under a key made of the message's id,
- * so that it is one however often all that is tried.
+ * A cluster created by version 0.1.0 cannot do that until `kqueuey cluster upgrade` has been run. There the client
+ * sends a copy with the reason to the dead-letter queue and then deletes the original. The copy's deduplication key is
+ * derived from the message id, so retries store it only once.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "./client-types.ts";
@@ -12,19 +12,19 @@ import type { DeliveredMessage } from "./message.ts";
 import type { AttributeValue, NewMessage } from "./new-message.ts";
 import type { Timers } from "./transport.ts";
 
-/** What all nodes of a cluster know from this level on: failures that are final. */
+/** The feature level from which the cluster supports releases that dead-letter a message. */
 const FINAL_LEVEL = 2;
-/** Characters of a reason that a copy keeps. */
+/** The maximum length of the reason in a copy. */
 const REASON_MAX = 1_024;
 const NO_REASON = "no reason given";
 const ATTRIBUTES_MAX = 10;
-/** The queue's attributes are asked for again after this time: as a precaution, and when much depends on them. */
+/** How long the cached dead-letter policy is used: for last-attempt checks, and before dead-lettering a message. */
 const LOOK_AGAIN_MS = 60_000;
 const LOOK_SOON_MS = 5_000;
 
 /**
- * Thrown by a handler, it ends the message's tries: the message goes to the dead-letter queue at once, with the reason
- * as its `lastError`. SQS clients read that in the attribute `DeadLetterReason`.
+ * Throw this from a handler to skip all remaining retries. The message moves to the dead-letter queue at once, with the
+ * error's message as its `lastError`. SQS clients see the reason in the attribute `DeadLetterReason`.
  *
  * ```ts
  * import { createClient, DeadLetter } from "@kqueuey/client";
@@ -38,25 +38,25 @@ const LOOK_SOON_MS = 5_000;
 export class DeadLetter extends Error {
   override readonly name = "DeadLetter";
 
-  /** True for a DeadLetter, also one made by another copy of this package. */
+  /** Returns whether `value` is a `DeadLetter`, including one created by another copy of this package. */
   static is(value: unknown): value is DeadLetter {
     return value instanceof Error && value.name === "DeadLetter";
   }
 }
 
-/** What the client does for the dead letters of a queue. */
+/** The client operations that dead-lettering needs. */
 export interface DeadLettersPorts {
   readonly timers: Timers;
-  /** What all nodes of the cluster know. */
+  /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
   describe(queue: string): Promise<QueueDescription>;
   send(queue: string, message: NewMessage): Promise<unknown>;
 }
 
-/** How a message leaves its queue for good: `final` moves it with its reason, `copied` says that it can be deleted. */
+/** How to finish dead-lettering: `final` needs a final release, and `copied` needs the original to be deleted. */
 type Burial = "final" | "copied";
 
-/** The dead letters of one queue. */
+/** Caches one queue's dead-letter policy and prepares its messages for dead-lettering. */
 export class DeadLetters {
   readonly #queue: string;
   readonly #ports: DeadLettersPorts;
@@ -70,16 +70,19 @@ export class DeadLetters {
   }
 
   /**
-   * Whether the message is a dead letter if this try fails. Says no until the queue's attributes are known, which are
-   * asked for when a message comes again.
+   * Whether the message will be dead-lettered if this attempt fails. It returns false until the policy is known. The
+   * policy is fetched when a message is redelivered.
    */
   isLastTry({ receiveCount }: DeliveredMessage): boolean {
-    // It is a precaution: what was known before does as well.
+    // This check is only a precaution, so a stale policy is acceptable.
     if (receiveCount > 1) this.#lookWithin(LOOK_AGAIN_MS).catch(() => undefined);
     return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;
   }
 
-  /** Sees to it that the message can go. Rejects when there is no place for it: it is tried again then. */
+  /**
+   * Prepares to dead-letter a message. Rejects if there is no dead-letter queue, in which case the worker retries the
+   * message.
+   */
   async prepare(message: DeliveredMessage, reason: string): Promise<Burial> {
     await this.#lookWithin(LOOK_SOON_MS);
     const deadLetter = this.#policy;
@@ -91,7 +94,7 @@ export class DeadLetters {
       await this.#ports.send(deadLetter.queue, copyOf(message, reason));
       return "copied";
     }
-    // Where the dead-letter queue was deleted a final failure comes back at once, and would do so for ever.
+    // If the dead-letter queue was deleted, a final release redelivers the message at once, which would loop forever.
     const isBack = message.receiveCount > 1 && message.lastError === finalReason(reason);
     if (isBack) await this.#checkExists(deadLetter.queue);
     return "final";
@@ -101,12 +104,12 @@ export class DeadLetters {
     try {
       await this.#ports.describe(queue);
     } catch (error) {
-      // A worker's access key need not be good for that queue.
+      // Ignore other errors, because the worker's access key may have no rights on that queue.
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") throw error;
     }
   }
 
-  /** Resolves when the policy is known as it was so long ago at most. Rejects when nobody tells it. */
+  /** Refreshes the policy if it is older than `ms`. Rejects if the queue cannot be described. */
   #lookWithin(ms: number): Promise<void> {
     const { timers, describe } = this.#ports;
     const nowMs = timers.nowMs();
@@ -117,7 +120,7 @@ export class DeadLetters {
         this.#policy = attributes.deadLetter;
       },
       (error: unknown) => {
-        // The next dead letter asks anew at once, a mere precaution a little later.
+        // The next dead letter refetches at once, and the next last-attempt check a little later.
         this.#lookedMs = nowMs - LOOK_AGAIN_MS + LOOK_SOON_MS;
         throw error;
       },
@@ -126,14 +129,14 @@ export class DeadLetters {
   }
 }
 
-/** A reason as the cluster keeps it. */
+/** Returns a reason in the form in which the cluster stores it. */
 export function finalReason(reason: string): string {
   return shortened(reason) || NO_REASON;
 }
 
 function copyOf(message: DeliveredMessage, reason: string): NewMessage {
   const attributes = new Map<string, AttributeValue>();
-  // Its own come first: without them it could not be handled later.
+  // The message's own attributes take precedence, because it could not be reprocessed without them.
   for (const { name, type, value } of message.typedAttributes)
     attributes.set(name, { type, value });
   const about: [string, AttributeValue][] = [
@@ -155,7 +158,7 @@ function copyOf(message: DeliveredMessage, reason: string): NewMessage {
 }
 
 function copiedReason(reason: string): string {
-  // An attribute can't be empty.
+  // An attribute value must not be empty.
   if (reason === "") return NO_REASON;
   return reason.length <= REASON_MAX ? reason : `${reason.slice(0, REASON_MAX)}…`;
 }

@@ -1,4 +1,7 @@
-/** What the worker's user says about work that failed. A wrong answer is reported, and the usual holds. */
+/**
+ * Chooses the retry delay and the stored error text for a failed message by calling the user's callbacks. If a callback
+ * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
+ */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { wrong } from "./arguments.ts";
 import { shortened } from "./failure-text.ts";
@@ -7,6 +10,7 @@ import { usualRetryDelay } from "./retry-delays.ts";
 import type { Message } from "./types.ts";
 import type { Settings } from "./worker-settings.ts";
 
+/** Applies one worker's `retryDelayMs` and `errorText` options. */
 export class FailedWork {
   readonly #settings: Pick<Settings, "errorText" | "retryDelayMs">;
   readonly #report: (error: unknown, message: Message) => void;
@@ -19,7 +23,7 @@ export class FailedWork {
     this.#report = report;
   }
 
-  /** When the message is tried again, and what the next worker reads of the failure. */
+  /** Returns the retry delay and the text that the next consumer reads as `lastError`. */
   judge(
     message: DeliveredMessage,
     error: unknown,

@@ -1,14 +1,14 @@
 /**
- * What the next worker reads of an error (`message.lastError`). It is stored with the message, on disks and in backups: so
- * it is short, without a stack, and without what looks like a secret.
+ * Formats an error as `message.lastError`. The text is stored with the message, on disk and in backups, so it is short,
+ * has no stack trace, and has anything that looks like a secret redacted.
  */
 
-/** Bytes in UTF-8 that the cluster keeps. */
+/** The maximum length that the cluster stores, in UTF-8 bytes. */
 export const FAILURE_BYTES_MAX = 256;
-/** Characters that are looked at. */
+/** Only this many characters are scanned for secrets. The rest is discarded. */
 const LOOKED_AT_MAX = 1_000;
 
-/** What may come into the text of an error by accident: an address with a password, a header, a setting. */
+/** Secrets that can leak into error messages: credentials in a URL, an authorization header, or a setting. */
 const SECRETS: readonly (readonly [RegExp, string])[] = [
   [/\/\/[^/@\s]+@/g, "//…@"],
   [/\b(bearer|basic) +[\w.~+/=-]+/gi, "$1 …"],
@@ -18,7 +18,7 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** `TypeError: fetch failed: connect ECONNREFUSED 127.0.0.1:3000`. */
+/** Returns a redacted one-line summary, such as `TypeError: fetch failed: connect ECONNREFUSED 127.0.0.1:3000`. */
 export function failureText(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
   const why = cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
@@ -27,13 +27,13 @@ export function failureText(error: unknown): string {
   return shortened(text);
 }
 
-/** One line of as many bytes as are kept. */
+/** Collapses the text to one line and truncates it to the stored length. */
 export function shortened(text: string): string {
   const line = text.replace(/[\p{Cc}\s]+/gu, " ").trim();
   const bytes = Buffer.from(line);
   if (bytes.length <= FAILURE_BYTES_MAX) return line;
   const end = "…";
   const kept = bytes.subarray(0, FAILURE_BYTES_MAX - Buffer.byteLength(end));
-  // The last character may be cut in two.
+  // Truncation may have split the last character.
   return `${kept.toString().replace(/\uFFFD+$/, "")}${end}`;
 }

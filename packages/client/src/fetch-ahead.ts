@@ -1,15 +1,15 @@
 /**
- * How many messages a worker fetches ahead of its handlers when nobody told it: quick handlers would else wait for
- * polls, and behind slow ones messages would wait that another worker could have.
+ * Tunes how many messages a worker prefetches when `prefetch` is not set. With too few, fast handlers wait for polls.
+ * With too many, messages wait behind slow handlers although another worker could process them.
  */
 
-/** What handlers get done in this time is fetched ahead: some polls' worth. */
+/** The worker prefetches as many messages as its handlers finish in this time, which covers a few polls. */
 const AHEAD_MS = 50;
 const AHEAD_MAX = 1_000;
-/** More than handlers get done in this time is given back. */
+/** Prefetched messages beyond what the handlers finish in this time are released. */
 export const SURPLUS_MS = 500;
 
-/** Follows how quickly the handlers of one worker are done. */
+/** Derives one worker's prefetch count from the throughput of its handlers. */
 export class FetchAhead {
   readonly #least: number;
   readonly #isFixed: boolean;
@@ -17,7 +17,7 @@ export class FetchAhead {
   #done = 0;
   #sinceMs: number;
 
-  /** `told`: always so many. Otherwise at least `usual`. */
+  /** If `configured` is set, the count is fixed. Otherwise it is tuned and never falls below `minimum`. */
   constructor(told: number | undefined, usual: number, nowMs: number) {
     this.#isFixed = told !== undefined;
     this.#least = told ?? usual;
@@ -29,18 +29,18 @@ export class FetchAhead {
     return this.#count;
   }
 
-  /** `done`: handlers that have ended since the worker's start. */
+  /** Updates the count. `done` is the total number of handlers that have finished since the worker started. */
   look(done: number, nowMs: number): void {
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
     const wanted = Math.ceil(((done - this.#done) * AHEAD_MS) / passedMs);
-    // Step by step: a few quick ones say little about the next.
+    // At most double the count, because a few fast handlers say little about the next ones.
     this.#count = Math.max(this.#least, Math.min(wanted, 2 * this.#count, AHEAD_MAX));
     this.#done = done;
     this.#sinceMs = nowMs;
   }
 
-  /** How many of those that wait are worth keeping, when `done` handlers ended within SURPLUS_MS. */
+  /** Returns how many waiting messages to keep, given that `done` handlers finished within SURPLUS_MS. */
   worthKeeping(done: number): number {
     return this.#isFixed ? Number.POSITIVE_INFINITY : Math.max(this.#least, done);
   }

@@ -1,61 +1,70 @@
 /**
- * How many messages a worker on a FIFO queue asks for. The cluster keeps the groups in hand back, so whatever a poll
- * brings has one whose turn it is; the others may be of the same group and have to wait for it. Free handlers need
- * groups, so several polls go side by side, and none asks for more of a group than makes up for the way there.
+ * Sizes the polls of a worker on a FIFO queue.
+ *
+ * The cluster withholds groups that already have messages in flight, so every response has at least one message that
+ * can start. The others may belong to the same group and must wait for it. Free handlers need distinct groups, so the
+ * worker runs several polls concurrently, and each requests only as many messages per group as are needed to hide the
+ * round trip.
  */
 
-/** Polls that wait side by side while messages come. */
+/** The maximum number of concurrent polls while messages keep arriving. */
 export const GROUP_POLLS_MAX = 10;
-/** Messages of one group that are worth having at a time: of their ways few are left by then. */
+/** The most messages per group that are worth prefetching. Beyond this, few round trips are left to save. */
 const DEPTH_MAX = 20;
-/** Messages that may wait for one of their group. Nobody else could have them meanwhile. */
+/**
+ * The maximum number of messages that may wait behind their group's head. No other worker could receive them anyway.
+ */
 const BEHIND_MAX = 1_000;
-/** Handlers that take longer on average are worth a poll each: another worker may be free for the next of a group. */
+/**
+ * Handlers that average longer than this get one message per poll, because another worker may be free for the group's
+ * next one.
+ */
 const SLOW_MS = 100;
-/** How much the newest counts. */
+/** The weight of the newest sample in the moving average. */
 const SHARE = 1 / 8;
 
-/** What a worker has in hand. */
+/** The current load of a worker. */
 export interface Hand {
   readonly concurrency: number;
-  /** Messages that may wait for a handler. */
+  /** The number of messages that may wait for a handler. */
   readonly ahead: number;
-  /** Whether somebody said so: then those that wait for their group are among them. */
+  /** Whether the user set `prefetch`. If so, it also limits the messages that wait behind their group's head. */
   readonly isTold: boolean;
-  /** Messages whose turn it is: they run or wait for a handler. */
+  /** The number of group heads, which are running or waiting for a handler. */
   readonly first: number;
-  /** Messages that wait for one of their group. */
+  /** The number of messages that wait behind their group's head. */
   readonly behind: number;
-  /** Polls under way, and the messages that they may bring. */
+  /** The number of polls in flight, and the total number of messages that they requested. */
   readonly polls: number;
   readonly asked: number;
 }
 
+/** Estimates group depth and handler duration, and derives the size of the next poll from them. */
 export class GroupPolls {
-  /** Messages of a group that an answer has, as far as is known. */
+  /** The estimated number of messages per group in a response. */
   #depth = 1;
   #meanMs = 0;
 
-  /** A handler ran for so long. */
+  /** Records the duration of one handler. */
   took(ms: number): void {
     this.#meanMs += (ms - this.#meanMs) * SHARE;
   }
 
-  /** Then no message is worth having that waits for one of its group. */
+  /** Whether handlers are so slow that no message should wait behind its group's head. */
   get isSlow(): boolean {
     return this.#meanMs > SLOW_MS;
   }
 
-  /** An answer with so many messages of so many groups came to a poll for `asked`. */
+  /** Records the numbers of messages and groups in the response to a poll that requested `requested` messages. */
   note(messages: number, groups: number, asked: number): void {
     if (groups === 0) return;
-    // Full of a single group: there may be more of it.
+    // A full response from a single group suggests that the group has more messages.
     const isCut = groups === 1 && messages === asked;
     const depth = isCut ? Math.max(this.#depth, 2 * messages) : messages / groups;
     this.#depth = Math.min(DEPTH_MAX, depth);
   }
 
-  /** What the next poll may bring; 0: there is no room, or none is needed yet. */
+  /** Returns how many messages the next poll should request, or 0 if no poll is needed now. */
   wanted({ concurrency, ahead, isTold, first, behind, polls, asked }: Hand): number {
     if (this.isSlow) return first + polls < concurrency + ahead ? 1 : 0;
     const parts = Math.max(1, GROUP_POLLS_MAX - polls);
@@ -64,7 +73,7 @@ export class GroupPolls {
     if (!isHungry && expected >= concurrency + ahead / 2) return 0;
     const most = isTold ? ahead : Math.max(ahead, Math.min(DEPTH_MAX * concurrency, BEHIND_MAX));
     const taken = behind + asked - polls + Math.max(0, first + polls - concurrency);
-    // A free handler gets a message though those that wait for their group take all room.
+    // A free handler still gets a message when blocked messages use up the whole prefetch capacity.
     const room = Math.max(0, most - taken);
     if (!isHungry && room === 0) return 0;
     const groups = Math.max(1, (concurrency + ahead - expected) / parts);

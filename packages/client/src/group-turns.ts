@@ -1,16 +1,18 @@
 /**
- * Whose turn it is in a message group. One answer of a FIFO queue may have several messages of a group: they stand in
- * line, in their order. The next one's turn comes when the one before it is deleted. Whoever leaves its line otherwise
- * takes all behind it along: the cluster delivers them again, after it and in their order.
+ * Keeps the messages of each FIFO group in order within a worker.
+ *
+ * One response may contain several messages of a group. Only the first, the head, may run, and the next one becomes the
+ * head when it has been deleted. If a message leaves its group in any other way, all messages behind it are removed
+ * too, and the cluster redelivers them after it, in order.
  */
 import type { Leased } from "./lease-batch.ts";
 import type { DeliveredMessage } from "./message.ts";
 
 interface Line {
   readonly groupId: string;
-  /** By place; undefined where the message was deleted. */
+  /** The group's messages in order. The slot of a deleted message is undefined. */
   readonly messages: (DeliveredMessage | undefined)[];
-  /** The place whose turn it is. */
+  /** The index of the head. */
   turn: number;
 }
 
@@ -19,16 +21,17 @@ interface Place {
   readonly at: number;
 }
 
+/** The ordered messages of each group that one worker holds. */
 export class GroupTurns {
   readonly #lines = new Map<string, Line>();
   readonly #places = new Map<Leased, Place>();
 
-  /** Messages that wait for one before them. */
+  /** The number of messages that wait behind their group's head. */
   get behind(): number {
     return this.#places.size - this.#lines.size;
   }
 
-  /** To the end of its group's line. True: its turn has come. */
+  /** Appends a message to its group. Returns true if it is the head. */
   join(message: DeliveredMessage): boolean {
     const { groupId = "" } = message;
     let line = this.#lines.get(groupId);
@@ -41,7 +44,7 @@ export class GroupTurns {
     return at === line.turn;
   }
 
-  /** It was deleted: whose turn it is now. */
+  /** Records that the head was deleted, and returns the new head, if any. */
   passed(message: DeliveredMessage): DeliveredMessage | undefined {
     const { line, at } = this.#places.get(message) ?? {};
     if (line === undefined || at !== line.turn) return undefined;
@@ -53,7 +56,7 @@ export class GroupTurns {
     return next;
   }
 
-  /** It leaves, and so do all behind it: these. None when it stands in no line. */
+  /** Removes a message and all messages behind it, and returns the latter. Returns none for an untracked message. */
   leave(message: Leased): readonly DeliveredMessage[] {
     const place = this.#places.get(message);
     if (place === undefined) return [];
@@ -62,7 +65,7 @@ export class GroupTurns {
     return this.#cut(line, at).slice(1);
   }
 
-  /** All leave that wait for one before them. */
+  /** Removes and returns all messages that are not heads. */
   leaveBehind(): readonly DeliveredMessage[] {
     if (this.behind === 0) return [];
     return [...this.#lines.values()].flatMap((line) => this.#cut(line, line.turn + 1));

@@ -1,61 +1,63 @@
 /**
- * Leases that came together. They are kept together, too: a message that is done before anything is due costs no more
- * than its place here.
+ * Tracks the leases of one receive as a group. A message that is finished before its first renewal then costs only one
+ * array slot.
  */
 import type { ReceiptName } from "./receipts.ts";
 
-/** What a lease is kept of. */
+/** The view of a received message that lease tracking needs. */
 export interface Leased {
   readonly id: string;
   readonly queue: string;
   readonly receipt: ReceiptName;
   readonly receiptHandle: string;
   readonly receiveCount: number;
-  /** Monotonic ms when the lease ends at the earliest. */
+  /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
-  /** Where the lease is kept; undefined: it is not. */
+  /** The batch that tracks the lease, or undefined if it is not tracked. */
   batch: LeaseBatch | undefined;
+  /** The message's index in its batch. */
   place: number;
-  /** Whether somebody works on the message. */
+  /** Whether the application has started to process the message. */
   isBegun: boolean;
-  /** Its place among the handlers that run, while it has one. */
+  /** The message's index in `ActiveHandlers` while its handler runs. */
   runsAt: number;
-  /** Whether a tombstone or a release was asked for: its answer says what became of the lease. */
+  /** Whether a tombstone or release has been requested. Its response then determines the outcome of the lease. */
   readonly settled: boolean;
 }
 
-/** On what terms the leases of a batch are kept. */
+/** When the leases of a batch are renewed, and the callbacks for their changes. */
 export interface LeaseTerms {
-  /** The part of a lease that is used up when it is renewed. */
+  /** The fraction of a lease that elapses before it is renewed. */
   readonly used: number;
-  /** A lease is given up this long before its end. */
+  /** A lease is considered lost this long before it expires. */
   readonly marginMs: number;
-  /** A node said that the lease is over. */
+  /** A node reported that the lease has ended. */
   ended(message: Leased): void;
-  /** Whoever works on the message has said how long its lease is to be. */
+  /** The application changed the length of the lease itself. */
   extended(message: Leased): void;
-  /** Whoever works on the message has deleted it or given it back. */
+  /** The application acknowledged or released the message. */
   done(message: Leased): void;
 }
 
+/** A group of leases that are renewed together. */
 export class LeaseBatch {
   readonly terms: LeaseTerms;
-  /** By place; undefined where the lease is kept no longer. */
+  /** The messages by index. A slot is undefined once its lease is no longer tracked. */
   readonly messages: (Leased | undefined)[];
-  /** Leases that are kept. */
+  /** The number of leases that are still tracked. */
   count: number;
-  /** What the next renewal asks for. */
+  /** The lease length that the next renewal requests. */
   leaseMs: number;
-  /** No lease of them ends before. */
+  /** A lower bound on the expiry of all leases in the batch. */
   untilMs: number;
   renewAtMs: number;
-  /** When they are to be made shorter, if they still are. */
+  /** When the leases should be shortened, or infinity if that is not pending. */
   cutAtMs: number = Number.POSITIVE_INFINITY;
-  /** Renewals that are not answered yet. */
+  /** The number of renewals in flight. */
   renewing = 0;
-  /** What the guard calls them; 0: it does not have them. */
+  /** The batch's id in the renewal thread, or 0 if the thread does not track it. */
   guardId = 0;
-  /** How many the guard's thread knows of. */
+  /** The number of leases that the renewal thread believes are still held. */
   guarded: number;
 
   constructor(messages: readonly Leased[], leaseMs: number, terms: LeaseTerms) {
@@ -75,7 +77,7 @@ export class LeaseBatch {
     this.renewAtMs = this.untilMs - leaseMs * (1 - terms.used);
   }
 
-  /** When the first of them is given up. */
+  /** When the earliest lease is considered lost. */
   get lostMs(): number {
     return this.untilMs - this.terms.marginMs;
   }
@@ -84,7 +86,7 @@ export class LeaseBatch {
     return this.renewing > 0 ? this.lostMs : Math.min(this.renewAtMs, this.cutAtMs, this.lostMs);
   }
 
-  /** Those whose lease ends too soon for any work. */
+  /** Returns the messages whose leases are within the safety margin of expiring. */
   lostAt(nowMs: number): readonly Leased[] {
     if (nowMs < this.lostMs) return [];
     const { marginMs } = this.terms;
@@ -101,19 +103,22 @@ export class LeaseBatch {
     message.batch = undefined;
   }
 
-  /** Deadlines have changed, or the first of them went. */
+  /** Recomputes the expiry and renewal times after deadlines changed or the earliest lease was dropped. */
   look(): void {
     this.untilMs = Number.POSITIVE_INFINITY;
     for (const { deadlineMs } of this.living()) this.untilMs = Math.min(this.untilMs, deadlineMs);
     this.renewAtMs = this.untilMs - this.leaseMs * (1 - this.terms.used);
   }
 
-  /** They count as so short from now on: should the process stand still before a node knows, the guard must know. */
+  /**
+   * Shortens the leases locally before a node has confirmed it, so that the renewal thread already uses the shorter
+   * deadline if the process stalls in between.
+   */
   cut(leaseMs: number, nowMs: number): void {
     this.cutAtMs = Number.POSITIVE_INFINITY;
     this.leaseMs = leaseMs;
     for (const message of this.living()) {
-      // Until a node knows, one that ends sooner does.
+      // A lease that expires sooner keeps its deadline until the renewal is confirmed.
       message.deadlineMs = Math.min(message.deadlineMs, nowMs + leaseMs);
     }
     this.look();

@@ -1,31 +1,32 @@
 /**
- * Where the thread of leases reads which there are: a ring of bytes that both threads see. A message to the thread for
- * each poll would cost a busy worker more than all else about its leases.
+ * A ring buffer in shared memory through which the main thread passes new leases to the renewal thread. Posting a
+ * message for every poll would cost a busy worker more than all its other lease handling.
  *
- * A record has six numbers of 32 bits (its bytes; the batch's id; the bytes of the queue's name, of what receipts begin
- * with, of their own parts, of what they end with), then as 64 bits until when the leases last, how long renewals make
- * them and for how long a standstill is no hang, then those four texts. A record of 0 bytes sends the reader to the
- * ring's beginning. The thread's side is in lease-thread-worker.ts.
+ * A record starts with six 32-bit integers: the record length, the batch id, and the lengths of the queue name, the
+ * receipts' common head, their individual parts and their common tail. Three 64-bit floats follow: the lease expiry,
+ * the renewal length and `blockedMaxMs`. Then come the four byte strings. A record length of 0 tells the reader to wrap
+ * to the start. The reader is in renewal-thread-main.ts.
  */
 import type { HotReceiptRun } from "@kqueuey/contract";
 import type { LeaseTimes } from "./lease-thread-worker.ts";
 
-/** What comes within two looks of the thread at some hundred thousand messages a second. */
+/** Enough for two of the thread's check intervals at several hundred thousand messages per second. */
 const RING_BYTES = 262_144;
-/** Where the thread reads, and where the program writes next. */
+/** The header holds the read offset and the write offset. */
 const ENDS_BYTES = 8;
 const NUMBERS_BYTES = 24;
 const FIXED_BYTES = NUMBERS_BYTES + 24;
 const READ_AT = 0;
 const WRITE_AT = 1;
-/** The largest id that a record holds: what a busy worker has polled after some weeks. */
+/** The largest batch id that fits in a record. A busy worker reaches it after some weeks. */
 export const BATCH_ID_MAX: number = 2 ** 31 - 1;
 
-/** The id after `id`: past the largest they begin anew. */
+/** Returns the id after `id`, wrapping to 1 after the largest. */
 export function batchIdAfter(id: number): number {
   return id === BATCH_ID_MAX ? 1 : id + 1;
 }
 
+/** The writing side of the ring buffer. */
 export class LeaseBoard {
   readonly memory: SharedArrayBuffer = new SharedArrayBuffer(ENDS_BYTES + RING_BYTES);
   readonly #ends = new Int32Array(this.memory, 0, 2);
@@ -34,7 +35,7 @@ export class LeaseBoard {
   readonly #bytes = Buffer.from(this.memory, ENDS_BYTES);
   #end = 0;
 
-  /** False, and nothing is written, when there is no room. */
+  /** Appends a record. Returns false, and writes nothing, if the ring is full. */
   write(
     id: number,
     queue: string,
@@ -67,7 +68,10 @@ export class LeaseBoard {
     return true;
   }
 
-  /** Reader and writer at one place mean that all was read: the writer never catches up with it. */
+  /**
+   * Finds the offset for a record. Equal read and write offsets mean an empty ring, so the writer must never reach the
+   * reader.
+   */
   #placeFor(length: number): number | undefined {
     const read = Atomics.load(this.#ends, READ_AT);
     const end = this.#end;

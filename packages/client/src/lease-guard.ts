@@ -1,8 +1,9 @@
 /**
- * Keeps leases while this thread stands still: tells a thread of the client's own which there are, and learns
- * from it what it renewed and what it lost. It is started with the first lease and ends when none was held for a
- * while. When the process ends while leases are held, the thread gives the messages back first. Where no thread can be
- * started, a warning says so, and all is as without it.
+ * Manages the background thread that renews leases while the main thread is blocked.
+ *
+ * The main thread reports which leases it holds and collects the thread's renewals and losses. The thread starts with
+ * the first lease and ends after an idle period. If the process exits while leases are held, the thread releases the
+ * messages first. If no thread can be started, the client emits a warning and works without one.
  */
 import {
   MessageChannel,
@@ -20,18 +21,18 @@ import { usualRetryDelay } from "./retry-delays.ts";
 import { ThreadTime } from "./thread-time.ts";
 import type { Timers } from "./transport.ts";
 
-/** What has ended is told this much later: by then mostly more has. */
+/** Ended leases are reported after this delay, so that one message covers many of them. */
 const ENDED_LATER_MS = 200;
-/** A thread without leases is kept this long for the next ones. */
+/** How long a thread without leases is kept alive. */
 const IDLE_MS = 10_000;
-/** How long the end of the process may wait for messages to be given back. */
+/** How long process exit may be delayed to release messages. */
 const LEAVE_MS = 3_000;
-/** Addresses change seldom: the thread is told them again with the first leases after this time. */
+/** Node addresses rarely change, so they are resent with new leases at most this often. */
 const ADDRESSES_EVERY_MS = 1_000;
-/** Entries of one release. */
+/** The maximum number of entries in one release request. */
 const RELEASE_MAX = 1_000;
 
-/** On what terms leases are kept. */
+/** How the thread renews the leases of one batch. */
 export interface GuardTerms {
   readonly leaseMs: number;
   readonly blockedMaxMs: number;
@@ -41,18 +42,18 @@ interface Thread {
   readonly worker: Worker;
   readonly port: MessagePort;
   readonly board: LeaseBoard;
-  /** Rung when the thread must not nap on. */
+  /** A shared flag that wakes the thread from its sleep. */
   readonly bell: Int32Array;
 }
 
-/** What guards do when the process ends. One listener calls them all: Node takes the eleventh for a leak. */
+/** The exit callbacks of all clients. They share one listener, because Node warns of a leak at the eleventh. */
 const atExit = new Set<() => void>();
 
 function leaveAll(): void {
   for (const leave of atExit) leave();
 }
 
-/** The leases of one client, seen by its thread. */
+/** The main thread's handle on one client's renewal thread. */
 export class LeaseGuard {
   readonly #timers: Timers;
   readonly #time: ThreadTime;
@@ -70,7 +71,7 @@ export class LeaseGuard {
   #turnEnds = false;
   #addressesDueMs = Number.NEGATIVE_INFINITY;
 
-  /** `urls`: the streams of the nodes, the best first. `authorization`: what shows them who calls. */
+  /** `urls` returns the nodes' stream URLs in order of preference. `authorization` is the HTTP header value. */
   constructor(timers: Timers, urls: () => readonly string[], authorization: string | undefined) {
     this.#authorization = authorization;
     this.#timers = timers;
@@ -78,7 +79,7 @@ export class LeaseGuard {
     this.#urls = urls;
   }
 
-  /** `messages`: those of the batch. The thread knows of them when this returns. */
+  /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
   hold(batch: LeaseBatch, messages: readonly Leased[], terms: GuardTerms): void {
     const [first] = messages;
     const thread = this.#start();
@@ -95,7 +96,7 @@ export class LeaseGuard {
     const times = { untilMs: this.#time.toShared(batch.untilMs), ...terms };
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
-    // Of one answer: nearly always.
+    // Nearly always, all messages come from one packed response and fit into the ring.
     if (runs.length === 1 && run !== undefined && thread.board.write(id, queue, run, times)) return;
     const receipts = messages.map(({ receiptHandle }) => receiptHandle);
     this.#tell({ begun: { id, queue, receipts, ...times } });
@@ -107,7 +108,7 @@ export class LeaseGuard {
     return this.#lastId;
   }
 
-  /** This thread renewed it. */
+  /** Reports that the main thread has renewed a lease. */
   renewed({ batch, place: at, deadlineMs }: Leased): void {
     if (batch === undefined || batch.guardId === 0) return;
     this.#renewed.push({ batch: batch.guardId, at, untilMs: this.#time.toShared(deadlineMs) });
@@ -119,7 +120,7 @@ export class LeaseGuard {
     });
   }
 
-  /** One of its leases need not be kept any more. */
+  /** Reports that one of the batch's leases no longer needs renewal. */
   dropped(batch: LeaseBatch): void {
     const { guardId, count } = batch;
     if (guardId === 0) return;
@@ -131,13 +132,13 @@ export class LeaseGuard {
     this.#idle ??= setTimeout(() => this.#endIdle(), IDLE_MS).unref();
   }
 
-  /** Whether the thread has met a node: until then it may be unable to keep a lease. */
+  /** Whether the thread has reached a node. Until it has, it may be unable to renew leases. */
   get reaches(): boolean {
     if (!this.#reaches) this.collect();
     return this.#reaches;
   }
 
-  /** Takes in what the thread did; this thread may have stood still meanwhile. */
+  /** Applies the renewals and losses that the thread has reported, for example while the main thread was blocked. */
   collect(): void {
     while (this.#thread !== undefined) {
       const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
@@ -176,7 +177,10 @@ export class LeaseGuard {
     void thread?.worker.terminate();
   }
 
-  /** An exception that nobody caught, or a `process.exit`: nothing asynchronous runs here any more. */
+  /**
+   * Releases the held messages on an uncaught exception or `process.exit`. No asynchronous code runs on the main thread
+   * at that point, so it blocks while the renewal thread sends the requests.
+   */
   readonly #leave = (): void => {
     const releases = [...this.#batches.values()].flatMap(releasesOf);
     if (releases.length === 0) return;
@@ -211,7 +215,7 @@ export class LeaseGuard {
     this.#thread?.port.postMessage(told);
   }
 
-  /** The API over HTTP is at the door of the stream. */
+  /** Returns the nodes' HTTP base URLs, which share their ports with the stream endpoints. */
   #addresses(): string[] {
     return this.#urls().map((url) => url.slice(0, -STREAM_PATH.length).replace(/^ws/, "http"));
   }
@@ -231,7 +235,7 @@ export class LeaseGuard {
         name: "kqueuey leases",
         workerData: given,
         transferList: [port2],
-        // What the program preloads is not for this thread.
+        // The application's preloaded modules must not run in this thread.
         execArgv: [],
         env: tlsEnvironment(),
         resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 4 },
@@ -252,7 +256,7 @@ export class LeaseGuard {
 
   #fail(error: unknown): void {
     this.#failed = true;
-    // Nobody else keeps them any more: they must be as long as the queue says.
+    // Without the thread, leases must not be shortened below the queue's visibility timeout.
     this.#reaches = false;
     this.close();
     const text = `leases are not kept while a handler computes, for want of a thread: ${String(error)}`;
@@ -260,7 +264,10 @@ export class LeaseGuard {
   }
 }
 
-/** What nobody has begun is not counted; the others have failed, and wait as after any failure. */
+/**
+ * Builds the releases for process exit. Unstarted messages are not counted as received. Started ones count as failed
+ * and get the default retry delay.
+ */
 function releasesOf(batch: LeaseBatch): Release[] {
   const held = batch.living();
   return [true, false].flatMap((notBegun) => {

@@ -1,28 +1,29 @@
 /**
- * The thread that keeps leases while the program's own thread stands still. It is started from the text in
- * gen/lease-thread.ts, so that a client which was bundled into one file has it too: hence one file that imports Node's
- * modules alone, and calls over HTTP, which need nothing else.
+ * The entry point of the thread that renews leases while the main thread is blocked.
  *
- * It knows every lease and when the program should renew it. One that the program has not renewed a little later is
- * renewed here, until the program is back or has been away for longer than anybody computes.
+ * The thread is started from the source text in gen/lease-thread.ts, so that it also works when the client is bundled
+ * into one file. This file may therefore import only Node's own modules, and it calls the cluster with JSON over HTTP.
  *
- * It naps between two looks and reads then what it was told: woken by each poll it would take processor time from a
- * busy worker.
+ * The thread knows every lease and when the main thread should renew it. It renews a lease that is slightly overdue,
+ * until the main thread resumes or has been blocked for longer than `blockedMaxMs`.
+ *
+ * It sleeps between checks and then reads everything that was reported, because waking it for every poll would take CPU
+ * time from a busy worker.
  */
 import { type Agent, Agent as HttpAgent, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 
-/** Receipts of packed answers (`parts`, 8 bytes each, between `head` and `tail`), or handles. */
+/** The receipts of a batch: handles, or the packed form with one 8-byte part per message between `head` and `tail`. */
 export type ThreadReceipts =
   | readonly string[]
   | { readonly head: Uint8Array; readonly parts: Uint8Array; readonly tail: Uint8Array };
 
-/** In ms; points of time are those of `process.hrtime`, which all threads share. */
+/** The timing of a batch in milliseconds. Points in time use `process.hrtime`, which all threads share. */
 export interface LeaseTimes {
   readonly untilMs: number;
   readonly leaseMs: number;
-  /** The program is taken for hung when it is away for longer. */
+  /** The main thread is considered hung if it is blocked for longer than this. */
   readonly blockedMaxMs: number;
 }
 
@@ -33,34 +34,34 @@ export interface ThreadBatch extends LeaseTimes {
   readonly receipts: ThreadReceipts;
 }
 
-/** A lease by its batch and its place there. */
+/** Identifies a lease by its batch id and its index in the batch. */
 export interface LeasePlace {
   readonly batch: number;
   readonly at: number;
 }
 
-/** What the program tells in a message; most of what begins stands on the board instead. */
+/** A message from the main thread. Most new batches arrive through the shared ring instead. */
 export interface ToThread {
   readonly begun?: ThreadBatch;
-  /** Nodes, the best first; absent: as before. */
+  /** The node URLs in order of preference. If omitted, the previous list stays in use. */
   readonly urls?: readonly string[];
   readonly renewed?: readonly (LeasePlace & { readonly untilMs: number })[];
-  /** Batches of which some leases have ended, and the places that are left. */
+  /** Batches in which some leases have ended, with the indexes of the remaining ones. */
   readonly left?: readonly { readonly batch: number; readonly places: readonly number[] }[];
-  /** Batches of which none is left. */
+  /** The ids of batches in which all leases have ended. */
   readonly ended?: readonly number[];
-  /** The process ends. */
+  /** Set when the process is exiting. */
   readonly leaving?: Leaving;
 }
 
-/** What is given back before the process ends, which waits for it. */
+/** The releases that the exiting process is waiting for. */
 export interface Leaving {
   readonly releases: readonly Release[];
-  /** An Int32: set to 1 and notified when all is done. */
+  /** An Int32 that the thread sets to 1, with a notification, when it has finished. */
   readonly done: SharedArrayBuffer;
 }
 
-/** A `ReleaseRequest` in JSON. */
+/** A `ReleaseRequest` in its JSON encoding. */
 export interface Release {
   readonly queue: string;
   readonly entries: readonly {
@@ -72,26 +73,26 @@ export interface Release {
   readonly omitSuccesses: true;
 }
 
-/** What the thread tells of leases: until when they last, or that they are over. */
+/** A message to the main thread: the listed leases were renewed or, if `renewal` is undefined, have ended. */
 export interface FromThread {
   readonly leases: readonly LeasePlace[];
   readonly renewal: { readonly sentMs: number; readonly untilMs: number } | undefined;
-  /** A node answered this thread, so it can keep leases. */
+  /** A node has responded to this thread, so it is able to renew leases. */
   readonly reaches?: true;
 }
 
 interface Batch {
   readonly terms: ThreadBatch;
-  /** No lease of it ends before. */
+  /** A lower bound on the expiry of all leases in the batch. */
   untilMs: number;
-  /** By place; made when it is first needed, which is seldom. */
+  /** The leases by index. The map is built on demand, which is rarely necessary. */
   leases: Map<number, Lease> | undefined;
 }
 
 interface Lease extends LeasePlace {
   readonly terms: ThreadBatch;
   untilMs: number;
-  /** When the program should have renewed it. */
+  /** When the main thread should have renewed the lease. */
   dueMs: number;
   busy: boolean;
 }
@@ -99,25 +100,28 @@ interface Lease extends LeasePlace {
 const ENTRIES_MAX = 1_000;
 const PART_BYTES = 8;
 const NONE = Buffer.alloc(0);
-/** A lease with less than this part left should have been renewed by the program. */
+/** The main thread should have renewed a lease that has less than this fraction left. */
 const LEFT_MIN = 0.4;
-/** How long a node may take to answer while the process waits to end. */
+/** How long each node may take to respond while the process is waiting to exit. */
 const LEAVE_TRY_MS = 1_500;
-/** Between two tries to reach a node before any lease needs it. */
+/** The interval between connectivity probes, until one succeeds. */
 const PROBE_PAUSE_MS = 5_000;
-/** Between two looks while no lease is so short that it needs more. */
+/** The sleep between checks, unless a short lease requires more frequent ones. */
 const NAP_MS = 100;
-/** The same while a node is asked: its answer is read by the event loop, so there is no nap. */
+/**
+ * The interval between checks while a request is in flight. The response needs the event loop, so the thread uses a
+ * timer then.
+ */
 const ASKING_MS = 10;
 
-/** What the thread is started with. */
+/** The `workerData` of the thread. */
 export interface Given {
   readonly port: MessagePort;
-  /** See lease-board.ts. */
+  /** The ring buffer described in shared-ring.ts. */
   readonly board: SharedArrayBuffer;
-  /** An Int32 that is not 0 from when the program wants to be heard at once; notified then. */
+  /** An Int32 that the main thread sets to 1, with a notification, to wake this thread immediately. */
   readonly bell: SharedArrayBuffer;
-  /** What shows the nodes who calls. */
+  /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
 }
 
@@ -134,9 +138,9 @@ const agents: Record<string, Agent> = {
 let urls: string[] = [];
 let heardMs = nowMs();
 let napMs = NAP_MS;
-/** Calls under way. */
+/** The number of requests in flight. */
 let asking = 0;
-/** When a node is asked again whether this thread reaches it; never once one has answered. */
+/** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
 let probeMs = 0;
 
 turn();
@@ -146,7 +150,7 @@ function turn(): void {
     const received: { message: ToThread } | undefined = receiveMessageOnPort(port);
     const told = received?.message;
     urls = [...(told?.urls ?? urls)];
-    // What else the message speaks of was on the board before it.
+    // Read the ring first, because the message may refer to batches that were written there before it.
     readBoard();
     if (told === undefined) break;
     hear(told);
@@ -157,7 +161,7 @@ function turn(): void {
     return;
   }
   Atomics.wait(bell, 0, 0, napMs);
-  // The event loop sees first which connections were closed meanwhile.
+  // Let the event loop notice connections that were closed during the sleep.
   setImmediate(turn);
 }
 
@@ -175,7 +179,7 @@ function recordAt(at: number): ThreadBatch {
   let next = at + 48;
   for (let field = 2; field <= 5; field++) {
     const end = next + ring.readInt32LE(at + field * 4);
-    // Copied: the program writes there again.
+    // Copy the bytes, because the main thread will reuse this part of the ring.
     texts.push(Buffer.from(ring.subarray(next, end)));
     next = end;
   }
@@ -204,7 +208,7 @@ function hear({ begun, renewed = [], left = [], ended = [], ...told }: ToThread)
     const batch = batches.get(id);
     const lease = batch === undefined ? undefined : leasesOf(batch).get(at);
     if (batch === undefined || lease === undefined) continue;
-    // The program may have made it shorter.
+    // The main thread may have shortened the lease.
     batch.untilMs = Math.min(batch.untilMs, untilMs);
     lease.untilMs = untilMs;
     lease.dueMs = untilMs - lease.terms.leaseMs / 2;
@@ -309,10 +313,10 @@ function handleOf({ at, terms }: Lease): string {
   return Buffer.concat([head, part, tail]).toString("base64url");
 }
 
-/** What did not simply succeed; in JSON a 0 is left out. */
+/** The results that were not plain successes. The JSON encoding omits an index of 0. */
 type Exceptions = readonly { readonly index?: number; readonly outcome?: string }[];
 
-/** The program's own connections may go where HTTP doesn't, as through some proxies. */
+/** Checks that HTTP reaches a node. Some proxies pass the client's WebSocket connections but not HTTP requests. */
 async function probe(): Promise<void> {
   probeMs = heardMs + PROBE_PAUSE_MS;
   if ((await ask("ListQueues", { limit: 1 }, PROBE_PAUSE_MS)) === undefined) return;
@@ -321,7 +325,7 @@ async function probe(): Promise<void> {
   port.postMessage(told);
 }
 
-/** Asks node after node; undefined when none answered. Who failed is asked last from then on. */
+/** Tries each node in turn, and returns undefined if none responds. A node that fails moves to the end of the list. */
 async function ask(
   method: "Extend" | "Release" | "ListQueues",
   body: unknown,

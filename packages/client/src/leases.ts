@@ -1,6 +1,7 @@
 /**
- * Keeps leases: renews them when half of one is gone, and says in time when one cannot be kept. One timer
- * for all; what is due together is renewed in one batch. While this thread stands still, the guard does it.
+ * Renews leases before they expire, and reports in time when one cannot be renewed. One timer serves all leases, and
+ * leases that are due together are renewed in one batch. While the main thread is blocked, the renewal thread takes
+ * over.
  */
 
 import { KQueueyError } from "@kqueuey/contract";
@@ -12,45 +13,54 @@ import type { Receipts } from "./receipts.ts";
 import type { Timers } from "./transport.ts";
 import type { ReceiptOutcome } from "./types.ts";
 
-/** A lease is given up this long before its end: a tenth of it, within these bounds. */
+/** A lease is considered lost a tenth of its length before it expires, within these bounds. */
 const MARGIN_MIN_MS = 50;
 const MARGIN_MAX_MS = 5_000;
-/** Renewals of leases that fall due within this time go together. */
+/** Renewals that are due within this time of each other are sent together. */
 const TOGETHER_MS = 20;
-/** A queue's own leases below this are over before anybody can begin, or renew them: longer ones are asked for then. */
+/**
+ * If the queue's visibility timeout is below this, leases expire before they can be used, so longer ones are requested.
+ */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;
 const TOO_LATE = "the lease ends soon and could not be renewed";
 /**
- * A lease that is as long as the queue says is cut to this once the guard has met a node: what a process held that was
- * killed comes back after it. It is renewed early, so that an election in between costs nothing.
+ * Once the renewal thread has connected, leases that use the queue's visibility timeout are shortened to this length,
+ * so that the messages of a killed process are redelivered quickly. They are renewed early enough to survive a leader
+ * election.
  */
 const CUT_LEASE_MS = 10_000;
 const CUT_LEASE_USED = 1 / 3;
-/** The guard needs a moment to meet a node; then it is looked at again now and then. */
+/** When to first check whether the renewal thread has connected, and how often to check again. */
 const CUT_FIRST_MS = 500;
 const CUT_AGAIN_MS = 5_000;
-/** A process whose thread stands still for longer is taken for hung: its leases end. */
+/**
+ * By default, a process whose main thread is blocked for longer than this is considered hung, and its leases expire.
+ */
 export const BLOCKED_MAX_MS = 600_000;
 
-/** Told at most once of a message, before its lease ends; it is not kept from then on. */
+/** Called at most once per message, when its lease is lost. The lease is no longer tracked afterwards. */
 type OnLost = (message: Leased, error: KQueueyError) => void;
 
+/** The collaborators of a `LeaseManager`. */
 export interface KeeperParts {
   readonly timers: Timers;
   readonly receipts: Pick<Receipts, "add">;
-  /** Absent: leases end while this thread stands still. */
+  /** If undefined, leases can expire while the main thread is blocked. */
   readonly guard: LeaseGuard | undefined;
 }
 
 interface KeeperWishes {
-  /** How long leases are kept while this thread stands still. */
+  /** How long leases are renewed while the main thread is blocked. */
   readonly blockedMaxMs?: number;
-  /** Leases of the queue's own length are made short, for users who need them no longer than they are kept. */
+  /**
+   * Whether to shorten leases that use the queue's visibility timeout. This suits holders that renew until they are
+   * done.
+   */
   readonly cuts?: boolean;
 }
 
-/** The leases that one worker or one loop holds. */
+/** Renews the leases of one worker or one `messages()` iteration. */
 export class LeaseKeeper {
   readonly #timers: Timers;
   readonly #receipts: KeeperParts["receipts"];
@@ -58,12 +68,12 @@ export class LeaseKeeper {
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
   readonly #cuts: boolean;
-  /** Whether the queue's own leases are long enough to be cut. */
+  /** Whether the queue's visibility timeout is long enough to be shortened. */
   #isLong = false;
-  /** Whether they are too short for any work. */
+  /** Whether the queue's visibility timeout is too short to be usable. */
   #isShort = false;
   readonly #batches = new Set<LeaseBatch>();
-  /** Those whose handler said how long their lease is to be while a renewal was under way. */
+  /** Messages whose handler changed the lease while a renewal was in flight. */
   readonly #crossed = new WeakSet<Leased>();
   #wakeAtMs = Number.POSITIVE_INFINITY;
   #cancelWake: () => void = nothing;
@@ -78,15 +88,15 @@ export class LeaseKeeper {
     this.#cuts = cuts && this.#guard !== undefined;
   }
 
-  /** How long leases should be at first; undefined: as the queue says. */
+  /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
   get firstLeaseMs(): number | undefined {
     if (this.#isShort) return LEASE_MIN_MS;
     return this.#isLong && this.#guard?.reaches === true ? CUT_LEASE_MS : undefined;
   }
 
   /**
-   * Keeps the leases of `messages`, which came together, until `drop`. `leaseMs` undefined: renewals ask for as much as
-   * was granted.
+   * Renews the leases of `messages`, which were received together, until they are dropped. If `leaseMs` is undefined,
+   * renewals request the length that was granted.
    */
   keep(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
     const [first] = messages;
@@ -103,7 +113,7 @@ export class LeaseKeeper {
     this.#guard?.hold(batch, messages, { leaseMs: shortMs, blockedMaxMs: this.#blockedMaxMs });
   }
 
-  /** Whether enough of the lease is left to begin work. */
+  /** Whether enough of the lease is left to start processing the message. */
   isSafe(message: DeliveredMessage): boolean {
     if (message.batch === undefined) return false;
     if (!this.#isLost(message)) return true;
@@ -111,7 +121,7 @@ export class LeaseKeeper {
     return !this.#isLost(message);
   }
 
-  /** Keeps the lease no longer. False: it was not kept. */
+  /** Stops tracking a lease. Returns false if it was not tracked. */
   drop(message: Leased): boolean {
     const { batch } = message;
     if (batch === undefined) return false;
@@ -121,7 +131,7 @@ export class LeaseKeeper {
     return true;
   }
 
-  /** Keeps nothing any more. */
+  /** Stops tracking all leases. */
   close(): void {
     for (const batch of this.#batches) for (const message of batch.living()) this.drop(message);
     this.#cancelWake();
@@ -129,7 +139,7 @@ export class LeaseKeeper {
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Sees at once whether the lease is lost, also when no timer could run for a while. */
+  /** Checks synchronously whether a lease is lost, which also works when timers could not run for a while. */
   look(message: DeliveredMessage): void {
     this.#guard?.collect();
     if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, TOO_LATE);
@@ -144,7 +154,7 @@ export class LeaseKeeper {
         const { batch, deadlineMs } = message;
         if (batch !== undefined && batch.renewing > 0) this.#crossed.add(message);
         if (batch === undefined || deadlineMs >= batch.untilMs) return;
-        // It ends before the next renewal would come.
+        // The lease would expire before the next scheduled renewal.
         batch.renewAtMs = this.#timers.nowMs();
         this.#wakeBy(batch.dueMs);
       },
@@ -156,7 +166,10 @@ export class LeaseKeeper {
     return batch === undefined || this.#timers.nowMs() >= deadlineMs - batch.terms.marginMs;
   }
 
-  /** The timer stays when all are dropped: the next ones are due later. */
+  /**
+   * Makes sure that the timer fires by `atMs`. It stays set when all leases are dropped, since new ones will be due
+   * later.
+   */
   #wakeBy(atMs: number): void {
     if (atMs >= this.#wakeAtMs) return;
     this.#cancelWake();
@@ -206,7 +219,7 @@ export class LeaseKeeper {
       hasCrossed ||= isCrossed;
       if (outcome.outcome === "effective") {
         const { deadlineMs } = message;
-        // Where the handler's own extension has crossed this renewal, the shorter of the two may be what holds.
+        // If the handler's own extension raced with this renewal, the shorter of the two may be in effect.
         const latestMs = this.#timers.nowMs() + leaseMs;
         const renewedMs = isCrossed ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
         message.deadlineMs = Math.min(latestMs, renewedMs);
@@ -216,10 +229,10 @@ export class LeaseKeeper {
       batch.renewing -= 1;
       if (batch.renewing > 0 || batch.count === 0) return;
       const nowMs = this.#timers.nowMs();
-      // At once, before the shorter lease counts as lost.
+      // Renew again at once, before the shorter lease is considered lost.
       if (hasCrossed) batch.renewAtMs = nowMs;
       else batch.look();
-      // A pause, then once more, until the margin is reached. An error that is final is final there too.
+      // Retry after a pause until the safety margin is reached. A permanent error also ends there.
       if (hasFailed && !hasCrossed) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
       this.#wakeBy(batch.dueMs);
     };
@@ -232,7 +245,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** Those whose lease a renewal makes longer. A handler may have extended its own by more. */
+  /** Returns the messages whose leases a renewal would lengthen. A handler may have extended its own lease further. */
   #shorterThan(leaseMs: number, batch: LeaseBatch): Leased[] {
     const latestMs = this.#timers.nowMs() + leaseMs;
     return batch.living().filter((message) => {
@@ -242,9 +255,9 @@ export class LeaseKeeper {
     });
   }
 
-  /** A node said so. */
+  /** Handles a node's report that the lease has ended. */
   #over(message: Leased, reason: string): void {
-    // Its own tombstone or release may be the reason, whose answer is still on its way.
+    // The cause may be the message's own tombstone or release, whose response has not arrived yet.
     if (message.settled) this.drop(message);
     else this.#lose(message, reason);
   }

@@ -1,4 +1,4 @@
-/** A received message: a view of the answer's bytes and the operations on its delivery. */
+/** A received message: a lazy view of the response bytes, with methods to acknowledge, extend and release it. */
 import { inspect } from "node:util";
 import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
 import { CALL, checkLease, checkOptions, RELEASE } from "./arguments.ts";
@@ -13,26 +13,26 @@ import type { CallOptions, Message, ReceiptOutcome } from "./types.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** What a message needs of its queue. */
+/** What a message needs from the queue that it was received from. */
 export interface MessageHome {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly timers: Timers;
 }
 
-/** The one implementation of `Message`. What is not in that interface is for the worker. */
+/** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
 export class DeliveredMessage implements Message, Leased {
   readonly #hot: HotReceivedMessage;
   readonly #home: MessageHome;
   #attributes: Record<string, string | Uint8Array> | undefined;
-  /** Monotonic ms when the lease ends at the earliest. */
+  /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
-  /** The lease as granted. */
+  /** The length of the lease when it was granted. */
   readonly leaseMs: number;
   #read: ReadData | undefined;
-  /** Whether a tombstone or a release was asked for: then nobody else need do so. */
+  /** Whether a tombstone or release has been requested, so that the worker need not request one. */
   settled = false;
-  /** Private, as whoever copies the message would copy others with it. */
+  /** Private, so that cloning a message does not also clone the other messages of its batch. */
   #batch: LeaseBatch | undefined;
   place = 0;
   isBegun = false;
@@ -40,12 +40,13 @@ export class DeliveredMessage implements Message, Leased {
   /** Private for the same reason. */
   #tellSettled: (isDeleted: boolean) => void = nothing;
 
-  /** `answeredMs`: monotonic ms when the node answered, at the earliest. */
+  /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
   constructor(hot: HotReceivedMessage, home: MessageHome, answeredMs: number) {
     this.#hot = hot;
     this.#home = home;
     this.leaseMs = hot.leaseRemainingMs;
-    // Many wait at a time: a whole number is kept in place, any other is an object of its own.
+    // Round down, because V8 stores small integers inline but allocates for other numbers, and many messages may be
+    // held.
     this.deadlineMs = Math.floor(answeredMs) + hot.leaseRemainingMs;
   }
 
@@ -57,7 +58,7 @@ export class DeliveredMessage implements Message, Leased {
     this.#batch = batch;
   }
 
-  /** What logs show of it. */
+  /** Returns the fields that loggers and `JSON.stringify` show. */
   toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
     const { id, queue, text, attributes, receiveCount } = this;
     return { id, queue, text, attributes, receiveCount };
@@ -103,18 +104,18 @@ export class DeliveredMessage implements Message, Leased {
     }
   }
 
-  /** Why there is no `data`; undefined when there is, and without a schema until somebody asked for it. */
+  /** The error that reading `data` throws, if any. Without a schema it is undefined until `data` has been read. */
   get misfit(): KQueueyError | undefined {
     return this.#read !== undefined && "misfit" in this.#read ? this.#read.misfit : undefined;
   }
 
-  /** What a schema made of the body. */
+  /** Stores the result of validating the body against a schema. */
   setData(read: ReadData): void {
     this.#read = read;
   }
 
   get attributes(): Readonly<Record<string, string | Uint8Array>> {
-    // Entries, not assignments: an attribute may be called __proto__.
+    // `Object.fromEntries` is safe for an attribute named `__proto__`, unlike assignment.
     this.#attributes ??= Object.fromEntries(
       this.#hot.attributes.map(({ name, type, value }) => {
         const isBinary = type === "Binary" || type.startsWith("Binary.");
@@ -124,7 +125,7 @@ export class DeliveredMessage implements Message, Leased {
     return this.#attributes;
   }
 
-  /** As they were sent, with their types. */
+  /** The attributes as they were sent, with their data types. */
   get typedAttributes(): readonly HotAttribute[] {
     return this.#hot.attributes;
   }
@@ -152,7 +153,7 @@ export class DeliveredMessage implements Message, Leased {
   get lastError(): string | undefined {
     const { lastFailure } = this.#hot;
     if (lastFailure !== undefined) return lastFailure;
-    // Of a dead letter that a handler declared.
+    // A dead letter that a worker copied carries its reason in an attribute.
     const { DeadLetterReason: reason } = this.attributes;
     return typeof reason === "string" ? reason : undefined;
   }
@@ -164,7 +165,7 @@ export class DeliveredMessage implements Message, Leased {
   get deadLetterSource(): string | undefined {
     const { deadLetterSource } = this.#hot;
     if (deadLetterSource !== undefined) return deadLetterSource;
-    // A worker sent it, which says so in an attribute.
+    // A dead letter that a worker copied carries its source in an attribute.
     const { DeadLetterSource: source } = this.attributes;
     return typeof source === "string" ? source : undefined;
   }
@@ -181,7 +182,7 @@ export class DeliveredMessage implements Message, Leased {
     return this.#hot.deduplicationId;
   }
 
-  /** How the client names this delivery. */
+  /** The internal reference to this delivery, which avoids building the receipt handle where possible. */
   get receipt(): ReceiptName {
     return this.#hot instanceof PackedMessage ? this.#hot : this.#hot.receiptHandle;
   }
@@ -202,7 +203,8 @@ export class DeliveredMessage implements Message, Leased {
       if (!isDeleted) this.#tellSettled(false);
       return isDeleted;
     } catch (error) {
-      // It may be there still: how its handler ends says what becomes of it. After a release that would delete it.
+      // The message may still exist, so let the handler's result decide. A failed release is not reset in this way,
+      // because the worker would then delete the message.
       this.settled = false;
       this.#tellSettled(false);
       throw error;
@@ -222,22 +224,22 @@ export class DeliveredMessage implements Message, Leased {
     return this.#do("extend", visibilityTimeoutMs, options);
   }
 
-  /** An extension took effect: the lease lasts `ms` from `sentMs` on at the least. */
+  /** Records a successful extension: the lease lasts at least `ms` from `sentMs`. */
   extended(ms: number, sentMs: number): void {
     this.deadlineMs = sentMs + ms;
-    // In the manner of Amazon SQS that is a release.
+    // As in Amazon SQS, a visibility timeout of 0 releases the message.
     if (ms === 0) this.done(false);
     else this.#batch?.terms.extended(this);
   }
 
-  /** A tombstone or a release took effect: there is no lease any more, however long its handler goes on. */
+  /** Records a successful tombstone or release. The lease has ended, even if the handler keeps running. */
   done(isDeleted: boolean): void {
     this.settled = true;
     this.#batch?.terms.done(this);
     this.#tellSettled(isDeleted);
   }
 
-  /** `tell` learns whether the message is deleted, each time that its holder has asked for that or given it back. */
+  /** Registers a callback that learns whether the message was deleted, each time it is acknowledged or released. */
   whenSettled(tell: (isDeleted: boolean) => void): void {
     this.#tellSettled = tell;
   }

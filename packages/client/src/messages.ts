@@ -1,4 +1,4 @@
-/** The async-iterable form of receiving: one message at a time, fetched ahead, its lease kept meanwhile. */
+/** Implements `Queue.messages()`: an async iterator that prefetches messages and renews their leases. */
 
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
@@ -11,13 +11,13 @@ import { settleWithin } from "./settle-within.ts";
 import type { Message, MessagesOptions } from "./types.ts";
 import type { WorkerParts } from "./worker.ts";
 
-/** A loop over messages, as its queue knows it. */
+/** An active iteration, as its queue handle sees it. */
 export interface Loop {
-  /** The client is closed: what the loop has not seen goes back, and it gets no more. */
+  /** Called when the client closes. It releases the prefetched messages and stops receiving. */
   leave(): void;
 }
 
-/** Messages of a queue, until the loop is left or the signal ends it. Errors of polls end it too. */
+/** Yields messages until the loop exits, the signal is aborted or a poll fails. */
 export async function* iterateMessages(
   parts: WorkerParts,
   options: MessagesOptions,
@@ -46,7 +46,7 @@ interface FetcherSettings extends MessagesOptions {
   readonly waitMs: number;
 }
 
-/** Polls ahead of the loop: at most `prefetch` messages that it has not seen. */
+/** Polls ahead of the loop, holding at most `prefetch` messages that have not been yielded. */
 class Fetcher implements Loop {
   readonly #parts: WorkerParts;
   readonly #settings: FetcherSettings;
@@ -71,7 +71,7 @@ class Fetcher implements Loop {
     this.#ends.abort();
   };
 
-  /** The next message, or undefined when the signal has ended the loop. Throws what a poll threw. */
+  /** Returns the next message, or undefined once the signal is aborted. Throws the error of a failed poll. */
   async next(): Promise<DeliveredMessage | undefined> {
     for (;;) {
       if (this.#closed) return undefined;
@@ -88,7 +88,7 @@ class Fetcher implements Loop {
     }
   }
 
-  /** The loop asks for the next message: the lease of this one is kept no longer. */
+  /** Stops renewing a message's lease, because the loop has moved on to the next one. */
   passed(message: DeliveredMessage): void {
     this.#keeper.drop(message);
   }
@@ -104,7 +104,7 @@ class Fetcher implements Loop {
     this.#ahead = [];
   }
 
-  /** Gives back what the loop has not seen. */
+  /** Stops polling and releases the messages that were not yielded. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#endSignal();
@@ -114,7 +114,7 @@ class Fetcher implements Loop {
     const entries = this.#ahead.map(({ receipt }) => ({ receipt, ms: 0 }));
     this.#ahead = [];
     if (entries.length === 0) return;
-    // Should this fail, the messages come back by their deadlines; the loop's own error matters more.
+    // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
     await this.#parts.receipts.all("giveBack", entries, {}).catch(nothing);
   }
 

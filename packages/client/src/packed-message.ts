@@ -1,4 +1,4 @@
-/** A message of a packed answer: a place in its columns, read when somebody looks. */
+/** Reads messages lazily from a packed receive response, which stores each field as a column. */
 import {
   type HotAttribute,
   type HotPackedMessages,
@@ -11,9 +11,10 @@ import {
 
 const NO_ATTRIBUTES: readonly HotAttribute[] = Object.freeze([]);
 
+/** One row of a packed response. */
 export class PackedMessage implements HotReceivedMessage {
   readonly packed: HotPackedMessages;
-  /** Its place in the columns. */
+  /** The message's index in the columns. */
   readonly index: number;
   readonly #bodyStart: number;
   #body: Uint8Array | undefined;
@@ -80,7 +81,7 @@ export class PackedMessage implements HotReceivedMessage {
   }
 }
 
-/** The messages of a packed answer, in order. */
+/** Returns the messages of a packed response in order. */
 export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
   const messages: PackedMessage[] = [];
   let start = 0;
@@ -92,7 +93,10 @@ export function unpackMessages(packed: HotPackedMessages): PackedMessage[] {
   return messages;
 }
 
-/** Messages side by side of the same answer as one run each; undefined unless all of them came packed. */
+/**
+ * Encodes receipts compactly, as one run for each sequence of messages from the same response. Returns undefined unless
+ * all messages came from packed responses.
+ */
 export function receiptRunsOf(
   messages: readonly (PackedMessage | string)[],
 ): readonly HotReceiptRun[] | undefined {

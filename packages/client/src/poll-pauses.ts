@@ -1,30 +1,31 @@
-/** How long a worker waits after polls that failed, and which failures it tells. */
+/** Decides how long a worker waits after a failed or empty poll, and which failures it reports. */
 import { KQueueyError } from "@kqueuey/contract";
 
-/** Doubled from failure to failure. */
+/** The backoff doubles with each consecutive failure, within these bounds. */
 const FIRST_MS = 1_000;
 const MAX_MS = 30_000;
-/** How often it looks for a queue that does not exist yet: whoever creates it wants the work to begin at once. */
+/** How often a missing queue is polled, so that work starts soon after the queue is created. */
 const QUEUE_MS = 500;
 
-/** Polls that bring nothing begin so far apart at the least, also those of a worker whose polls do not wait. */
+/** The minimum interval between the starts of empty polls, which prevents a busy loop when `waitMs` is 0. */
 const EMPTY_MS = 100;
 
-/** How long to wait after a poll that was begun at `begunMs` and brought nothing; not above 0: no longer. */
+/** Returns how long to wait after an empty poll that started at `startedMs`. Zero or less means no wait. */
 export function pauseAfterEmpty(begunMs: number, nowMs: number): number {
   return begunMs + EMPTY_MS - nowMs;
 }
 
+/** The reaction to one failed poll. */
 export interface PollPause {
   readonly pauseMs: number;
-  /** False for a failure that was told a moment ago. */
+  /** False if a failure was reported recently. */
   readonly isNews: boolean;
 }
 
-/** The failures of one worker's polls since the last that went well. */
+/** Tracks the consecutive poll failures of one worker. */
 export class PollPauses {
   #failures = 0;
-  /** A poll that fails before is a failure that was told already. */
+  /** Failures before this time are not reported again. */
   #tellAgainMs = 0;
 
   reset(): void {

@@ -1,6 +1,6 @@
 /**
- * Tombstones, extensions and releases of one queue. Single ones are gathered into batches without a
- * promise each, and short lists with them; long lists go in batches of their own.
+ * Sends the tombstones, extensions and releases of one queue. Single entries and short lists are combined into shared
+ * batches, without a promise per entry. Long lists get their own batches.
  */
 import {
   decodeReceiptResponse,
@@ -21,34 +21,37 @@ import type { RequestIds } from "./request-ids.ts";
 import { settleWithin, timeLeft } from "./settle-within.ts";
 import type { CallOptions, ReceiptOutcome } from "./types.ts";
 
-/** How a delivery is named: by its handle, or by its place in a packed answer, which costs less. */
+/** Refers to a delivery by its receipt handle or, more cheaply, by its row in a packed response. */
 export type ReceiptName = string | PackedMessage;
 
-/** What is done to a delivery. `giveBack` is a release of what nobody has begun: it is not counted as received. */
+/**
+ * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
+ * count.
+ */
 export type ReceiptAction = "tombstone" | "extend" | "release" | "giveBack";
 
-/** One delivery and what it is to get. */
+/** A delivery and the arguments of the operation on it. */
 export interface ReceiptOrder {
   readonly receipt: ReceiptName;
-  /** Lease from now on (extend), delay (release); the others do not use it. In ms. */
+  /** The new lease length for an extension, or the delay for a release, in milliseconds. Other actions ignore it. */
   readonly ms: number;
-  /** Of a release: why the work failed, for the next worker. */
+  /** For a release: why processing failed. The next consumer reads it as `lastError`. */
   readonly failure?: string | undefined;
-  /** Of a release: no other try will do. */
+  /** For a release: the failure is permanent, so the message is dead-lettered. */
   readonly isFinal?: true | undefined;
 }
 
-/** An order that is told once what became of it. */
+/** An operation with callbacks, one of which is called once with its result. */
 export interface ReceiptEntry extends ReceiptOrder {
-  /** `sentMs`: monotonic time before which the node had not acted. */
+  /** `sentMs` is the monotonic time of the first attempt. The node cannot have acted before it. */
   settle(outcome: ReceiptOutcome, sentMs: number): void;
-  /** Told in the place of `settle`, where there is one, when the whole batch failed. */
+  /** If present, this is called instead of `settle` when the whole batch fails. */
   fail?(error: KQueueyError): void;
 }
 
-/** An entry that somebody waits for. */
+/** An entry that a caller is awaiting. */
 export interface AwaitedEntry extends ReceiptEntry {
-  /** Monotonic ms: until then. Set when it is added. */
+  /** The caller's deadline in monotonic milliseconds. It is set when the entry is added. */
   endsMs: number;
 }
 
@@ -59,15 +62,15 @@ interface BatchAnswer {
 
 const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
 const BATCH_MAX = RELAXED_LIMITS.batchEntries.max;
-/** Batches of one kind under way at a time. */
+/** The maximum number of batches in flight per batcher. */
 const IN_FLIGHT_MAX = 4;
-/** As sends: whoever comes while a batch is under way joins the next one. */
+/** As with sends, an entry that arrives while a batch is in flight joins the next batch. */
 const LINGER_MS = 20;
-/** Lists up to this long are gathered with others; what is longer is worth a call. */
+/** Lists up to this length share batches with other entries. Longer lists justify their own calls. */
 const SHORT_LIST_MAX = 64;
-/** Handles wait as long as their messages are held, which is bounded elsewhere; this stops a runaway. */
+/** A safety limit only. Pending receipts are normally bounded by the number of messages that the client holds. */
 const PENDING_BYTES_MAX = 67_108_864;
-/** About what one weighs in a request. */
+/** The approximate size of one receipt in a request. */
 const RECEIPT_BYTES = 55;
 const BATCHES: BatcherConfig = {
   maxEntries: BATCH_MAX,
@@ -77,20 +80,20 @@ const BATCHES: BatcherConfig = {
   maxPendingBytes: PENDING_BYTES_MAX,
 };
 
-/** The three kinds of calls about deliveries of one queue. */
+/** Batches the receipt operations of one queue. */
 export class Receipts {
   readonly #queue: string;
   readonly #caller: Caller;
   readonly #ids: RequestIds;
-  /** Of entries that nobody waits for. */
+  /** The batchers for entries that no caller awaits. */
   readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
   /**
-   * Of those that somebody waits for, made when first needed. Who waits for longer than usual shares none with the
-   * others: while no node answers, these would wait as long in line.
+   * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
+   * batchers, because during an outage they would delay the entries that are queued behind them.
    */
   readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
 
-  /** `patienceMs`: how long tombstones may wait for others when nobody waits for them. */
+  /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
   constructor(queue: string, caller: Caller, ids: RequestIds, patienceMs = 0) {
     this.#queue = queue;
     this.#caller = caller;
@@ -109,12 +112,12 @@ export class Receipts {
     };
   }
 
-  /** Gathers `entry` into the next batch of its kind; a patient one may wait for others. */
+  /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
   add(action: ReceiptAction, entry: ReceiptEntry, isPatient = false): void {
     if (!this.#batchers[action].add(entry, RECEIPT_BYTES, isPatient)) this.#refuse(entry);
   }
 
-  /** As `add`, for a caller who waits for it: as long as calls usually may take, or for `timeoutMs`. */
+  /** Like `add`, for a caller that awaits the result for up to `timeoutMs`. */
   addAwaited(
     action: ReceiptAction,
     entry: AwaitedEntry,
@@ -144,12 +147,12 @@ export class Receipts {
     failEntry(entry, new KQueueyError("THROTTLED", message), this.#caller.timers.nowMs());
   }
 
-  /** Sends the patient ones, too. */
+  /** Sends deferred tombstones now. */
   hurry(): void {
     this.#batchers.tombstone.hurry();
   }
 
-  /** Does it to all of them, in batches; answers in their order. Throws when a whole batch fails. */
+  /** Applies the action to all entries and returns their outcomes in order. Rejects if a whole batch fails. */
   async all(
     action: ReceiptAction,
     entries: readonly ReceiptOrder[],
@@ -174,7 +177,7 @@ export class Receipts {
     return outcomes;
   }
 
-  /** As `all`, in batches that are shared with others. */
+  /** Like `all`, but shares batches with other callers. */
   #gathered(action: ReceiptAction, entries: readonly ReceiptOrder[]): Promise<ReceiptOutcome[]> {
     return new Promise((resolve, reject) => {
       const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
@@ -201,8 +204,8 @@ export class Receipts {
   }
 
   /**
-   * Resolves when nothing waits and nothing is under way, or when whoever waits no longer than usual has an answer:
-   * that takes a time in line and one under way at most.
+   * Flushes, and resolves when no entry is waiting or in flight. It waits at most twice the default timeout, which is
+   * enough for an entry with that timeout to be queued and then sent.
    */
   async idle(): Promise<void> {
     const { timers, timeoutMs } = this.#caller;
@@ -304,7 +307,7 @@ function toOutcome(result: HotIndexedReceiptResult): ReceiptOutcome {
   return result.effective ? EFFECTIVE : { outcome: result.reason };
 }
 
-/** Waits for all, then throws the first error: nothing is left running behind the caller's back. */
+/** Waits for all promises and then throws the first error, so that nothing is still running when the caller resumes. */
 export async function allSettledOrThrow(promises: readonly Promise<void>[]): Promise<void> {
   for (const settled of await Promise.allSettled(promises)) {
     if (settled.status === "rejected") throw settled.reason;

@@ -1,6 +1,6 @@
 /**
- * Receives of one queue. Those that wait are shared by callers who want the same; what arrives after its caller
- * has gone is given back.
+ * Receives messages from one queue. Compatible long polls share one call. Messages that arrive after their caller has
+ * cancelled are released without counting the receive.
  */
 import {
   decodeReceiveResponse,
@@ -16,20 +16,20 @@ import type { RequestIds } from "./request-ids.ts";
 import { SharedPolls } from "./shared-polls.ts";
 import type { ReceiveOptions } from "./types.ts";
 
-/** A receive may take this much longer than it waits for a message. */
+/** How much longer than its wait time a receive may take before it times out. */
 const TRANSIT_MS = 10_000;
-/** Visibility timeouts whose polls are shared at a time. */
+/** The maximum number of distinct visibility timeouts for which polls are shared. */
 const TERMS_MAX = 16;
 
-/** Receives of one queue. */
+/** Implements `receive` for one queue. */
 export class Receiver {
   readonly #home: MessageHome;
   readonly #caller: Caller;
   readonly #ids: RequestIds;
-  /** By visibility timeout; undefined is the queue's. */
+  /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
   readonly #shared = new Map<number | undefined, SharedPolls>();
 
-  /** Calls that were given up and have not ended, and messages that are being given back. */
+  /** The number of cancelled calls that may still get a response, plus the messages that are being released. */
   #late = 0;
   #whenQuiet: (() => void)[] = [];
 
@@ -39,11 +39,11 @@ export class Receiver {
     this.#ids = ids;
   }
 
-  /** `isApart`: beside other calls of the same caller, not in one with them. */
+  /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
   receive(options: ReceiveOptions, isApart = false): Promise<DeliveredMessage[]> {
     if (isApart) return this.#receive(options);
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
-    // Of a FIFO queue, messages of one call may be of one group, which is not for two callers at a time.
+    // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
     if (!isPlain || isFifoQueueName(this.#home.queue)) return this.#receive(options);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
@@ -61,7 +61,7 @@ export class Receiver {
     return this.#late === 0;
   }
 
-  /** Resolves when nothing comes any more that nobody waits for, and what came is given back. */
+  /** Resolves when all cancelled calls have ended and any messages that they received have been released. */
   quiet(): Promise<void> {
     if (this.#late === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenQuiet.push(resolve));
@@ -70,7 +70,7 @@ export class Receiver {
   #sharedWith(visibilityTimeoutMs: number | undefined): SharedPolls {
     let shared = this.#shared.get(visibilityTimeoutMs);
     if (shared === undefined) {
-      // Whoever uses ever other timeouts makes no use of it.
+      // A program that keeps using new timeouts gains nothing from this cache.
       if (this.#shared.size >= TERMS_MAX) this.#shared.clear();
       shared = new SharedPolls({
         timers: this.#home.timers,
@@ -87,7 +87,7 @@ export class Receiver {
     const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, signal } = options;
     const waits = waitMs !== 0;
     const endsMs = timers.nowMs() + (waitMs ?? 0);
-    // After the wait for a turn, and with each try; a moment at least, as 0 is another kind of receive.
+    // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
       waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
     const newRequest = () => ({
@@ -102,7 +102,7 @@ export class Receiver {
       waitMs: waitLeft(),
     });
     let request: ReturnType<typeof newRequest> | undefined;
-    // The queue's own wait is not known here; the longest one is.
+    // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
     return this.#caller.call<DeliveredMessage[]>(
       {
@@ -114,7 +114,7 @@ export class Receiver {
         begin: () => {
           request = undefined;
         },
-        // A second request of one attempt would get the messages that the first one gives back.
+        // A second request with the same attempt id would get the messages that the first request is releasing.
         mayLeaveTurn: () =>
           waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
         write: (writer) => {
@@ -140,7 +140,7 @@ export class Receiver {
     );
   }
 
-  /** Should it fail, the messages come back by their deadline. */
+  /** If the release fails, the messages are redelivered when their leases expire. */
   #giveBack(messages: readonly DeliveredMessage[]): void {
     this.#late += messages.length;
     for (const { receipt } of messages) {

@@ -1,4 +1,4 @@
-/** When a message whose handler threw comes back. */
+/** Computes the exponential backoff before a failed message is redelivered. */
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { check, checkedLater, isRecord, type RulesOf, wrong } from "./arguments.ts";
 import type { Message, RetryDelays, WorkOptions } from "./types.ts";
@@ -8,10 +8,12 @@ const FIRST_MS = 1_000;
 const LONGEST_MS = 300_000;
 const FACTOR = 2;
 const FACTOR_MAX = 1_000;
-/** Past so many tries the delay is the longest for every factor that matters; more would be no number. */
+/** Caps the exponent, which avoids overflow. Any practical factor has reached the maximum delay by then. */
 const TRIES_MAX = 100;
 
-/** What the options say, as a function; `random` gives numbers in [0, 1). Throws INVALID_ARGUMENT. */
+/**
+ * Returns the delay function that the options describe. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT.
+ */
 export function retryDelaysOf(
   { retry, retryDelayMs }: Pick<WorkOptions, "retry" | "retryDelayMs">,
   random: () => number,
@@ -45,7 +47,7 @@ function grow(retry: RetryDelays, random: () => number): (message: Message) => n
   };
 }
 
-/** What is waited when nobody said otherwise. */
+/** Returns the default retry delay for a message. */
 export function usualRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
   return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, TRIES_MAX));
 }

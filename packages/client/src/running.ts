@@ -1,4 +1,4 @@
-/** A message whose handler runs, and what the handler is told. */
+/** Tracks the handlers that a worker is running, and provides their abort signals. */
 import { KQueueyError } from "@kqueuey/contract";
 import { isRecord } from "./arguments.ts";
 import type { Leased } from "./lease-batch.ts";
@@ -6,21 +6,23 @@ import type { LeaseKeeper } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
 import type { HandlerContext } from "./types.ts";
 
-/** Whether work that failed with `error` was ended on purpose: by `reason`, which some pass on, or by an abort at all. */
+/**
+ * Whether `error` comes from a deliberate abort: it is the abort `reason` itself, a CANCELLED error or an AbortError.
+ */
 export function isAbort(error: unknown, reason: unknown): boolean {
   if (error === reason && reason !== undefined) return true;
   if (KQueueyError.is(error)) return error.code === "CANCELLED";
   return isRecord(error) && error["name"] === "AbortError";
 }
 
-/** One message in the hands of a handler. The signal is made when first asked for: most handlers never do. */
+/** One running handler and its context. The signal is created on first use, because most handlers never read it. */
 export class Running implements HandlerContext {
   readonly message: DeliveredMessage;
-  /** Monotonic ms; 0 where nobody asks for it. */
+  /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
   readonly begunMs: number;
   readonly #keeper: LeaseKeeper;
   cancelTimeout: (() => void) | undefined;
-  /** Why the message is not the handler's any more. */
+  /** Why the handler was aborted, if it was. */
   lost: KQueueyError | undefined;
   #controller: AbortController | undefined;
 
@@ -31,7 +33,7 @@ export class Running implements HandlerContext {
   }
 
   get signal(): AbortSignal {
-    // A handler that computes without a pause learns in no other way that its lease is lost.
+    // A handler that blocks the event loop has no other way to learn that its lease is lost.
     this.#keeper.look(this.message);
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
@@ -48,8 +50,9 @@ export class Running implements HandlerContext {
 }
 
 /**
- * The handlers that run, each found by its message's `runsAt`. Not in a `Map`: with so much coming and going that makes
- * table after table, and one that has grown old keeps all later ones, and their messages, from young collections.
+ * The running handlers, in an array indexed by each message's `handlerIndex`. A `Map` with this much churn keeps
+ * allocating new tables, and an old table keeps all later ones and their messages alive through young-generation
+ * garbage collections.
  */
 export class RunningHandlers {
   readonly #all: Running[] = [];
@@ -58,7 +61,7 @@ export class RunningHandlers {
     return this.#all.length;
   }
 
-  /** In no order; valid until the next change. */
+  /** The handlers in no particular order. The array is valid until the next change. */
   get all(): readonly Running[] {
     return this.#all;
   }

@@ -1,22 +1,23 @@
-/** What a worker does with the messages that it is done with, and what became of that. */
+/** Settles the messages that a worker is done with, by tombstone or release, and reports the outcomes. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeliveredMessage } from "./message.ts";
 import type { ReceiptAction, ReceiptEntry, ReceiptName, Receipts } from "./receipts.ts";
 import type { ReceiptOutcome } from "./types.ts";
 
+/** The receipt batcher and the callbacks of `Settlements`. */
 export interface SettlementsPorts {
   readonly receipts: Pick<Receipts, "add" | "hurry">;
-  /** Told what failed. */
+  /** Called when a tombstone or release fails. */
   failed(error: KQueueyError, message: DeliveredMessage): void;
-  /** Told of work that was done after its lease was over: the message is delivered again. */
+  /** Called when a handler finished after its lease had expired, so that the message is redelivered. */
   late(error: KQueueyError, message: DeliveredMessage): void;
-  /** Told what became of each tombstone. */
+  /** Called with the outcome of each tombstone. */
   tombstoned(message: DeliveredMessage, isDeleted: boolean): void;
-  /** Each time that one has ended. */
+  /** Called whenever a settlement completes. */
   ended(): void;
 }
 
-/** What the cluster is asked to do with one message. */
+/** One pending tombstone or release. */
 class Settlement implements ReceiptEntry {
   readonly action: ReceiptAction;
   readonly message: DeliveredMessage;
@@ -24,7 +25,7 @@ class Settlement implements ReceiptEntry {
   readonly ms: number;
   readonly failure: string | undefined;
   readonly isFinal: true | undefined;
-  /** Of a tombstone: the handler believed to hold the message. */
+  /** For a tombstone: the handler was not aborted, so it assumed that it still held the lease. */
   readonly isBelieved: boolean;
   readonly #owner: Settlements;
 
@@ -59,7 +60,7 @@ interface Details {
 const NO_DETAILS: Details = {};
 const BELIEVED: Details = { isBelieved: true };
 
-/** Tombstones and releases of one worker. */
+/** The pending tombstones and releases of one worker. */
 export class Settlements {
   readonly #ports: SettlementsPorts;
   #open = 0;
@@ -69,33 +70,33 @@ export class Settlements {
     this.#ports = ports;
   }
 
-  /** How many are under way. */
+  /** The number of settlements that have not completed. */
   get open(): number {
     return this.#open;
   }
 
-  /** From now on somebody waits for them. */
+  /** Stops deferring tombstones, because the worker is now waiting for them. */
   hurry(): void {
     this.#isHurried = true;
     this.#ports.receipts.hurry();
   }
 
-  /** `isBelieved`: nobody told the handler that its lease was lost. */
+  /** Deletes a message. `expectsLease` is true unless the handler was already told that its lease was lost. */
   tombstone(message: DeliveredMessage, isBelieved: boolean): void {
     this.#begin(new Settlement(this, "tombstone", message, isBelieved ? BELIEVED : NO_DETAILS));
   }
 
-  /** `failure`: for the next worker. */
+  /** Releases a message for a retry. `failure` becomes its `lastError`. */
   release(message: DeliveredMessage, delayMs: number, failure?: string): void {
     this.#begin(new Settlement(this, "release", message, { ms: delayMs, failure }));
   }
 
-  /** No other try will do. */
+  /** Moves a message to the dead-letter queue with a final release. */
   bury(message: DeliveredMessage, failure: string): void {
     this.#begin(new Settlement(this, "release", message, { failure, isFinal: true }));
   }
 
-  /** No handler began it. */
+  /** Releases a message that no handler started, without counting the receive. */
   giveBack(message: DeliveredMessage): void {
     this.#begin(new Settlement(this, "giveBack", message));
   }
@@ -106,10 +107,11 @@ export class Settlements {
     this.#ports.receipts.add(settlement.action, settlement, !this.#isHurried);
   }
 
-  /** A settlement tells what became of it. */
+  /** Called by a settlement with its outcome. */
   settled({ action, message, isBelieved }: Settlement, outcome: ReceiptOutcome): void {
     this.#open -= 1;
-    // What could not be given back comes back by its deadline: nobody need know.
+    // An unprocessed message that cannot be released is redelivered when its lease expires, so that error is not
+    // reported.
     if (outcome.outcome === "error" && action !== "giveBack") {
       this.#ports.failed(outcome.error, message);
     }
@@ -121,7 +123,7 @@ export class Settlements {
   }
 }
 
-/** The work is done, and will be done again: only its worker can know what that means. */
+/** Creates the error for finished work that will be repeated. Only the application can judge the consequences. */
 function lateError({ id: messageId }: DeliveredMessage): KQueueyError {
   const text = "the handler returned after its lease was over: the message is delivered again";
   return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });

@@ -1,7 +1,7 @@
 /**
- * Polls of many callers in one: callers that wait for messages of one queue under the same terms share calls, as
- * senders share batches. A call asks for what all of its callers want together; what comes is dealt out in
- * the order of the callers, and whoever got nothing goes on waiting for as long as it wanted.
+ * Combines concurrent long polls for the same queue and visibility timeout into shared calls. A call requests the sum
+ * of what its callers want. The messages are distributed in the callers' order, and a caller that gets none keeps
+ * waiting until its own wait time ends.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
@@ -11,37 +11,38 @@ import { settleWithin } from "./settle-within.ts";
 import type { Timers } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
-/** Calls under way at a time; who comes while there are so many shares the next. */
+/** The maximum number of calls in flight. Callers that arrive beyond it share the next call. */
 const CALLS_MAX = 4;
-/** A wait with less than this left has ended, ms: the node's clock is not ours. */
+/** A wait with less than this left counts as ended, because the node's clock may differ slightly from the client's. */
 const WAIT_ENDS_MS = 10;
 
-/** What one call asks for. */
+/** What one poll requests. */
 export interface PollTerms {
   readonly maxMessages: number;
   readonly waitMs: number;
 }
 
+/** The collaborators of `SharedPolls`. */
 export interface SharedPollsPorts {
   readonly timers: Timers;
-  /** Makes a call; ends it early when the signal says so. */
+  /** Makes one receive call, which the signal can cancel. */
   receive(terms: PollTerms, signal: AbortSignal): Promise<DeliveredMessage[]>;
-  /** Takes messages that nobody waits for any more. */
+  /** Releases messages that no caller is waiting for any more. */
   giveBack(messages: readonly DeliveredMessage[]): void;
 }
 
 interface Waiter {
   readonly maxMessages: number;
-  /** Monotonic ms: until then it waits. */
+  /** The end of the caller's wait, in monotonic milliseconds. */
   readonly endsMs: number;
   readonly resolve: (messages: DeliveredMessage[]) => void;
   readonly reject: (error: unknown) => void;
   gone: boolean;
-  /** Looks whether anybody is left of the call that it is in. */
+  /** Cancels the shared call if no other caller is still waiting for it. */
   leave: () => void;
 }
 
-/** Polls of one queue with one visibility timeout. */
+/** The long polls of one queue with one visibility timeout. */
 export class SharedPolls {
   readonly #ports: SharedPollsPorts;
   #waiting: Waiter[] = [];
@@ -53,7 +54,7 @@ export class SharedPolls {
     this.#ports = ports;
   }
 
-  /** Up to `maxMessages` messages, none when none came within `waitMs`. Rejects as `receive` does. */
+  /** Resolves to at most `maxMessages` messages, or to none after `waitMs`. Rejects if the shared call fails. */
   poll(terms: PollTerms, options: CallOptions): Promise<DeliveredMessage[]> {
     const { timers } = this.#ports;
     let own: Waiter | undefined;
@@ -93,7 +94,7 @@ export class SharedPolls {
     this.#watchExpiry();
   }
 
-  /** Whoever comes while enough calls are under way waits no longer than it wanted, however long those wait. */
+  /** Ends the waits of queued callers on time, even if the calls in flight wait longer. */
   #watchExpiry(): void {
     this.#cancelExpiry?.();
     this.#cancelExpiry = undefined;
@@ -112,7 +113,7 @@ export class SharedPolls {
     });
   }
 
-  /** The next callers, as many as fit into one call. */
+  /** Dequeues as many callers as fit into one call. */
   #takeCallers(): Waiter[] {
     const here = this.#waiting.filter((waiter) => !waiter.gone);
     let wanted = 0;

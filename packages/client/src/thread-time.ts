@@ -1,18 +1,21 @@
-/** Between the client's time and the one that all threads share, which stops while the machine is suspended. */
+/**
+ * Converts between the client's clock and the clock that all threads share, which stops while the machine is suspended.
+ */
 import type { Timers } from "./transport.ts";
 
-/** The two are not read at one moment. */
+/** The tolerance for the two clocks not being read at the same instant. */
 const APART_MS = 250;
-/** The thread tells of a renewal within seconds of sending it, so few can come in between. */
+/** The thread reports a renewal within seconds of sending it, so only a few suspensions can lie in between. */
 const SUSPENSIONS_MAX = 16;
 
 interface Suspension {
-  /** Shared time by which it was over. */
+  /** The shared time by which the suspension had ended. */
   readonly overMs: number;
-  /** What shared time was ahead of the client's until then. */
+  /** The offset of the shared clock from the client's clock before the suspension. */
   readonly aheadMs: number;
 }
 
+/** Tracks the offset between the two clocks across recent suspensions. */
 export class ThreadTime {
   readonly #timers: Pick<Timers, "nowMs">;
   readonly #sharedMs: () => number;
@@ -24,12 +27,14 @@ export class ThreadTime {
     this.#sharedMs = sharedMs;
   }
 
-  /** A point of the client's time as every thread has it. */
+  /** Converts a time on the client's clock to the shared clock. */
   toShared(ms: number): number {
     return ms + this.#look();
   }
 
-  /** A point of shared time as the client has it; it was reckoned at `reckonedMs`, maybe before a suspension. */
+  /**
+   * Converts a shared time to the client's clock, using the offset at `computedAtMs`, which may precede a suspension.
+   */
   toClient(ms: number, reckonedMs: number): number {
     const aheadMs = this.#look();
     return ms - (this.#suspensions.find(({ overMs }) => reckonedMs <= overMs)?.aheadMs ?? aheadMs);

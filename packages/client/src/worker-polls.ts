@@ -1,8 +1,9 @@
 /**
- * The polls of a worker: when it asks, and for how many messages.
+ * The polling side of a worker: decides when to poll and how many messages to request.
  *
- * One poll at a time brings as much as there is. While messages come singly a few wait side by side: the next message
- * then finds one at the leader, and is delivered by the very write that stores it.
+ * Under load, one poll at a time fetches everything that fits. While messages arrive one at a time, a few polls run
+ * concurrently. The next message then finds a poll waiting at the leader and is delivered by the same write that stores
+ * it.
  */
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
@@ -18,24 +19,24 @@ import type { Receiver } from "./receiver.ts";
 import { Spacing } from "./spacing.ts";
 import type { Settings } from "./worker-settings.ts";
 
-/** Polls that wait side by side while messages come singly. */
+/** The maximum number of concurrent polls while messages arrive one at a time. */
 const POLLS_MAX = 3;
-/** Workers that hold fewer messages than this have one poll. */
+/** A worker whose capacity is below this uses a single poll. */
 const SIDE_BY_SIDE_MIN = 10;
 
 interface PollParts extends Pick<KeeperParts, "timers"> {
   readonly receiver: Pick<Receiver, "receive">;
 }
 
-/** The messages that a worker holds, which polls fill up. */
+/** The worker as the poller sees it: its current load, and the callbacks for poll results. */
 interface Hand {
   readonly ahead: FetchAhead;
-  /** Of a FIFO queue. */
+  /** Set for FIFO queues only. */
   readonly turns: GroupTurns | undefined;
   readonly groupPolls: GroupPolls;
   running(): number;
   waiting(): number;
-  /** Handlers that have ended, well or not. */
+  /** Returns the total number of handlers that have finished, successfully or not. */
   done(): number;
   hasLastTry(): boolean;
   firstLeaseMs(): number | undefined;
@@ -43,6 +44,7 @@ interface Hand {
   failed(error: unknown): void;
 }
 
+/** Keeps one worker supplied with messages, up to its concurrency plus its prefetch count. */
 export class WorkerPolls {
   readonly #settings: Settings;
   readonly #parts: PollParts;
@@ -50,11 +52,11 @@ export class WorkerPolls {
   readonly #ends = new AbortController();
   readonly #spacing = new Spacing();
   readonly #pauses = new PollPauses();
-  /** Polls under way, and the messages that they may bring. */
+  /** The number of polls in flight, and the total number of messages that they requested. */
   #polls = 0;
   #asked = 0;
   #comeSingly = false;
-  /** While polls fail, or bring nothing at once, there is a pause. */
+  /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
   #cancelPause: () => void = nothing;
   #isStopped = false;
@@ -63,19 +65,20 @@ export class WorkerPolls {
     this.#settings = settings;
     this.#parts = parts;
     this.#hand = hand;
-    // Polls come and go; with a listener that stays, theirs cost nothing.
+    // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each
+    // time.
     whenAborted(this.#ends.signal, nothing);
   }
 
-  /** Asks for what the hand has room for. */
+  /** Starts polls for the worker's free capacity. */
   fill(): void {
     const most = this.#pollsMax;
     while (this.#polls < most && this.#pollOnce(most - this.#polls)) {}
   }
 
-  /** A poll failed: the next one waits. True when that is news. */
+  /** Backs off after a failed poll. Returns true if the error should be reported. */
   pauseAfter(error: unknown): boolean {
-    // One side by side with it told the same trouble.
+    // A concurrent poll has already reported the same problem.
     if (this.#isPausing) return false;
     this.#comeSingly = false;
     const { pauseMs, isNews } = this.#pauses.after(error, this.#parts.timers.nowMs());
@@ -83,14 +86,14 @@ export class WorkerPolls {
     return isNews;
   }
 
-  /** Ends those under way, and begins none. */
+  /** Cancels the polls in flight and starts no more. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelPause();
     this.#ends.abort();
   }
 
-  /** Polls that may wait side by side. */
+  /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
     if (!this.#comeSingly) return 1;
     const { turns, ahead } = this.#hand;
@@ -98,23 +101,23 @@ export class WorkerPolls {
     return this.#settings.concurrency + ahead.count >= SIDE_BY_SIDE_MIN ? POLLS_MAX : 1;
   }
 
-  /** One of `parts` polls' part of the room in the hand; 0: it has none, or none is needed yet. */
+  /** Returns one poll's share of the free capacity, split among `freePolls` polls, or 0 if no poll is needed now. */
   #wanted(parts: number): number {
     const { concurrency } = this.#settings;
     const hand = this.#hand;
     const waiting = hand.waiting();
     const capacity = concurrency + hand.ahead.count;
     const held = hand.running() + waiting + this.#asked;
-    // Small polls cost as much as large ones: wait until half of what is fetched ahead is used up.
+    // A small poll costs as much as a large one, so wait until half of the prefetched messages are used up.
     const plenty = waiting > (capacity - concurrency) / 2;
     if (held >= capacity || plenty) return 0;
-    // Looks at every message that is held, so it is asked last.
+    // This scans every held message, so it is checked last.
     const isCareful = hand.hasLastTry();
     if (isCareful && (held >= concurrency || waiting > 0)) return 0;
     return Math.ceil(((isCareful ? concurrency : capacity) - held) / parts);
   }
 
-  /** The same of a FIFO queue. */
+  /** Like `#pollSize`, for a FIFO queue. */
   #wantedOfGroups({ behind }: GroupTurns): number {
     const { concurrency, prefetch } = this.#settings;
     const hand = this.#hand;
@@ -126,7 +129,7 @@ export class WorkerPolls {
     return first + this.#polls < concurrency ? 1 : 0;
   }
 
-  /** False: nothing is asked for now. */
+  /** Starts one poll. Returns false if none is needed now. */
   #pollOnce(parts: number): boolean {
     if (this.#isStopped || this.#isPausing) return false;
     const hand = this.#hand;

@@ -1,4 +1,4 @@
-/** What a worker was told, checked, with what holds when it was told nothing. */
+/** Validates a worker's options and fills in the defaults. */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { check } from "./arguments.ts";
 import { failureText } from "./failure-text.ts";
@@ -9,9 +9,10 @@ import { warn } from "./warning.ts";
 
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
+/** The effective settings of a worker. See `WorkOptions` for their meanings. */
 export interface Settings {
   readonly concurrency: number;
-  /** Messages fetched ahead of free handlers; undefined: as it turns out to be good. */
+  /** Undefined means that the prefetch count is tuned automatically. */
   readonly prefetch: number | undefined;
   readonly visibilityTimeoutMs: number | undefined;
   readonly waitMs: number;
@@ -25,7 +26,7 @@ export interface Settings {
   readonly stopTimeoutMs: number;
 }
 
-/** `random` gives numbers in [0, 1). Throws INVALID_ARGUMENT. */
+/** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
 export function settingsOf(options: WorkOptions, random: () => number): Settings {
   const concurrency = check("concurrency", options.concurrency ?? 10, 1, 10_000);
   const { prefetch } = options;
@@ -43,7 +44,7 @@ export function settingsOf(options: WorkOptions, random: () => number): Settings
     visibilityTimeoutMs,
     waitMs: check("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max),
     handlerTimeoutMs,
-    // A handler that may run no longer may compute no longer.
+    // A handler may not block the event loop for longer than it may run.
     blockedMaxMs: Math.min(blocked, handlerTimeoutMs ?? blocked),
     retryDelayMs: retryDelaysOf(options, random),
     invalidData: options.invalidData ?? "retry",

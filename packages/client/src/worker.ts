@@ -1,9 +1,10 @@
 /**
- * A worker: polls fill a bounded hand of messages; handlers take from it; the lease of everything in the hand is kept.
- * Stopping ends the polls, gives back what no handler began, and waits for the handlers that run.
+ * The handling side of a worker. The poller fills a bounded buffer of messages, handlers take messages from it, and the
+ * leases of all held messages are renewed. Stopping cancels the polls, releases the messages that no handler has
+ * started, and waits for the running handlers.
  *
- *   polled -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
- *                 \-> released (stop), dropped (lease lost)
+ *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
+ *                     \-> released (worker stopped), dropped (lease lost)
  */
 
 import { KQueueyError } from "@kqueuey/contract";
@@ -27,31 +28,34 @@ import { warn } from "./warning.ts";
 import { WorkerPolls } from "./worker-polls.ts";
 import { type Settings, settingsOf } from "./worker-settings.ts";
 
-/** How long a message is held back whose handler still runs: given back at once, it would come again at once. */
+/**
+ * How long a redelivered message is held while its earlier handler still runs. An immediate release would bring it
+ * straight back.
+ */
 const HOLD_MS = 1_000;
-/** Handlers are told to end so long before `stop` ends, or a tenth of its time. */
+/** Handlers are aborted this long before the stop timeout, or a tenth of the timeout before it if that is less. */
 const ABORT_GRACE_MS = 1_000;
-/** Shorter leases can't be kept. */
+/** Leases shorter than this cannot be renewed reliably. */
 const LEASE_MIN_MS = 1_000;
-/** How long `stop` waits for a node's last word on the poll that it ended. */
+/** How long `stop` waits for a node to confirm the cancellation of the last poll. */
 export const LAST_POLL_MS = 1_000;
-/** What the next worker reads of a handler that was ended so. */
+/** The `lastError` of a message whose handler was interrupted by `stop`. */
 const CUT_OFF = "the worker stopped while it worked on this";
 
-/** What a worker works with. */
+/** The collaborators of a worker. */
 export interface WorkerParts extends KeeperParts {
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "quiet">;
   readonly deadLetters: DeadLetters;
-  /** One answer may have several messages of a group, which are for one after the other. */
+  /** On a FIFO queue, one response may have several messages of a group, which must run in sequence. */
   readonly isFifo: boolean;
-  /** A number in [0, 1). */
+  /** Returns a number in [0, 1). */
   random(): number;
-  /** Whether the client was closed: nothing can be done any more. */
+  /** Whether the client has been closed, after which every call fails. */
   isClosed(): boolean;
 }
 
-/** The one implementation of `Worker`. */
+/** The implementation of `Worker`. */
 export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
   readonly #handler: Handler;
@@ -60,24 +64,24 @@ export class QueueWorker implements Worker {
   readonly #keeper: LeaseKeeper;
   readonly #polls: WorkerPolls;
   readonly #running = new RunningHandlers();
-  /** Those among them that lost their message. */
+  /** The running handlers that have lost their lease or timed out. */
   readonly #overdue = new Set<Running>();
   readonly #failedWork: FailedWork;
   readonly #settlements: Settlements;
-  /** Those whose turn it is. */
+  /** The messages that can start as soon as a handler is free. */
   #waiting: DeliveredMessage[] = [];
   #losesWaiting = false;
-  /** Of a FIFO queue. */
+  /** Set for FIFO queues only. */
   readonly #turns: GroupTurns | undefined;
   readonly #groupPolls = new GroupPolls();
-  /** Those that are held back, and what ends that. */
+  /** The messages that are held back, each with the function that cancels its timer. */
   readonly #heldBack = new Map<DeliveredMessage, () => void>();
   #completed = 0;
   #failed = 0;
   #lost = 0;
   readonly #ahead: FetchAhead;
   #cancelSurplus: (() => void) | undefined;
-  /** While it stops: what the last poll was granted may be on its way here. */
+  /** True during `stop` while the cancelled poll may still deliver messages. */
   #awaitsLastPoll = false;
   #starting = false;
   #stopping = false;
@@ -168,9 +172,9 @@ export class QueueWorker implements Worker {
       return;
     }
     const nowMs = this.#parts.timers.nowMs();
-    // A handler that was told to end may go on with a message that is back by now: it is not run beside itself.
+    // An aborted handler may still be running when its message is redelivered. The two must not run concurrently.
     const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
-    // All stand in line before one has to leave it, with those behind.
+    // Append all messages first, so that removing one also removes those behind it in its group.
     const turns = this.#turns;
     const firsts = turns && new Set(messages.filter((message) => turns.join(message)));
     if (firsts !== undefined) this.#groupPolls.note(messages.length, firsts.size, asked);
@@ -196,7 +200,7 @@ export class QueueWorker implements Worker {
     this.#watchSurplus();
   }
 
-  /** Should the handlers turn out to be slower than they were, others may have what waits for them. */
+  /** If the handlers become slower, releases surplus prefetched messages so that other workers can process them. */
   #watchSurplus(): void {
     if (this.#cancelSurplus !== undefined) return;
     if (this.#waiting.length <= this.#ahead.worthKeeping(0)) return;
@@ -212,7 +216,10 @@ export class QueueWorker implements Worker {
     });
   }
 
-  /** Another worker may have it a little later. Nobody works on it meanwhile, so that is no try. */
+  /**
+   * Releases a message after a short delay, for another worker to take. It is not processed, so the receive is not
+   * counted.
+   */
   #holdBack(message: DeliveredMessage): void {
     const ms = Math.min(HOLD_MS, message.remainingMs() / 2);
     const end = this.#parts.timers.schedule(ms, () => {
@@ -222,7 +229,10 @@ export class QueueWorker implements Worker {
     this.#heldBack.set(message, end);
   }
 
-  /** Then nothing is fetched ahead: should that message end the process, few others go with it. */
+  /**
+   * Whether a held message is on its last attempt. Prefetching then stops, so that a poison message that crashes the
+   * process takes few other messages with it.
+   */
   #hasLastTry(): boolean {
     const { deadLetters } = this.#parts;
     for (const { message } of this.#running.all) if (deadLetters.isLastTry(message)) return true;
@@ -241,7 +251,7 @@ export class QueueWorker implements Worker {
     }
     if (this.#losesWaiting) return;
     this.#losesWaiting = true;
-    // Leases that came together are lost together: one look at all that wait does for them.
+    // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
     process.nextTick(() => {
       this.#losesWaiting = false;
       this.#waiting = this.#waiting.filter(({ batch }) => batch !== undefined);
@@ -249,7 +259,7 @@ export class QueueWorker implements Worker {
     });
   }
 
-  /** Of a FIFO queue: once it is deleted the next of its group may begin; else those behind it come again after it. */
+  /** FIFO only. If the message was deleted, starts the next one in its group. Otherwise releases those behind it. */
   #endTurn(message: DeliveredMessage, isDeleted: boolean): void {
     if (this.#turns === undefined) return;
     const next = isDeleted ? this.#turns.passed(message) : undefined;
@@ -269,7 +279,7 @@ export class QueueWorker implements Worker {
     for (const behind of this.#turns?.leave(message) ?? []) this.#giveBack(behind);
   }
 
-  /** A loop, not a recursion: handlers that return at once would pile up on the stack. */
+  /** Loops instead of recursing, because synchronous handlers would otherwise overflow the stack. */
   #startHandlers(): void {
     if (this.#starting) return;
     this.#starting = true;
@@ -327,7 +337,8 @@ export class QueueWorker implements Worker {
 
   #handlerReturned(running: Running): void {
     const { message } = running;
-    // What ran out of time has failed, and was told so. Its work is done all the same if nobody has the message yet.
+    // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
+    // expired.
     if (running.lost?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
     if (!message.settled) this.#settlements.tombstone(message, running.lost === undefined);
     this.#handlerEnded(running);
@@ -336,13 +347,13 @@ export class QueueWorker implements Worker {
   #handlerThrew(running: Running, error: unknown): void {
     const { message, lost } = running;
     const isCutOff = this.#isCutOff(running, error);
-    // A handler that ends because it was asked to is no failure, or one that was told already.
+    // An aborted handler either has not failed or has already been reported.
     if (lost === undefined && !isCutOff) {
       this.#failed += 1;
       this.#report(error, message);
     }
     if (isCutOff && !message.settled) this.#release(message, 0, CUT_OFF);
-    // A message that may be another's by now is left alone; its deadline brings it back.
+    // A message whose lease is lost may belong to another worker, so it is left to expire.
     else if (!message.settled && lost?.code !== "RECEIPT_STALE") {
       const reason = this.#reasonToBury(message, error);
       if (reason !== undefined) {
@@ -354,13 +365,13 @@ export class QueueWorker implements Worker {
     this.#handlerEnded(running);
   }
 
-  /** Whether the handler only ended because the worker stops: another may go on at once. */
+  /** Whether the handler ended only because the worker is stopping, so that the message can be retried at once. */
   #isCutOff({ lost }: Running, error: unknown): boolean {
     if (!this.#stopping || (lost !== undefined && lost.code !== "CANCELLED")) return false;
     return isAbort(error, lost ?? this.#settings.signal?.reason);
   }
 
-  /** Undefined: it is tried again. */
+  /** Returns the reason for dead-lettering the message, or undefined if it should be retried. */
   #reasonToBury(message: DeliveredMessage, error: unknown): string | undefined {
     if (DeadLetter.is(error)) return error.message;
     const { misfit } = message;
@@ -368,7 +379,7 @@ export class QueueWorker implements Worker {
     return misfit?.message;
   }
 
-  /** The handler counts as running until the message can go: its lease is kept, and `stop` waits for it. */
+  /** The handler counts as running until the message is settled, so its lease is renewed and `stop` waits for it. */
   #bury(running: Running, reason: string, cause: unknown): void {
     running.cancelTimeout?.();
     const { message } = running;
@@ -416,7 +427,7 @@ export class QueueWorker implements Worker {
     this.#release(message, delayMs, text);
   }
 
-  /** No handler began it. */
+  /** Releases a message that no handler started, without counting the receive. */
   #giveBack(message: DeliveredMessage): void {
     this.#leaveTurn(message);
     this.#keeper.drop(message);
@@ -428,7 +439,7 @@ export class QueueWorker implements Worker {
     try {
       this.#settings.onError(error, message);
     } catch (thrown) {
-      // A reporter that fails must not stop the work; it is told of like any other error nobody takes.
+      // An `onError` callback that throws must not stop the worker, so its error becomes a process warning.
       warn(thrown);
     }
   }
@@ -458,7 +469,7 @@ export class QueueWorker implements Worker {
     void receiver.quiet().then(quiet);
     const abortMs = stopTimeoutMs - Math.min(ABORT_GRACE_MS, stopTimeoutMs / 10);
     this.#cancelAbort = timers.schedule(abortMs, () => this.#abortRunning());
-    // Handlers and calls that go on regardless are on their own: their leases are kept no longer.
+    // Handlers and calls that outlast the timeout are abandoned, and their leases are no longer renewed.
     this.#cancelEnd = timers.schedule(stopTimeoutMs, () => this.#end());
     this.#finishIfDone();
   }
@@ -485,7 +496,10 @@ export class QueueWorker implements Worker {
   }
 }
 
-/** It came while this process stood still, and may be another's by now. Not for leases too short to be kept. */
+/**
+ * Whether the lease expired while this process was stalled, so that another worker may hold the message. Leases that
+ * are too short to renew are exempt.
+ */
 function isOver({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
   return leaseMs >= LEASE_MIN_MS && deadlineMs <= nowMs;
 }

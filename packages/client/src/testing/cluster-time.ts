@@ -1,32 +1,34 @@
 /**
- * The one clock of a cluster in memory, its clients and their workers. It stands still until a test moves it, and moves
- * by itself only as far as calls need it that wait for the cluster: an election, a next try, a late answer.
+ * The virtual clock that an in-memory cluster shares with its clients and their workers. It advances when a test moves
+ * it, and automatically only while calls are waiting for the cluster, for example for an election, a retry or a delayed
+ * response.
  */
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
 import type { Timers } from "../transport.ts";
 import { StillWatch } from "./still-watch.ts";
 
-/** As they were when this module was loaded: a test may put false ones in their place. */
+/** The real timer functions, captured at load time because a test may install fake timers. */
 const host = { setImmediate, setTimeout, clearTimeout };
-/** How far time moves at once for calls that need it. */
+/** The step by which time advances for waiting calls. */
 const NEEDED_STEP_MS = 10;
-/** Twice as long as a call waits if it was not told otherwise. */
+/** How long time keeps advancing after the cluster has stopped: twice the default call timeout. */
 const AFTERWARDS_MS = 60_000;
-/** Turns of the event loop that a settling takes at most: what goes on for longer goes on by itself. */
+/** The maximum number of event-loop iterations that `settle` waits for. Longer activity continues in the background. */
 const TURNS_MAX = 1_000;
 
+/** The `Timers` of `startTestCluster`, backed by the clock of the in-memory cluster. */
 export class ClusterTime implements Timers {
   readonly #cluster: MemoryCluster;
   readonly #isNeeded: () => boolean;
   readonly #watch: StillWatch;
-  /** Counts everything that may set something off. */
+  /** Counts the events that may trigger further work. */
   #events = 0;
   #isMoving = false;
-  /** Past it time does not move by itself any more. */
+  /** Time does not advance automatically beyond this point. */
   #endMs = Number.POSITIVE_INFINITY;
 
-  /** `isNeeded`: whether somebody waits who only needs time. */
+  /** `isNeeded` returns whether a call is waiting for something that only the passage of time brings. */
   constructor(cluster: MemoryCluster, isNeeded: () => boolean) {
     this.#cluster = cluster;
     this.#isNeeded = isNeeded;
@@ -46,7 +48,7 @@ export class ClusterTime implements Timers {
     return this.#cluster.time.after(delayMs, callback);
   }
 
-  /** Something happened between the cluster and a client. */
+  /** Records traffic between the cluster and a client, and advances time if a call needs it. */
   noted(): void {
     this.#events += 1;
     if (this.#isMoving || this.nowMs() >= this.#endMs) return;
@@ -54,13 +56,15 @@ export class ClusterTime implements Timers {
     void this.#moveWhileNeeded();
   }
 
-  /** The cluster is gone: calls that still wait for it get the time to fail, and workers not for ever. */
+  /**
+   * Called when the cluster stops. Waiting calls still get time to fail, but workers cannot keep time running forever.
+   */
   end(): void {
     this.#endMs = this.nowMs() + AFTERWARDS_MS;
     this.#watch.end();
   }
 
-  /** Moves on by `ms`. What is due on the way happens in its order, and what it sets off before anything later. */
+  /** Advances time by `ms`. Timers fire in order, and the work that each triggers completes before the next fires. */
   async advance(ms: number): Promise<void> {
     const untilMs = this.nowMs() + ms;
     const stepMs = this.#cluster.stepFor(ms);
@@ -71,7 +75,7 @@ export class ClusterTime implements Timers {
     }
   }
 
-  /** Moves on until `isTrue`; false when that is not so after `withinMs`. */
+  /** Advances time until `isTrue` holds. Returns false if it does not hold within `withinMs`. */
   async until(isTrue: () => boolean | Promise<boolean>, withinMs: number): Promise<boolean> {
     const untilMs = this.nowMs() + withinMs;
     await this.settle();
@@ -83,11 +87,11 @@ export class ClusterTime implements Timers {
     return true;
   }
 
-  /** Lets everything happen that needs no time. */
+  /** Runs all work that does not require time to pass. */
   async settle(): Promise<void> {
     for (let turns = 0; turns < TURNS_MAX; turns++) {
       const before = this.#events;
-      // One turn of the event loop runs every promise that is settled, and those that they settle.
+      // One event-loop iteration runs all pending promise callbacks, including those that they trigger.
       await new Promise<void>((resolve) => host.setImmediate(resolve));
       if (this.#events === before) return;
     }
@@ -103,7 +107,7 @@ export class ClusterTime implements Timers {
   }
 }
 
-/** Keeps no process alive. */
+/** Schedules a real timer that does not keep the process alive. */
 function scheduleQuietly(delayMs: number, run: () => void): () => void {
   const timer = host.setTimeout(run, delayMs);
   timer.unref();

@@ -1,7 +1,7 @@
-/** Times as people write them in tests. */
+/** Parses the durations that tests pass to the test cluster. */
 import { KQueueyError } from "@kqueuey/contract";
 
-/** Ms, or a number with its unit: "500ms", "31s", "5m", "12h", "4d". */
+/** A number of milliseconds, or a string with a unit: `"500ms"`, `"31s"`, `"5m"`, `"12h"` or `"4d"`. */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
 
 const UNITS: Readonly<Record<string, number>> = {
@@ -12,9 +12,9 @@ const UNITS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** Whole ms. Throws INVALID_ARGUMENT, which names `what`. */
+/** Converts a duration to whole milliseconds. Throws INVALID_ARGUMENT, using `what` as the argument's name. */
 export function durationMs(what: string, duration: Duration): number {
-  // Programs in JavaScript pass anything.
+  // JavaScript callers can pass any value.
   const given: unknown = duration;
   if (typeof given === "number" && given >= 0 && Number.isFinite(given)) return Math.ceil(given);
   const [, count = "", unit = ""] =

@@ -1,4 +1,4 @@
-/** Clusters in this process, for tests of programs that use the client. */
+/** In-process KQueuey clusters for testing programs that use the client. Start with {@link startTestCluster}. */
 export type { Duration } from "./duration.ts";
 export { ManualTime } from "./manual-time.ts";
 export type {

@@ -1,4 +1,4 @@
-/** Time that stands still until a test moves it. */
+/** A virtual clock for tests, which advances only when the test moves it. */
 import type { Timers } from "../transport.ts";
 
 interface Timer {
@@ -7,7 +7,7 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** A clock and timers that move by `advance` alone. */
+/** A clock whose timers fire only during {@link ManualTime.advance}. */
 export class ManualTime implements Timers {
   #nowMs = 1_000;
   #order = 0;
@@ -26,13 +26,13 @@ export class ManualTime implements Timers {
     };
   }
 
-  /** Lets everything run that needs no time. */
+  /** Runs all work that does not require time to pass. */
   async settle(): Promise<void> {
-    // One turn of the event loop runs every microtask, also those that microtasks make.
+    // One event-loop iteration runs all microtasks, including those that they queue.
     await new Promise<void>((resolve) => setImmediate(resolve));
   }
 
-  /** Moves time on by `ms`, timer by timer, in order; what a timer sets off runs before the next. */
+  /** Advances time by `ms`. Timers fire in order, and the work that each triggers runs before the next fires. */
   async advance(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
     await this.settle();
@@ -47,7 +47,9 @@ export class ManualTime implements Timers {
     this.#nowMs = untilMs;
   }
 
-  /** Moves time alone, as when this process stood still: timers that were due run afterwards, late. */
+  /**
+   * Advances the clock without firing timers, as if the process had stalled. Overdue timers fire at the next `advance`.
+   */
   jump(ms: number): void {
     this.#nowMs += ms;
   }

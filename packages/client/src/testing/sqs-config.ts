@@ -1,10 +1,10 @@
-/** What an SQS client of the AWS SDK for JavaScript needs to talk to a cluster in this process. */
+/** Connects an SQS client of the AWS SDK for JavaScript to an in-process cluster, without a network. */
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
 import { nothing } from "../nothing.ts";
 
-/** A request as the SDK's clients give it to their handlers. */
+/** A request as the AWS SDK passes it to a request handler. */
 export interface SdkRequest {
   readonly method: string;
   readonly protocol: string;
@@ -16,19 +16,19 @@ export interface SdkRequest {
   readonly body?: unknown;
 }
 
-/** An answer as they take it. */
+/** A response as the AWS SDK expects it from a request handler. */
 export interface SdkResponse {
   readonly statusCode: number;
   readonly headers: Record<string, string>;
   readonly body: Uint8Array;
 }
 
-/** What ends a request early: any of the signals that the SDK takes. */
+/** Any abort signal that the AWS SDK accepts. */
 export interface SdkSignal {
   readonly aborted: boolean;
 }
 
-/** Takes the place of the SDK's HTTP client. */
+/** A replacement for the AWS SDK's HTTP request handler. */
 export interface SdkRequestHandler {
   handle(
     request: SdkRequest,
@@ -39,7 +39,7 @@ export interface SdkRequestHandler {
   destroy(): void;
 }
 
-/** For `new SQSClient(…)` of `@aws-sdk/client-sqs`. */
+/** The configuration to pass to `new SQSClient(…)` from `@aws-sdk/client-sqs`. */
 export interface SqsClientConfig {
   readonly endpoint: string;
   readonly region: string;
@@ -47,7 +47,7 @@ export interface SqsClientConfig {
   readonly requestHandler: SdkRequestHandler;
 }
 
-/** `noted` is called whenever something happens that the clock must know of. */
+/** Builds the SDK configuration. `onActivity` is called at the start and end of each request, for the virtual clock. */
 export function sqsConfig(
   doors: MemoryEndpoints,
   endpoint: string,
@@ -67,7 +67,7 @@ export function sqsConfig(
           return { response: sdkResponse(await answer) };
         } catch (error) {
           if (!hangUp.signal.aborted) throw error;
-          // By this name the SDK knows that its caller wanted it.
+          // The SDK recognises a deliberate abort by this error name.
           throw Object.assign(new Error("Request aborted", { cause: error }), {
             name: "AbortError",
           });
@@ -115,7 +115,7 @@ function sdkResponse({ status, headers, body }: PlainResponse): SdkResponse {
   return { statusCode: status, headers: Object.fromEntries(entries), body: bytesOf(body) };
 }
 
-/** Signals of the SDK's own have `onabort` alone; the host's have events. */
+/** Subscribes to a signal. The SDK's own signals have only `onabort`, whereas native signals emit events. */
 function onAbort(signal: SdkSignal | undefined, run: () => void): () => void {
   if (signal === undefined) return nothing;
   if (signal.aborted) run();

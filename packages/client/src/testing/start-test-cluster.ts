@@ -1,4 +1,7 @@
-/** The real engine in the test's process: no server, no socket, no disk, and time in the test's hand. */
+/**
+ * `startTestCluster`: the production engine inside the test's process, with an in-memory network and disks and a
+ * virtual clock.
+ */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import { createClient } from "../client.ts";
@@ -10,58 +13,69 @@ import { type Duration, durationMs } from "./duration.ts";
 import { type SqsClientConfig, sqsConfig } from "./sqs-config.ts";
 import { refuse } from "./test-node.ts";
 
+/** Options of {@link startTestCluster}. */
 export interface StartTestClusterOptions {
-  /** 1 (default), 3 or 5. */
+  /** The number of nodes: 1, 3 or 5. Default: 1. */
   readonly nodes?: number;
-  /** What the cluster's clock shows at first; the host's time by default. */
+  /** The initial time of the cluster's clock. Default: the host's current time. */
   readonly now?: Date;
-  /** What goes wrong, drawn from a seed: the same at every run of a test that does the same. Nothing by default. */
+  /** Injects random faults, which are reproducible from a seed. Default: no faults. */
   readonly faults?: TestFaults;
 }
 
-/** Faults that clients of a production cluster meet now and then, here all the time. */
+/** The rates of injected faults. Clients of a production cluster meet the same faults, but far less often. */
 export interface TestFaults {
-  /** Another one is another course of events: an integer from 0 on. */
+  /** A non-negative integer. The same seed and the same test produce the same faults. */
   readonly seed: number;
-  /** Answers that are lost with their connection: one in so many, 20 by default; 0 for none. */
+  /** One in this many responses is lost together with its connection. Default: 20. The value 0 disables the fault. */
   readonly lostAnswers?: number;
-  /** Requests and answers that are late, by up to half a second: one in so many, 10 by default. */
+  /**
+   * One in this many requests and responses is delayed by up to 500 ms. Default: 10. The value 0 disables the fault.
+   */
   readonly lateFrames?: number;
-  /** Calls with which the leader's process ends, to be back within 3 seconds: one in so many, 50 by default. */
+  /**
+   * One in this many calls crashes the leader, which restarts within 3 seconds. Default: 50. The value 0 disables the
+   * fault.
+   */
   readonly deadLeaders?: number;
 }
 
-/** A cluster of real nodes in this process. */
+/** A cluster of real nodes that runs in this process, from {@link startTestCluster}. */
 export interface LocalCluster extends AsyncDisposable {
-  /** A client of this cluster, on its clock. `stop` closes it. */
+  /** Creates a client that uses this cluster and its clock. `stop` closes it. */
   client(options?: Omit<ClientOptions, "endpoints" | "transport">): Client;
-  /** For a `createClient` of one's own: `createClient({ endpoints, transport })`. */
+  /** The endpoints to pass to your own `createClient({ endpoints, transport })`. */
   readonly endpoints: readonly string[];
+  /** The transport to pass to your own `createClient({ endpoints, transport })`. */
   readonly transport: Transport;
-  /** For an SQS client of the AWS SDK: `new SQSClient(kq.sqs)`. It needs no network. */
+  /** The configuration for an AWS SDK client that needs no network: `new SQSClient(kq.sqs)`. */
   readonly sqs: SqsClientConfig;
-  /** What the cluster's clock shows. */
+  /** Returns the time on the cluster's clock. */
   now(): Date;
   /**
-   * Moves time on: `advance("31s")`. Everything due by then has happened when it resolves, in its order: leases that
-   * end, retries, polls that were waited for.
+   * Advances the clock, as in `advance("31s")`. When it resolves, everything that was due has happened in order,
+   * including lease expiries, retries and the ends of long polls.
    */
   advance(time: Duration): Promise<void>;
-  /** Moves time on until `condition` is true, for an hour at most. Rejects with DEADLINE_EXCEEDED after that. */
+  /**
+   * Advances the clock until `condition` is true. Rejects with `DEADLINE_EXCEEDED` if that takes longer than `within`
+   * on the cluster's clock. Default: one hour.
+   */
   until(condition: () => boolean | Promise<boolean>, within?: Duration): Promise<void>;
   /**
-   * The leader's process ends at once. When this resolves another node leads (time moved on by what the election took),
-   * and the old one is back on its own disk. A cluster of one starts again.
+   * Crashes the leader. When this resolves, another node leads, the clock has advanced by the length of the election,
+   * and the old leader has restarted from its disk. A single-node cluster just restarts.
    */
   killLeader(): Promise<void>;
-  /** What went wrong so far, by the cluster's clock: for the message of a test that fails. The last 1,000 lines. */
+  /** The last 1,000 faults and restarts, with timestamps from the cluster's clock. Include them in failure messages. */
   readonly history: readonly string[];
-  /** Closes the clients and ends the cluster. */
+  /** Closes the clients that `client` created and stops the cluster. */
   stop(): Promise<void>;
 }
 
 /**
- * Starts a cluster in this process: the code of a production node, without sockets, disks and a clock of its own.
+ * Starts a cluster in this process. It runs the code of a production node with an in-memory network and disks and a
+ * virtual clock, and has a leader when the promise resolves.
  *
  * ```ts
  * import { startTestCluster } from "@kqueuey/client/testing";
@@ -71,7 +85,7 @@ export interface LocalCluster extends AsyncDisposable {
  * await client.createQueue("orders");
  * await client.queue("orders").send("hello");
  * await client.queue("orders").receive({ visibilityTimeoutMs: 30_000 });
- * await kq.advance("31s"); // The lease is over.
+ * await kq.advance("31s"); // The lease expires.
  * await kq.killLeader();
  * const [again] = await client.queue("orders").receive();
  * console.log(again?.receiveCount); // 2
@@ -85,10 +99,10 @@ export async function startTestCluster(
 }
 
 const NODES = [1, 3, 5];
-/** How long a call of a production node waits for a leader, or its answer. */
+/** How long a production node lets a call wait for a leader or for its response. */
 const REQUEST_TIMEOUT_MS = 10_000;
 const ELECTION_MS_MAX = 60_000;
-/** Longer than a worker waits for its handlers, if it was not told otherwise. */
+/** Longer than a worker's default stop timeout. */
 const STOP_MS_MAX = 60_000;
 const HISTORY_MAX = 1_000;
 const DAY_MS = 86_400_000;
@@ -103,7 +117,7 @@ class RunningCluster implements LocalCluster {
   readonly #time: ClusterTime;
   readonly #clients = new Set<Client>();
   #stuck = 0;
-  /** It was stopped: what its nodes still do is nobody's concern. */
+  /** Whether the cluster has stopped. Later events of its nodes are ignored. */
   #isOver = false;
   #stopping: Promise<void> | undefined;
 
@@ -191,7 +205,7 @@ class RunningCluster implements LocalCluster {
     const closed = closing.finally(() => {
       isClosed = true;
     });
-    // Workers give their handlers time, which has to pass.
+    // Workers wait for their handlers, so time must advance while the clients close.
     if (await this.#time.until(() => isClosed, STOP_MS_MAX)) await closed;
     this.#isOver = true;
     this.#doors.stop();
@@ -225,7 +239,7 @@ class RunningCluster implements LocalCluster {
 const NO_FAULTS = { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 };
 
 function checkFaults(faults: TestFaults): typeof NO_FAULTS {
-  // Programs in JavaScript may leave out the seed.
+  // JavaScript callers may omit the seed.
   const { seed }: Partial<TestFaults> = faults;
   const rates = { lostAnswers: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };
   for (const [name, value] of Object.entries(rates)) {
@@ -240,7 +254,7 @@ function clientUrl(node: number): string {
   return `http://node-${node}.kqueuey.test:9324`;
 }
 
-/** Programs in JavaScript pass anything; and a cluster needs some seconds before its first. */
+/** Validates the start time. The cluster boots a few seconds before it, so it must not be close to the epoch. */
 function checkNow(now: unknown): number {
   const ms = now instanceof Date ? now.getTime() : Number.NaN;
   if (ms >= DAY_MS) return ms;
@@ -248,7 +262,7 @@ function checkNow(now: unknown): number {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** Numbers in [0, 1) that look random and are the same for every cluster. */
+/** Returns a deterministic generator of numbers in [0, 1). */
 function sequence(): () => number {
   let state = 0x9e37_79b9;
   return () => {

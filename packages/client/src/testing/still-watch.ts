@@ -1,13 +1,14 @@
 /**
- * Tells why a test hangs: it waits for something that only comes with time, and the cluster's time stands still. Test
- * runners give up after five seconds and say nothing of that.
+ * Warns when a test appears to hang because it waits for something that requires the virtual clock to advance. Test
+ * runners time out after five seconds without explaining that.
  */
 import type { Timers } from "../transport.ts";
 
 const LOOK_EVERY_MS = 1_000;
-/** So many looks at which all is as it was. */
+/** The warning is emitted after this many consecutive checks without activity. */
 const STILL_LOOKS = 3;
 
+/** Watches a test cluster for inactivity in real time. */
 export class StillWatch {
   readonly #timers: Pick<Timers, "schedule">;
   readonly #state: () => number;
@@ -16,7 +17,7 @@ export class StillWatch {
   #last = -1;
   #looks = 0;
 
-  /** `timers` are the host's; `state` changes whenever anything happens. Warns once. */
+  /** `timers` must be real timers. `state` must change whenever anything happens. The detector warns only once. */
   constructor(timers: Pick<Timers, "schedule">, state: () => number, warn: (text: string) => void) {
     this.#timers = timers;
     this.#state = state;
