@@ -19,8 +19,8 @@ const REASON_MAX = 1_024;
 const NO_REASON = "no reason given";
 const ATTRIBUTES_MAX = 10;
 /** How long the cached dead-letter policy is used: for last-attempt checks, and before dead-lettering a message. */
-const LOOK_AGAIN_MS = 60_000;
-const LOOK_SOON_MS = 5_000;
+const POLICY_MAX_AGE_MS = 60_000;
+const POLICY_FRESH_AGE_MS = 5_000;
 
 /**
  * Throw this from a handler to skip all remaining retries. The message moves to the dead-letter queue at once, with the
@@ -54,19 +54,19 @@ export interface DeadLettersPorts {
 }
 
 /** How to finish dead-lettering: `final` needs a final release, and `copied` needs the original to be deleted. */
-type Burial = "final" | "copied";
+type DeadLetterMethod = "final" | "copied";
 
 /** Caches one queue's dead-letter policy and prepares its messages for dead-lettering. */
 export class DeadLetters {
   readonly #queue: string;
-  readonly #ports: DeadLettersPorts;
+  readonly #deps: DeadLettersPorts;
   #policy: DeadLetterPolicy | undefined;
-  #lookedMs = Number.NEGATIVE_INFINITY;
-  #look: Promise<void> = Promise.resolve();
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #fetch: Promise<void> = Promise.resolve();
 
-  constructor(queue: string, ports: DeadLettersPorts) {
+  constructor(queue: string, deps: DeadLettersPorts) {
     this.#queue = queue;
-    this.#ports = ports;
+    this.#deps = deps;
   }
 
   /**
@@ -75,7 +75,7 @@ export class DeadLetters {
    */
   isLastTry({ receiveCount }: DeliveredMessage): boolean {
     // This check is only a precaution, so a stale policy is acceptable.
-    if (receiveCount > 1) this.#lookWithin(LOOK_AGAIN_MS).catch(() => undefined);
+    if (receiveCount > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
     return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;
   }
 
@@ -83,26 +83,26 @@ export class DeadLetters {
    * Prepares to dead-letter a message. Rejects if there is no dead-letter queue, in which case the worker retries the
    * message.
    */
-  async prepare(message: DeliveredMessage, reason: string): Promise<Burial> {
-    await this.#lookWithin(LOOK_SOON_MS);
+  async prepare(message: DeliveredMessage, reason: string): Promise<DeadLetterMethod> {
+    await this.#refreshPolicy(POLICY_FRESH_AGE_MS);
     const deadLetter = this.#policy;
     if (deadLetter === undefined) {
-      const text = `${this.#queue} has no dead-letter queue: give it one with setQueueAttributes`;
+      const text = `${this.#queue} has no dead-letter queue: configure one with setQueueAttributes`;
       throw new KQueueyError("INVALID_ATTRIBUTE", text);
     }
-    if (this.#ports.featureLevel() < FINAL_LEVEL) {
-      await this.#ports.send(deadLetter.queue, copyOf(message, reason));
+    if (this.#deps.featureLevel() < FINAL_LEVEL) {
+      await this.#deps.send(deadLetter.queue, copyOf(message, reason));
       return "copied";
     }
     // If the dead-letter queue was deleted, a final release redelivers the message at once, which would loop forever.
-    const isBack = message.receiveCount > 1 && message.lastError === finalReason(reason);
-    if (isBack) await this.#checkExists(deadLetter.queue);
+    const wasRedelivered = message.receiveCount > 1 && message.lastError === finalReason(reason);
+    if (wasRedelivered) await this.#checkExists(deadLetter.queue);
     return "final";
   }
 
   async #checkExists(queue: string): Promise<void> {
     try {
-      await this.#ports.describe(queue);
+      await this.#deps.describe(queue);
     } catch (error) {
       // Ignore other errors, because the worker's access key may have no rights on that queue.
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") throw error;
@@ -110,22 +110,22 @@ export class DeadLetters {
   }
 
   /** Refreshes the policy if it is older than `ms`. Rejects if the queue cannot be described. */
-  #lookWithin(ms: number): Promise<void> {
-    const { timers, describe } = this.#ports;
+  #refreshPolicy(ms: number): Promise<void> {
+    const { timers, describe } = this.#deps;
     const nowMs = timers.nowMs();
-    if (nowMs - this.#lookedMs < ms) return this.#look;
-    this.#lookedMs = nowMs;
-    this.#look = describe(this.#queue).then(
+    if (nowMs - this.#fetchedMs < ms) return this.#fetch;
+    this.#fetchedMs = nowMs;
+    this.#fetch = describe(this.#queue).then(
       ({ attributes }) => {
         this.#policy = attributes.deadLetter;
       },
       (error: unknown) => {
         // The next dead letter refetches at once, and the next last-attempt check a little later.
-        this.#lookedMs = nowMs - LOOK_AGAIN_MS + LOOK_SOON_MS;
+        this.#fetchedMs = nowMs - POLICY_MAX_AGE_MS + POLICY_FRESH_AGE_MS;
         throw error;
       },
     );
-    return this.#look;
+    return this.#fetch;
   }
 }
 
@@ -139,12 +139,12 @@ function copyOf(message: DeliveredMessage, reason: string): NewMessage {
   // The message's own attributes take precedence, because it could not be reprocessed without them.
   for (const { name, type, value } of message.typedAttributes)
     attributes.set(name, { type, value });
-  const about: [string, AttributeValue][] = [
+  const metadata: [string, AttributeValue][] = [
     ["DeadLetterReason", copiedReason(reason)],
     ["DeadLetterSource", message.queue],
     ["DeadLetterAttempts", { type: "Number", value: `${message.receiveCount}` }],
   ];
-  for (const [name, value] of about) {
+  for (const [name, value] of metadata) {
     if (attributes.has(name) || attributes.size < ATTRIBUTES_MAX) attributes.set(name, value);
   }
   const { body, traceHeader, groupId, id } = message;

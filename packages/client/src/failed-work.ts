@@ -24,7 +24,7 @@ export class FailedWork {
   }
 
   /** Returns the retry delay and the text that the next consumer reads as `lastError`. */
-  judge(
+  evaluate(
     message: DeliveredMessage,
     error: unknown,
   ): { readonly delayMs: number; readonly text: string | undefined } {
@@ -36,7 +36,7 @@ export class FailedWork {
       const text: unknown = this.#settings.errorText(error);
       if (text === undefined) return undefined;
       if (typeof text === "string") return shortened(text);
-      throw wrong("what errorText returned", text, "a text, or undefined for none");
+      throw wrong("the result of errorText", text, "a string, or undefined to store nothing");
     } catch (thrown) {
       this.#report(thrown, message);
       return undefined;
@@ -46,11 +46,11 @@ export class FailedWork {
   #delayOf(message: DeliveredMessage, error: unknown): number {
     const { max } = RELAXED_LIMITS.delayMs;
     try {
-      const wished: unknown = this.#settings.retryDelayMs(message, error);
-      if (typeof wished !== "number" || Number.isNaN(wished)) {
-        throw wrong("what retryDelayMs returned", wished, "a number of ms");
+      const requested: unknown = this.#settings.retryDelayMs(message, error);
+      if (typeof requested !== "number" || Number.isNaN(requested)) {
+        throw wrong("the result of retryDelayMs", requested, "a number of milliseconds");
       }
-      return Math.min(max, Math.max(0, Math.ceil(wished)));
+      return Math.min(max, Math.max(0, Math.ceil(requested)));
     } catch (thrown) {
       this.#report(thrown, message);
       return usualRetryDelay(message);

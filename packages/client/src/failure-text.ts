@@ -6,7 +6,7 @@
 /** The maximum length that the cluster stores, in UTF-8 bytes. */
 export const FAILURE_BYTES_MAX = 256;
 /** Only this many characters are scanned for secrets. The rest is discarded. */
-const LOOKED_AT_MAX = 1_000;
+const SCANNED_MAX = 1_000;
 
 /** Secrets that can leak into error messages: credentials in a URL, an authorization header, or a setting. */
 const SECRETS: readonly (readonly [RegExp, string])[] = [
@@ -21,9 +21,9 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
 /** Returns a redacted one-line summary, such as `TypeError: fetch failed: connect ECONNREFUSED 127.0.0.1:3000`. */
 export function failureText(error: unknown): string {
   const cause = error instanceof Error ? error.cause : undefined;
-  const why = cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
-  let text = `${String(error)}${why}`.slice(0, LOOKED_AT_MAX);
-  for (const [secret, hidden] of SECRETS) text = text.replace(secret, hidden);
+  const causeText = cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
+  let text = `${String(error)}${causeText}`.slice(0, SCANNED_MAX);
+  for (const [secret, replacement] of SECRETS) text = text.replace(secret, replacement);
   return shortened(text);
 }
 

@@ -4,24 +4,24 @@
  */
 
 /** The worker prefetches as many messages as its handlers finish in this time, which covers a few polls. */
-const AHEAD_MS = 50;
-const AHEAD_MAX = 1_000;
+const PREFETCH_WINDOW_MS = 50;
+const PREFETCH_MAX = 1_000;
 /** Prefetched messages beyond what the handlers finish in this time are released. */
 export const SURPLUS_MS = 500;
 
 /** Derives one worker's prefetch count from the throughput of its handlers. */
 export class FetchAhead {
-  readonly #least: number;
+  readonly #minimum: number;
   readonly #isFixed: boolean;
   #count: number;
   #done = 0;
   #sinceMs: number;
 
   /** If `configured` is set, the count is fixed. Otherwise it is tuned and never falls below `minimum`. */
-  constructor(told: number | undefined, usual: number, nowMs: number) {
-    this.#isFixed = told !== undefined;
-    this.#least = told ?? usual;
-    this.#count = this.#least;
+  constructor(configured: number | undefined, minimum: number, nowMs: number) {
+    this.#isFixed = configured !== undefined;
+    this.#minimum = configured ?? minimum;
+    this.#count = this.#minimum;
     this.#sinceMs = nowMs;
   }
 
@@ -33,15 +33,15 @@ export class FetchAhead {
   look(done: number, nowMs: number): void {
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
-    const wanted = Math.ceil(((done - this.#done) * AHEAD_MS) / passedMs);
+    const wanted = Math.ceil(((done - this.#done) * PREFETCH_WINDOW_MS) / passedMs);
     // At most double the count, because a few fast handlers say little about the next ones.
-    this.#count = Math.max(this.#least, Math.min(wanted, 2 * this.#count, AHEAD_MAX));
+    this.#count = Math.max(this.#minimum, Math.min(wanted, 2 * this.#count, PREFETCH_MAX));
     this.#done = done;
     this.#sinceMs = nowMs;
   }
 
   /** Returns how many waiting messages to keep, given that `done` handlers finished within SURPLUS_MS. */
   worthKeeping(done: number): number {
-    return this.#isFixed ? Number.POSITIVE_INFINITY : Math.max(this.#least, done);
+    return this.#isFixed ? Number.POSITIVE_INFINITY : Math.max(this.#minimum, done);
   }
 }

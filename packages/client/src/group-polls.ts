@@ -14,14 +14,14 @@ const DEPTH_MAX = 20;
 /**
  * The maximum number of messages that may wait behind their group's head. No other worker could receive them anyway.
  */
-const BEHIND_MAX = 1_000;
+const BLOCKED_MAX = 1_000;
 /**
  * Handlers that average longer than this get one message per poll, because another worker may be free for the group's
  * next one.
  */
 const SLOW_MS = 100;
 /** The weight of the newest sample in the moving average. */
-const SHARE = 1 / 8;
+const SMOOTHING = 1 / 8;
 
 /** The current load of a worker. */
 export interface Hand {
@@ -31,7 +31,7 @@ export interface Hand {
   /** Whether the user set `prefetch`. If so, it also limits the messages that wait behind their group's head. */
   readonly isTold: boolean;
   /** The number of group heads, which are running or waiting for a handler. */
-  readonly first: number;
+  readonly heads: number;
   /** The number of messages that wait behind their group's head. */
   readonly behind: number;
   /** The number of polls in flight, and the total number of messages that they requested. */
@@ -47,7 +47,7 @@ export class GroupPolls {
 
   /** Records the duration of one handler. */
   took(ms: number): void {
-    this.#meanMs += (ms - this.#meanMs) * SHARE;
+    this.#meanMs += (ms - this.#meanMs) * SMOOTHING;
   }
 
   /** Whether handlers are so slow that no message should wait behind its group's head. */
@@ -56,28 +56,38 @@ export class GroupPolls {
   }
 
   /** Records the numbers of messages and groups in the response to a poll that requested `requested` messages. */
-  note(messages: number, groups: number, asked: number): void {
+  note(messages: number, groups: number, requested: number): void {
     if (groups === 0) return;
     // A full response from a single group suggests that the group has more messages.
-    const isCut = groups === 1 && messages === asked;
-    const depth = isCut ? Math.max(this.#depth, 2 * messages) : messages / groups;
+    const isTruncated = groups === 1 && messages === requested;
+    const depth = isTruncated ? Math.max(this.#depth, 2 * messages) : messages / groups;
     this.#depth = Math.min(DEPTH_MAX, depth);
   }
 
   /** Returns how many messages the next poll should request, or 0 if no poll is needed now. */
-  wanted({ concurrency, ahead, isTold, first, behind, polls, asked }: Hand): number {
-    if (this.isSlow) return first + polls < concurrency + ahead ? 1 : 0;
-    const parts = Math.max(1, GROUP_POLLS_MAX - polls);
-    const expected = first + Math.max(polls, asked / this.#depth);
-    const isHungry = expected < concurrency;
-    if (!isHungry && expected >= concurrency + ahead / 2) return 0;
-    const most = isTold ? ahead : Math.max(ahead, Math.min(DEPTH_MAX * concurrency, BEHIND_MAX));
-    const taken = behind + asked - polls + Math.max(0, first + polls - concurrency);
+  wanted({
+    concurrency,
+    ahead: prefetch,
+    isTold: isPrefetchFixed,
+    heads,
+    behind: blocked,
+    polls,
+    asked: requested,
+  }: Hand): number {
+    if (this.isSlow) return heads + polls < concurrency + prefetch ? 1 : 0;
+    const freePolls = Math.max(1, GROUP_POLLS_MAX - polls);
+    const expected = heads + Math.max(polls, requested / this.#depth);
+    const hasFreeHandler = expected < concurrency;
+    if (!hasFreeHandler && expected >= concurrency + prefetch / 2) return 0;
+    const capacity = isPrefetchFixed
+      ? prefetch
+      : Math.max(prefetch, Math.min(DEPTH_MAX * concurrency, BLOCKED_MAX));
+    const taken = blocked + requested - polls + Math.max(0, heads + polls - concurrency);
     // A free handler still gets a message when blocked messages use up the whole prefetch capacity.
-    const room = Math.max(0, most - taken);
-    if (!isHungry && room === 0) return 0;
-    const groups = Math.max(1, (concurrency + ahead - expected) / parts);
-    const fits = Math.floor(room / parts) + (isHungry ? 1 : 0);
+    const freeCapacity = Math.max(0, capacity - taken);
+    if (!hasFreeHandler && freeCapacity === 0) return 0;
+    const groups = Math.max(1, (concurrency + prefetch - expected) / freePolls);
+    const fits = Math.floor(freeCapacity / freePolls) + (hasFreeHandler ? 1 : 0);
     return Math.max(1, Math.min(Math.ceil(groups * this.#depth), fits));
   }
 }

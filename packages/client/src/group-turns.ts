@@ -8,7 +8,7 @@
 import type { Leased } from "./lease-batch.ts";
 import type { DeliveredMessage } from "./message.ts";
 
-interface Line {
+interface Group {
   readonly groupId: string;
   /** The group's messages in order. The slot of a deleted message is undefined. */
   readonly messages: (DeliveredMessage | undefined)[];
@@ -16,64 +16,64 @@ interface Line {
   turn: number;
 }
 
-interface Place {
-  readonly line: Line;
+interface Position {
+  readonly line: Group;
   readonly at: number;
 }
 
 /** The ordered messages of each group that one worker holds. */
 export class GroupTurns {
-  readonly #lines = new Map<string, Line>();
-  readonly #places = new Map<Leased, Place>();
+  readonly #groups = new Map<string, Group>();
+  readonly #positions = new Map<Leased, Position>();
 
   /** The number of messages that wait behind their group's head. */
   get behind(): number {
-    return this.#places.size - this.#lines.size;
+    return this.#positions.size - this.#groups.size;
   }
 
   /** Appends a message to its group. Returns true if it is the head. */
   join(message: DeliveredMessage): boolean {
     const { groupId = "" } = message;
-    let line = this.#lines.get(groupId);
-    if (line === undefined) {
-      line = { groupId, messages: [], turn: 0 };
-      this.#lines.set(groupId, line);
+    let group = this.#groups.get(groupId);
+    if (group === undefined) {
+      group = { groupId, messages: [], turn: 0 };
+      this.#groups.set(groupId, group);
     }
-    const at = line.messages.push(message) - 1;
-    this.#places.set(message, { line, at });
-    return at === line.turn;
+    const at = group.messages.push(message) - 1;
+    this.#positions.set(message, { line: group, at });
+    return at === group.turn;
   }
 
   /** Records that the head was deleted, and returns the new head, if any. */
   passed(message: DeliveredMessage): DeliveredMessage | undefined {
-    const { line, at } = this.#places.get(message) ?? {};
-    if (line === undefined || at !== line.turn) return undefined;
-    this.#places.delete(message);
-    line.messages[at] = undefined;
-    line.turn += 1;
-    const next = line.messages[line.turn];
-    if (next === undefined) this.#lines.delete(line.groupId);
+    const { line: group, at } = this.#positions.get(message) ?? {};
+    if (group === undefined || at !== group.turn) return undefined;
+    this.#positions.delete(message);
+    group.messages[at] = undefined;
+    group.turn += 1;
+    const next = group.messages[group.turn];
+    if (next === undefined) this.#groups.delete(group.groupId);
     return next;
   }
 
   /** Removes a message and all messages behind it, and returns the latter. Returns none for an untracked message. */
   leave(message: Leased): readonly DeliveredMessage[] {
-    const place = this.#places.get(message);
-    if (place === undefined) return [];
-    const { line, at } = place;
-    if (at === line.turn) this.#lines.delete(line.groupId);
-    return this.#cut(line, at).slice(1);
+    const position = this.#positions.get(message);
+    if (position === undefined) return [];
+    const { line: group, at } = position;
+    if (at === group.turn) this.#groups.delete(group.groupId);
+    return this.#truncate(group, at).slice(1);
   }
 
   /** Removes and returns all messages that are not heads. */
   leaveBehind(): readonly DeliveredMessage[] {
     if (this.behind === 0) return [];
-    return [...this.#lines.values()].flatMap((line) => this.#cut(line, line.turn + 1));
+    return [...this.#groups.values()].flatMap((group) => this.#truncate(group, group.turn + 1));
   }
 
-  #cut({ messages }: Line, from: number): DeliveredMessage[] {
-    const left = messages.splice(from).filter((message) => message !== undefined);
-    for (const message of left) this.#places.delete(message);
-    return left;
+  #truncate({ messages }: Group, from: number): DeliveredMessage[] {
+    const removed = messages.splice(from).filter((message) => message !== undefined);
+    for (const message of removed) this.#positions.delete(message);
+    return removed;
   }
 }

@@ -60,21 +60,21 @@ export class LeaseBatch {
   /** The number of leases that the renewal thread believes are still held. */
   guarded: number;
 
-  constructor(messages: readonly Leased[], leaseMs: number, terms: LeaseTerms) {
-    this.terms = terms;
+  constructor(messages: readonly Leased[], leaseMs: number, policy: LeaseTerms) {
+    this.terms = policy;
     this.messages = [...messages];
     this.count = messages.length;
     this.guarded = messages.length;
     this.leaseMs = leaseMs;
     this.untilMs = Number.POSITIVE_INFINITY;
-    for (let place = 0; place < messages.length; place++) {
-      const message = messages[place];
+    for (let batchIndex = 0; batchIndex < messages.length; batchIndex++) {
+      const message = messages[batchIndex];
       if (message === undefined) continue;
       message.batch = this;
-      message.place = place;
+      message.place = batchIndex;
       if (message.deadlineMs < this.untilMs) this.untilMs = message.deadlineMs;
     }
-    this.renewAtMs = this.untilMs - leaseMs * (1 - terms.used);
+    this.renewAtMs = this.untilMs - leaseMs * (1 - policy.used);
   }
 
   /** When the earliest lease is considered lost. */

@@ -13,7 +13,7 @@ import type { LeaseTimes } from "./lease-thread-worker.ts";
 /** Enough for two of the thread's check intervals at several hundred thousand messages per second. */
 const RING_BYTES = 262_144;
 /** The header holds the read offset and the write offset. */
-const ENDS_BYTES = 8;
+const HEADER_BYTES = 8;
 const NUMBERS_BYTES = 24;
 const FIXED_BYTES = NUMBERS_BYTES + 24;
 const READ_AT = 0;
@@ -28,11 +28,11 @@ export function batchIdAfter(id: number): number {
 
 /** The writing side of the ring buffer. */
 export class LeaseBoard {
-  readonly memory: SharedArrayBuffer = new SharedArrayBuffer(ENDS_BYTES + RING_BYTES);
-  readonly #ends = new Int32Array(this.memory, 0, 2);
-  readonly #numbers = new Int32Array(this.memory, ENDS_BYTES);
-  readonly #times = new Float64Array(this.memory, ENDS_BYTES);
-  readonly #bytes = Buffer.from(this.memory, ENDS_BYTES);
+  readonly memory: SharedArrayBuffer = new SharedArrayBuffer(HEADER_BYTES + RING_BYTES);
+  readonly #offsets = new Int32Array(this.memory, 0, 2);
+  readonly #numbers = new Int32Array(this.memory, HEADER_BYTES);
+  readonly #times = new Float64Array(this.memory, HEADER_BYTES);
+  readonly #bytes = Buffer.from(this.memory, HEADER_BYTES);
   #end = 0;
 
   /** Appends a record. Returns false, and writes nothing, if the ring is full. */
@@ -44,7 +44,7 @@ export class LeaseBoard {
   ): boolean {
     const texts = queue.length + head.length + parts.length + tail.length;
     const length = FIXED_BYTES + ((texts + 7) & ~7);
-    const at = this.#placeFor(length);
+    const at = this.#offsetFor(length);
     if (at === undefined) return false;
     const numbers = at / 4;
     this.#numbers[numbers] = length;
@@ -53,10 +53,10 @@ export class LeaseBoard {
     this.#numbers[numbers + 3] = head.length;
     this.#numbers[numbers + 4] = parts.length;
     this.#numbers[numbers + 5] = tail.length;
-    const since = (at + NUMBERS_BYTES) / 8;
-    this.#times[since] = times.untilMs;
-    this.#times[since + 1] = times.leaseMs;
-    this.#times[since + 2] = times.blockedMaxMs;
+    const timesIndex = (at + NUMBERS_BYTES) / 8;
+    this.#times[timesIndex] = times.untilMs;
+    this.#times[timesIndex + 1] = times.leaseMs;
+    this.#times[timesIndex + 2] = times.blockedMaxMs;
     let next = at + FIXED_BYTES;
     next += this.#bytes.write(queue, next, "latin1");
     for (const bytes of [head, parts, tail]) {
@@ -64,7 +64,7 @@ export class LeaseBoard {
       next += bytes.length;
     }
     this.#end = (at + length) % RING_BYTES;
-    Atomics.store(this.#ends, WRITE_AT, this.#end);
+    Atomics.store(this.#offsets, WRITE_AT, this.#end);
     return true;
   }
 
@@ -72,12 +72,12 @@ export class LeaseBoard {
    * Finds the offset for a record. Equal read and write offsets mean an empty ring, so the writer must never reach the
    * reader.
    */
-  #placeFor(length: number): number | undefined {
-    const read = Atomics.load(this.#ends, READ_AT);
+  #offsetFor(length: number): number | undefined {
+    const read = Atomics.load(this.#offsets, READ_AT);
     const end = this.#end;
     if (end < read) return end + length < read ? end : undefined;
-    const isRoom = end + length < RING_BYTES || (end + length === RING_BYTES && read > 0);
-    if (isRoom) return end;
+    const fits = end + length < RING_BYTES || (end + length === RING_BYTES && read > 0);
+    if (fits) return end;
     if (length >= read) return undefined;
     this.#numbers[end / 4] = 0;
     return 0;

@@ -22,11 +22,11 @@ import { ThreadTime } from "./thread-time.ts";
 import type { Timers } from "./transport.ts";
 
 /** Ended leases are reported after this delay, so that one message covers many of them. */
-const ENDED_LATER_MS = 200;
+const REPORT_DELAY_MS = 200;
 /** How long a thread without leases is kept alive. */
 const IDLE_MS = 10_000;
 /** How long process exit may be delayed to release messages. */
-const LEAVE_MS = 3_000;
+const EXIT_TIMEOUT_MS = 3_000;
 /** Node addresses rarely change, so they are resent with new leases at most this often. */
 const ADDRESSES_EVERY_MS = 1_000;
 /** The maximum number of entries in one release request. */
@@ -49,8 +49,8 @@ interface Thread {
 /** The exit callbacks of all clients. They share one listener, because Node warns of a leak at the eleventh. */
 const atExit = new Set<() => void>();
 
-function leaveAll(): void {
-  for (const leave of atExit) leave();
+function runExitCallbacks(): void {
+  for (const callback of atExit) callback();
 }
 
 /** The main thread's handle on one client's renewal thread. */
@@ -63,12 +63,12 @@ export class LeaseGuard {
   #lastId = 0;
   #thread: Thread | undefined;
   #failed = false;
-  #reaches = false;
+  #isConnected = false;
   #renewed: (LeasePlace & { readonly untilMs: number })[] = [];
   #ended: number[] = [];
   #changesLater: NodeJS.Timeout | undefined;
   #idle: NodeJS.Timeout | undefined;
-  #turnEnds = false;
+  #isReportScheduled = false;
   #addressesDueMs = Number.NEGATIVE_INFINITY;
 
   /** `urls` returns the nodes' stream URLs in order of preference. `authorization` is the HTTP header value. */
@@ -80,7 +80,7 @@ export class LeaseGuard {
   }
 
   /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
-  hold(batch: LeaseBatch, messages: readonly Leased[], terms: GuardTerms): void {
+  hold(batch: LeaseBatch, messages: readonly Leased[], options: GuardTerms): void {
     const [first] = messages;
     const thread = this.#start();
     if (first === undefined || thread === undefined) return;
@@ -91,15 +91,15 @@ export class LeaseGuard {
     const nowMs = this.#timers.nowMs();
     if (nowMs >= this.#addressesDueMs) {
       this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
-      this.#tell({ urls: this.#addresses() });
+      this.#post({ urls: this.#addresses() });
     }
-    const times = { untilMs: this.#time.toShared(batch.untilMs), ...terms };
+    const times = { untilMs: this.#time.toShared(batch.untilMs), ...options };
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
     // Nearly always, all messages come from one packed response and fit into the ring.
     if (runs.length === 1 && run !== undefined && thread.board.write(id, queue, run, times)) return;
     const receipts = messages.map(({ receiptHandle }) => receiptHandle);
-    this.#tell({ begun: { id, queue, receipts, ...times } });
+    this.#post({ begun: { id, queue, receipts, ...times } });
   }
 
   #newId(): number {
@@ -112,11 +112,11 @@ export class LeaseGuard {
   renewed({ batch, place: at, deadlineMs }: Leased): void {
     if (batch === undefined || batch.guardId === 0) return;
     this.#renewed.push({ batch: batch.guardId, at, untilMs: this.#time.toShared(deadlineMs) });
-    if (this.#turnEnds) return;
-    this.#turnEnds = true;
+    if (this.#isReportScheduled) return;
+    this.#isReportScheduled = true;
     process.nextTick(() => {
-      this.#turnEnds = false;
-      this.#tellChanges();
+      this.#isReportScheduled = false;
+      this.#reportChanges();
     });
   }
 
@@ -124,7 +124,7 @@ export class LeaseGuard {
   dropped(batch: LeaseBatch): void {
     const { guardId, count } = batch;
     if (guardId === 0) return;
-    this.#changesLater ??= setTimeout(() => this.#tellChanges(), ENDED_LATER_MS).unref();
+    this.#changesLater ??= setTimeout(() => this.#reportChanges(), REPORT_DELAY_MS).unref();
     if (count > 0) return;
     this.#batches.delete(guardId);
     this.#ended.push(guardId);
@@ -134,8 +134,8 @@ export class LeaseGuard {
 
   /** Whether the thread has reached a node. Until it has, it may be unable to renew leases. */
   get reaches(): boolean {
-    if (!this.#reaches) this.collect();
-    return this.#reaches;
+    if (!this.#isConnected) this.collect();
+    return this.#isConnected;
   }
 
   /** Applies the renewals and losses that the thread has reported, for example while the main thread was blocked. */
@@ -143,9 +143,9 @@ export class LeaseGuard {
     while (this.#thread !== undefined) {
       const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
       if (received === undefined) return;
-      const { leases, renewal, reaches = false } = received.message;
+      const { leases, renewal, reaches: isConnected = false } = received.message;
       const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
-      this.#reaches ||= reaches;
+      this.#isConnected ||= isConnected;
       const changed = new Set<LeaseBatch>();
       for (const { batch: id, at } of leases) {
         const batch = this.#batches.get(id);
@@ -172,7 +172,8 @@ export class LeaseGuard {
     this.#ended = [];
     const thread = this.#thread;
     this.#thread = undefined;
-    if (atExit.delete(this.#leave) && atExit.size === 0) process.off("exit", leaveAll);
+    if (atExit.delete(this.#releaseOnExit) && atExit.size === 0)
+      process.off("exit", runExitCallbacks);
     thread?.port.close();
     void thread?.worker.terminate();
   }
@@ -181,16 +182,16 @@ export class LeaseGuard {
    * Releases the held messages on an uncaught exception or `process.exit`. No asynchronous code runs on the main thread
    * at that point, so it blocks while the renewal thread sends the requests.
    */
-  readonly #leave = (): void => {
+  readonly #releaseOnExit = (): void => {
     const releases = [...this.#batches.values()].flatMap(releasesOf);
     if (releases.length === 0) return;
     const done = new SharedArrayBuffer(4);
-    this.#tell({ leaving: { releases, done } });
+    this.#post({ leaving: { releases, done } });
     if (this.#thread !== undefined) {
       Atomics.store(this.#thread.bell, 0, 1);
       Atomics.notify(this.#thread.bell, 0);
     }
-    Atomics.wait(new Int32Array(done), 0, 0, LEAVE_MS);
+    Atomics.wait(new Int32Array(done), 0, 0, EXIT_TIMEOUT_MS);
   };
 
   #endIdle(): void {
@@ -198,7 +199,7 @@ export class LeaseGuard {
     if (this.#batches.size === 0) this.close();
   }
 
-  #tellChanges(): void {
+  #reportChanges(): void {
     clearTimeout(this.#changesLater);
     this.#changesLater = undefined;
     const left = [...this.#batches.values()].flatMap((batch) => {
@@ -206,13 +207,13 @@ export class LeaseGuard {
       batch.guarded = batch.count;
       return { batch: batch.guardId, places: batch.living().map(({ place }) => place) };
     });
-    this.#tell({ renewed: this.#renewed, left, ended: this.#ended });
+    this.#post({ renewed: this.#renewed, left, ended: this.#ended });
     this.#renewed = [];
     this.#ended = [];
   }
 
-  #tell(told: ToThread): void {
-    this.#thread?.port.postMessage(told);
+  #post(message: ToThread): void {
+    this.#thread?.port.postMessage(message);
   }
 
   /** Returns the nodes' HTTP base URLs, which share their ports with the stream endpoints. */
@@ -225,15 +226,20 @@ export class LeaseGuard {
     this.#idle = undefined;
     if (this.#thread !== undefined || this.#failed) return this.#thread;
     const { port1, port2 } = new MessageChannel();
-    const bell = new SharedArrayBuffer(4);
-    const board = new LeaseBoard();
-    const { memory } = board;
-    const given: Given = { port: port2, board: memory, authorization: this.#authorization, bell };
+    const wakeFlag = new SharedArrayBuffer(4);
+    const ring = new LeaseBoard();
+    const { memory } = ring;
+    const workerData: Given = {
+      port: port2,
+      board: memory,
+      authorization: this.#authorization,
+      bell: wakeFlag,
+    };
     try {
       const worker = new Worker(LEASE_THREAD, {
         eval: true,
         name: "kqueuey leases",
-        workerData: given,
+        workerData,
         transferList: [port2],
         // The application's preloaded modules must not run in this thread.
         execArgv: [],
@@ -243,10 +249,10 @@ export class LeaseGuard {
       worker.on("error", (error) => this.#fail(error));
       worker.unref();
       port1.unref();
-      if (atExit.size === 0) process.on("exit", leaveAll);
-      atExit.add(this.#leave);
+      if (atExit.size === 0) process.on("exit", runExitCallbacks);
+      atExit.add(this.#releaseOnExit);
       this.#addressesDueMs = Number.NEGATIVE_INFINITY;
-      this.#thread = { worker, port: port1, board, bell: new Int32Array(bell) };
+      this.#thread = { worker, port: port1, board: ring, bell: new Int32Array(wakeFlag) };
     } catch (error) {
       port1.close();
       this.#fail(error);
@@ -257,9 +263,9 @@ export class LeaseGuard {
   #fail(error: unknown): void {
     this.#failed = true;
     // Without the thread, leases must not be shortened below the queue's visibility timeout.
-    this.#reaches = false;
+    this.#isConnected = false;
     this.close();
-    const text = `leases are not kept while a handler computes, for want of a thread: ${String(error)}`;
+    const text = `the lease renewal thread failed, so leases are not renewed while a handler blocks the event loop: ${String(error)}`;
     process.emitWarning(text, "KQueueyWorkerWarning");
   }
 }
@@ -277,7 +283,7 @@ function releasesOf(batch: LeaseBatch): Release[] {
       const entries = some.slice(at, at + RELEASE_MAX).map((message) => {
         const { receiptHandle } = message;
         if (notBegun) return { receiptHandle, delayMs: 0 };
-        const failure = "the worker's process ended while it worked on this";
+        const failure = "the worker's process exited while processing this message";
         return { receiptHandle, delayMs: usualRetryDelay(message), failure };
       });
       const queue = some[at]?.queue ?? "";

@@ -103,16 +103,16 @@ const NONE = Buffer.alloc(0);
 /** The main thread should have renewed a lease that has less than this fraction left. */
 const LEFT_MIN = 0.4;
 /** How long each node may take to respond while the process is waiting to exit. */
-const LEAVE_TRY_MS = 1_500;
+const EXIT_REQUEST_TIMEOUT_MS = 1_500;
 /** The interval between connectivity probes, until one succeeds. */
 const PROBE_PAUSE_MS = 5_000;
 /** The sleep between checks, unless a short lease requires more frequent ones. */
-const NAP_MS = 100;
+const SLEEP_MS = 100;
 /**
  * The interval between checks while a request is in flight. The response needs the event loop, so the thread uses a
  * timer then.
  */
-const ASKING_MS = 10;
+const BUSY_INTERVAL_MS = 10;
 
 /** The `workerData` of the thread. */
 export interface Given {
@@ -125,52 +125,52 @@ export interface Given {
   readonly authorization: string | undefined;
 }
 
-const { port, authorization, ...given }: Given = workerData;
-const bell = new Int32Array(given.bell);
-const ENDS_BYTES = 8;
-const ends = new Int32Array(given.board, 0, 2);
-const ring = Buffer.from(given.board, ENDS_BYTES);
+const { port, authorization, ...shared }: Given = workerData;
+const wakeFlag = new Int32Array(shared.bell);
+const HEADER_BYTES = 8;
+const offsets = new Int32Array(shared.board, 0, 2);
+const ring = Buffer.from(shared.board, HEADER_BYTES);
 const batches = new Map<number, Batch>();
 const agents: Record<string, Agent> = {
   "http:": new HttpAgent({ keepAlive: true, maxSockets: 4 }),
   "https:": new HttpsAgent({ keepAlive: true, maxSockets: 4 }),
 };
 let urls: string[] = [];
-let heardMs = nowMs();
-let napMs = NAP_MS;
+let lastContactMs = nowMs();
+let sleepMs = SLEEP_MS;
 /** The number of requests in flight. */
-let asking = 0;
+let requestsInFlight = 0;
 /** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
 let probeMs = 0;
 
-turn();
+runLoop();
 
-function turn(): void {
+function runLoop(): void {
   for (;;) {
     const received: { message: ToThread } | undefined = receiveMessageOnPort(port);
-    const told = received?.message;
-    urls = [...(told?.urls ?? urls)];
+    const message = received?.message;
+    urls = [...(message?.urls ?? urls)];
     // Read the ring first, because the message may refer to batches that were written there before it.
-    readBoard();
-    if (told === undefined) break;
-    hear(told);
+    readRing();
+    if (message === undefined) break;
+    handleMessage(message);
   }
-  look();
-  if (asking > 0) {
-    setTimeout(turn, ASKING_MS);
+  renewOverdue();
+  if (requestsInFlight > 0) {
+    setTimeout(runLoop, BUSY_INTERVAL_MS);
     return;
   }
-  Atomics.wait(bell, 0, 0, napMs);
+  Atomics.wait(wakeFlag, 0, 0, sleepMs);
   // Let the event loop notice connections that were closed during the sleep.
-  setImmediate(turn);
+  setImmediate(runLoop);
 }
 
-function readBoard(): void {
-  for (let at = Atomics.load(ends, 0); at !== Atomics.load(ends, 1); ) {
+function readRing(): void {
+  for (let at = Atomics.load(offsets, 0); at !== Atomics.load(offsets, 1); ) {
     const length = ring.readInt32LE(at);
-    if (length > 0) begin(recordAt(at));
+    if (length > 0) addBatch(recordAt(at));
     at = length === 0 ? 0 : (at + length) % ring.length;
-    Atomics.store(ends, 0, at);
+    Atomics.store(offsets, 0, at);
   }
 }
 
@@ -194,16 +194,22 @@ function recordAt(at: number): ThreadBatch {
   };
 }
 
-function begin(begun: ThreadBatch): void {
-  heardMs = nowMs();
-  batches.set(begun.id, { terms: begun, untilMs: begun.untilMs, leases: undefined });
-  napMs = Math.min(napMs, begun.leaseMs / 20);
-  if (heardMs >= probeMs) void probe();
+function addBatch(added: ThreadBatch): void {
+  lastContactMs = nowMs();
+  batches.set(added.id, { terms: added, untilMs: added.untilMs, leases: undefined });
+  sleepMs = Math.min(sleepMs, added.leaseMs / 20);
+  if (lastContactMs >= probeMs) void probe();
 }
 
-function hear({ begun, renewed = [], left = [], ended = [], ...told }: ToThread): void {
-  heardMs = nowMs();
-  if (begun !== undefined) begin(begun);
+function handleMessage({
+  begun: added,
+  renewed = [],
+  left: remaining = [],
+  ended = [],
+  ...message
+}: ToThread): void {
+  lastContactMs = nowMs();
+  if (added !== undefined) addBatch(added);
   for (const { batch: id, at, untilMs } of renewed) {
     const batch = batches.get(id);
     const lease = batch === undefined ? undefined : leasesOf(batch).get(at);
@@ -213,23 +219,25 @@ function hear({ begun, renewed = [], left = [], ended = [], ...told }: ToThread)
     lease.untilMs = untilMs;
     lease.dueMs = untilMs - lease.terms.leaseMs / 2;
   }
-  for (const { batch: id, places } of left) {
+  for (const { batch: id, places: indexes } of remaining) {
     const batch = batches.get(id);
     if (batch === undefined) continue;
     const all = leasesOf(batch);
     batch.leases = new Map();
-    for (const at of places) {
+    for (const at of indexes) {
       const lease = all.get(at);
       if (lease !== undefined) batch.leases.set(at, lease);
     }
   }
   for (const id of ended) batches.delete(id);
-  if (told.leaving !== undefined) void leave(told.leaving);
+  if (message.leaving !== undefined) void releaseOnExit(message.leaving);
 }
 
-async function leave({ releases, done }: Leaving): Promise<void> {
+async function releaseOnExit({ releases, done }: Leaving): Promise<void> {
   batches.clear();
-  await Promise.all(releases.map((release) => ask("Release", release, LEAVE_TRY_MS)));
+  await Promise.all(
+    releases.map((release) => callCluster("Release", release, EXIT_REQUEST_TIMEOUT_MS)),
+  );
   const flag = new Int32Array(done);
   Atomics.store(flag, 0, 1);
   Atomics.notify(flag, 0);
@@ -237,13 +245,13 @@ async function leave({ releases, done }: Leaving): Promise<void> {
 
 function leasesOf(batch: Batch): Map<number, Lease> {
   if (batch.leases !== undefined) return batch.leases;
-  const { terms } = batch;
-  const { receipts, leaseMs, untilMs } = terms;
+  const { terms: spec } = batch;
+  const { receipts, leaseMs, untilMs } = spec;
   const count = "parts" in receipts ? receipts.parts.length / PART_BYTES : receipts.length;
   const dueMs = untilMs - leaseMs / 2;
   batch.leases = new Map();
   for (let at = 0; at < count; at++) {
-    batch.leases.set(at, { batch: terms.id, at, terms, untilMs, dueMs, busy: false });
+    batch.leases.set(at, { batch: spec.id, at, terms: spec, untilMs, dueMs, busy: false });
   }
   return batch.leases;
 }
@@ -253,9 +261,9 @@ function nowMs(): number {
   return seconds * 1_000 + nanoseconds / 1e6;
 }
 
-function look(): void {
+function renewOverdue(): void {
   if (batches.size === 0) {
-    napMs = NAP_MS;
+    sleepMs = SLEEP_MS;
     return;
   }
   const now = nowMs();
@@ -268,7 +276,7 @@ function look(): void {
     byQueue.set(key, due);
     for (const lease of leasesOf(batch).values()) {
       if (lease.busy || now < lease.untilMs - leaseMs * LEFT_MIN || now >= lease.untilMs) continue;
-      if (now - Math.max(heardMs, lease.dueMs) <= blockedMaxMs) due.push(lease);
+      if (now - Math.max(lastContactMs, lease.dueMs) <= blockedMaxMs) due.push(lease);
     }
   }
   for (const due of byQueue.values()) {
@@ -278,35 +286,39 @@ function look(): void {
 }
 
 async function renew(due: readonly Lease[]): Promise<void> {
-  const terms = due[0]?.terms;
-  if (terms === undefined) return;
-  const { queue, leaseMs } = terms;
+  const spec = due[0]?.terms;
+  if (spec === undefined) return;
+  const { queue, leaseMs } = spec;
   for (const lease of due) lease.busy = true;
   const sentMs = nowMs();
   const entries = due.map((lease) => {
     return { receiptHandle: handleOf(lease), visibilityTimeoutMs: leaseMs };
   });
-  const answer = await ask("Extend", { queue, entries, omitSuccesses: true }, leaseMs / 5);
+  const response = await callCluster(
+    "Extend",
+    { queue, entries, omitSuccesses: true },
+    leaseMs / 5,
+  );
   for (const lease of due) lease.busy = false;
-  if (answer === undefined) return;
-  const others = new Map(answer.map(({ index = 0, outcome }) => [index, outcome]));
-  const over = due.filter((_, at) => ["gone", "stale"].includes(others.get(at) ?? ""));
+  if (response === undefined) return;
+  const others = new Map(response.map(({ index = 0, outcome }) => [index, outcome]));
+  const ended = due.filter((_, at) => ["gone", "stale"].includes(others.get(at) ?? ""));
   const renewed = due.filter((_, at) => !others.has(at));
   const untilMs = sentMs + leaseMs;
   for (const lease of renewed) lease.untilMs = Math.max(lease.untilMs, untilMs);
-  for (const { batch, at } of over) batches.get(batch)?.leases?.delete(at);
-  tell(over, undefined);
-  tell(renewed, { sentMs, untilMs });
+  for (const { batch, at } of ended) batches.get(batch)?.leases?.delete(at);
+  report(ended, undefined);
+  report(renewed, { sentMs, untilMs });
 }
 
-function tell(leases: readonly Lease[], renewal: FromThread["renewal"]): void {
+function report(leases: readonly Lease[], renewal: FromThread["renewal"]): void {
   if (leases.length === 0) return;
-  const told: FromThread = { leases: leases.map(({ batch, at }) => ({ batch, at })), renewal };
-  port.postMessage(told);
+  const message: FromThread = { leases: leases.map(({ batch, at }) => ({ batch, at })), renewal };
+  port.postMessage(message);
 }
 
-function handleOf({ at, terms }: Lease): string {
-  const { receipts } = terms;
+function handleOf({ at, terms: spec }: Lease): string {
+  const { receipts } = spec;
   if (!("parts" in receipts)) return receipts[at] ?? "";
   const { head, parts, tail } = receipts;
   const part = parts.subarray(at * PART_BYTES, (at + 1) * PART_BYTES);
@@ -318,30 +330,30 @@ type Exceptions = readonly { readonly index?: number; readonly outcome?: string 
 
 /** Checks that HTTP reaches a node. Some proxies pass the client's WebSocket connections but not HTTP requests. */
 async function probe(): Promise<void> {
-  probeMs = heardMs + PROBE_PAUSE_MS;
-  if ((await ask("ListQueues", { limit: 1 }, PROBE_PAUSE_MS)) === undefined) return;
+  probeMs = lastContactMs + PROBE_PAUSE_MS;
+  if ((await callCluster("ListQueues", { limit: 1 }, PROBE_PAUSE_MS)) === undefined) return;
   probeMs = Number.POSITIVE_INFINITY;
-  const told: FromThread = { leases: [], renewal: undefined, reaches: true };
-  port.postMessage(told);
+  const message: FromThread = { leases: [], renewal: undefined, reaches: true };
+  port.postMessage(message);
 }
 
 /** Tries each node in turn, and returns undefined if none responds. A node that fails moves to the end of the list. */
-async function ask(
+async function callCluster(
   method: "Extend" | "Release" | "ListQueues",
   body: unknown,
-  patienceMs: number,
+  wantedTimeoutMs: number,
 ): Promise<Exceptions | undefined> {
-  const timeoutMs = Math.ceil(Math.min(5_000, Math.max(250, patienceMs)));
+  const timeoutMs = Math.ceil(Math.min(5_000, Math.max(250, wantedTimeoutMs)));
   for (const url of [...urls]) {
-    asking += 1;
-    const answer = await post(
+    requestsInFlight += 1;
+    const response = await post(
       `${url}/kqueuey.v1.QueueService/${method}`,
       JSON.stringify(body),
       timeoutMs,
     ).finally(() => {
-      asking -= 1;
+      requestsInFlight -= 1;
     });
-    if (answer !== undefined) return answer;
+    if (response !== undefined) return response;
     urls = [...urls.filter((other) => other !== url), url];
   }
   return undefined;

@@ -17,23 +17,23 @@ import type { ReceiptOutcome } from "./types.ts";
 const MARGIN_MIN_MS = 50;
 const MARGIN_MAX_MS = 5_000;
 /** Renewals that are due within this time of each other are sent together. */
-const TOGETHER_MS = 20;
+const COALESCE_MS = 20;
 /**
  * If the queue's visibility timeout is below this, leases expire before they can be used, so longer ones are requested.
  */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;
-const TOO_LATE = "the lease ends soon and could not be renewed";
+const RENEWAL_FAILED = "the lease is about to expire and could not be renewed";
 /**
  * Once the renewal thread has connected, leases that use the queue's visibility timeout are shortened to this length,
  * so that the messages of a killed process are redelivered quickly. They are renewed early enough to survive a leader
  * election.
  */
-const CUT_LEASE_MS = 10_000;
-const CUT_LEASE_USED = 1 / 3;
+const SHORT_LEASE_MS = 10_000;
+const SHORT_LEASE_RENEW_FRACTION = 1 / 3;
 /** When to first check whether the renewal thread has connected, and how often to check again. */
-const CUT_FIRST_MS = 500;
-const CUT_AGAIN_MS = 5_000;
+const SHORTEN_FIRST_MS = 500;
+const SHORTEN_RETRY_MS = 5_000;
 /**
  * By default, a process whose main thread is blocked for longer than this is considered hung, and its leases expire.
  */
@@ -50,7 +50,7 @@ export interface KeeperParts {
   readonly guard: LeaseGuard | undefined;
 }
 
-interface KeeperWishes {
+interface LeaseManagerOptions {
   /** How long leases are renewed while the main thread is blocked. */
   readonly blockedMaxMs?: number;
   /**
@@ -64,34 +64,34 @@ interface KeeperWishes {
 export class LeaseKeeper {
   readonly #timers: Timers;
   readonly #receipts: KeeperParts["receipts"];
-  readonly #guard: LeaseGuard | undefined;
+  readonly #renewalThread: LeaseGuard | undefined;
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
-  readonly #cuts: boolean;
+  readonly #shortensLeases: boolean;
   /** Whether the queue's visibility timeout is long enough to be shortened. */
   #isLong = false;
   /** Whether the queue's visibility timeout is too short to be usable. */
   #isShort = false;
   readonly #batches = new Set<LeaseBatch>();
   /** Messages whose handler changed the lease while a renewal was in flight. */
-  readonly #crossed = new WeakSet<Leased>();
+  readonly #racedRenewal = new WeakSet<Leased>();
   #wakeAtMs = Number.POSITIVE_INFINITY;
   #cancelWake: () => void = nothing;
 
-  constructor(parts: KeeperParts, onLost: OnLost, wishes: KeeperWishes = {}) {
-    const { blockedMaxMs = BLOCKED_MAX_MS, cuts = false } = wishes;
-    this.#timers = parts.timers;
-    this.#receipts = parts.receipts;
+  constructor(deps: KeeperParts, onLost: OnLost, options: LeaseManagerOptions = {}) {
+    const { blockedMaxMs = BLOCKED_MAX_MS, cuts: shortensLeases = false } = options;
+    this.#timers = deps.timers;
+    this.#receipts = deps.receipts;
     this.#onLost = onLost;
-    this.#guard = blockedMaxMs > 0 ? parts.guard : undefined;
+    this.#renewalThread = blockedMaxMs > 0 ? deps.guard : undefined;
     this.#blockedMaxMs = blockedMaxMs;
-    this.#cuts = cuts && this.#guard !== undefined;
+    this.#shortensLeases = shortensLeases && this.#renewalThread !== undefined;
   }
 
   /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
   get firstLeaseMs(): number | undefined {
     if (this.#isShort) return LEASE_MIN_MS;
-    return this.#isLong && this.#guard?.reaches === true ? CUT_LEASE_MS : undefined;
+    return this.#isLong && this.#renewalThread?.reaches === true ? SHORT_LEASE_MS : undefined;
   }
 
   /**
@@ -101,23 +101,26 @@ export class LeaseKeeper {
   keep(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
     const [first] = messages;
     if (first === undefined) return;
-    const asked = leaseMs ?? Math.max(LEASE_MIN_MS, first.leaseMs);
+    const requestedMs = leaseMs ?? Math.max(LEASE_MIN_MS, first.leaseMs);
     this.#isShort ||= leaseMs === undefined && first.leaseMs < USABLE_MIN_MS;
-    const isCut = this.#cuts && asked > CUT_LEASE_MS;
-    this.#isLong ||= isCut;
-    const shortMs = isCut ? CUT_LEASE_MS : asked;
-    const batch = new LeaseBatch(messages, asked, this.#termsFor(shortMs));
-    if (isCut) batch.cutAtMs = this.#timers.nowMs() + CUT_FIRST_MS;
+    const shouldShorten = this.#shortensLeases && requestedMs > SHORT_LEASE_MS;
+    this.#isLong ||= shouldShorten;
+    const shortMs = shouldShorten ? SHORT_LEASE_MS : requestedMs;
+    const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs));
+    if (shouldShorten) batch.cutAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
     this.#batches.add(batch);
     this.#wakeBy(batch.dueMs);
-    this.#guard?.hold(batch, messages, { leaseMs: shortMs, blockedMaxMs: this.#blockedMaxMs });
+    this.#renewalThread?.hold(batch, messages, {
+      leaseMs: shortMs,
+      blockedMaxMs: this.#blockedMaxMs,
+    });
   }
 
   /** Whether enough of the lease is left to start processing the message. */
   isSafe(message: DeliveredMessage): boolean {
     if (message.batch === undefined) return false;
     if (!this.#isLost(message)) return true;
-    this.#guard?.collect();
+    this.#renewalThread?.collect();
     return !this.#isLost(message);
   }
 
@@ -127,7 +130,7 @@ export class LeaseKeeper {
     if (batch === undefined) return false;
     batch.drop(message);
     if (batch.count === 0) this.#batches.delete(batch);
-    this.#guard?.dropped(batch);
+    this.#renewalThread?.dropped(batch);
     return true;
   }
 
@@ -141,18 +144,18 @@ export class LeaseKeeper {
 
   /** Checks synchronously whether a lease is lost, which also works when timers could not run for a while. */
   look(message: DeliveredMessage): void {
-    this.#guard?.collect();
-    if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, TOO_LATE);
+    this.#renewalThread?.collect();
+    if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, RENEWAL_FAILED);
   }
 
-  #termsFor(leaseMs: number): LeaseTerms {
+  #policyFor(leaseMs: number): LeaseTerms {
     return {
-      used: this.#cuts ? CUT_LEASE_USED : 1 / 2,
+      used: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
-      ended: (message) => this.#over(message, "the lease is over"),
+      ended: (message) => this.#onLeaseEnded(message, "the lease has expired"),
       extended: (message) => {
         const { batch, deadlineMs } = message;
-        if (batch !== undefined && batch.renewing > 0) this.#crossed.add(message);
+        if (batch !== undefined && batch.renewing > 0) this.#racedRenewal.add(message);
         if (batch === undefined || deadlineMs >= batch.untilMs) return;
         // The lease would expire before the next scheduled renewal.
         batch.renewAtMs = this.#timers.nowMs();
@@ -182,26 +185,26 @@ export class LeaseKeeper {
   }
 
   #wake(): void {
-    this.#guard?.collect();
+    this.#renewalThread?.collect();
     const nowMs = this.#timers.nowMs();
     for (const batch of [...this.#batches]) {
-      for (const message of batch.lostAt(nowMs)) this.#lose(message, TOO_LATE);
+      for (const message of batch.lostAt(nowMs)) this.#lose(message, RENEWAL_FAILED);
       if (batch.count === 0) continue;
       if (nowMs >= batch.lostMs) batch.look();
       if (batch.renewing > 0) continue;
-      if (nowMs >= batch.cutAtMs) this.#cut(batch, nowMs);
-      if (nowMs + TOGETHER_MS >= batch.renewAtMs) this.#renew(batch);
+      if (nowMs >= batch.cutAtMs) this.#shorten(batch, nowMs);
+      if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
     }
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { dueMs } of this.#batches) nextMs = Math.min(nextMs, dueMs);
     if (this.#batches.size > 0) this.#wakeBy(nextMs);
   }
 
-  #cut(batch: LeaseBatch, nowMs: number): void {
-    if (this.#guard?.reaches === true) {
-      batch.cut(CUT_LEASE_MS, nowMs);
-      for (const message of batch.living()) this.#guard.renewed(message);
-    } else batch.cutAtMs = nowMs + CUT_AGAIN_MS;
+  #shorten(batch: LeaseBatch, nowMs: number): void {
+    if (this.#renewalThread?.reaches === true) {
+      batch.cut(SHORT_LEASE_MS, nowMs);
+      for (const message of batch.living()) this.#renewalThread.renewed(message);
+    } else batch.cutAtMs = nowMs + SHORTEN_RETRY_MS;
   }
 
   #renew(batch: LeaseBatch): void {
@@ -213,34 +216,34 @@ export class LeaseKeeper {
     }
     batch.renewing = due.length;
     let hasFailed = false;
-    let hasCrossed = false;
-    const answered = (message: Leased, outcome: ReceiptOutcome, sentMs: number): void => {
-      const isCrossed = this.#crossed.delete(message);
-      hasCrossed ||= isCrossed;
+    let anyRaced = false;
+    const onResponse = (message: Leased, outcome: ReceiptOutcome, sentMs: number): void => {
+      const hasRaced = this.#racedRenewal.delete(message);
+      anyRaced ||= hasRaced;
       if (outcome.outcome === "effective") {
         const { deadlineMs } = message;
         // If the handler's own extension raced with this renewal, the shorter of the two may be in effect.
         const latestMs = this.#timers.nowMs() + leaseMs;
-        const renewedMs = isCrossed ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
+        const renewedMs = hasRaced ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
         message.deadlineMs = Math.min(latestMs, renewedMs);
-        this.#guard?.renewed(message);
+        this.#renewalThread?.renewed(message);
       } else if (outcome.outcome === "error") hasFailed = true;
-      else this.#over(message, `the lease is over: the message is ${outcome.outcome}`);
+      else this.#onLeaseEnded(message, `the lease has expired: the receipt is ${outcome.outcome}`);
       batch.renewing -= 1;
       if (batch.renewing > 0 || batch.count === 0) return;
       const nowMs = this.#timers.nowMs();
       // Renew again at once, before the shorter lease is considered lost.
-      if (hasCrossed) batch.renewAtMs = nowMs;
+      if (anyRaced) batch.renewAtMs = nowMs;
       else batch.look();
       // Retry after a pause until the safety margin is reached. A permanent error also ends there.
-      if (hasFailed && !hasCrossed) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
+      if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
       this.#wakeBy(batch.dueMs);
     };
     for (const message of due) {
       this.#receipts.add("extend", {
         receipt: message.receipt,
         ms: leaseMs,
-        settle: (outcome, sentMs) => answered(message, outcome, sentMs),
+        settle: (outcome, sentMs) => onResponse(message, outcome, sentMs),
       });
     }
   }
@@ -250,13 +253,13 @@ export class LeaseKeeper {
     const latestMs = this.#timers.nowMs() + leaseMs;
     return batch.living().filter((message) => {
       const isShorter = message.deadlineMs <= latestMs;
-      if (!isShorter) this.#guard?.renewed(message);
+      if (!isShorter) this.#renewalThread?.renewed(message);
       return isShorter;
     });
   }
 
   /** Handles a node's report that the lease has ended. */
-  #over(message: Leased, reason: string): void {
+  #onLeaseEnded(message: Leased, reason: string): void {
     // The cause may be the message's own tombstone or release, whose response has not arrived yet.
     if (message.settled) this.drop(message);
     else this.#lose(message, reason);

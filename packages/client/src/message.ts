@@ -23,13 +23,13 @@ export interface MessageHome {
 /** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
 export class DeliveredMessage implements Message, Leased {
   readonly #hot: HotReceivedMessage;
-  readonly #home: MessageHome;
+  readonly #context: MessageHome;
   #attributes: Record<string, string | Uint8Array> | undefined;
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
   /** The length of the lease when it was granted. */
   readonly leaseMs: number;
-  #read: ReadData | undefined;
+  #parsed: ReadData | undefined;
   /** Whether a tombstone or release has been requested, so that the worker need not request one. */
   settled = false;
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
@@ -38,16 +38,16 @@ export class DeliveredMessage implements Message, Leased {
   isBegun = false;
   runsAt = 0;
   /** Private for the same reason. */
-  #tellSettled: (isDeleted: boolean) => void = nothing;
+  #onSettled: (isDeleted: boolean) => void = nothing;
 
   /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
-  constructor(hot: HotReceivedMessage, home: MessageHome, answeredMs: number) {
+  constructor(hot: HotReceivedMessage, context: MessageHome, respondedMs: number) {
     this.#hot = hot;
-    this.#home = home;
+    this.#context = context;
     this.leaseMs = hot.leaseRemainingMs;
     // Round down, because V8 stores small integers inline but allocates for other numbers, and many messages may be
     // held.
-    this.deadlineMs = Math.floor(answeredMs) + hot.leaseRemainingMs;
+    this.deadlineMs = Math.floor(respondedMs) + hot.leaseRemainingMs;
   }
 
   get batch(): LeaseBatch | undefined {
@@ -69,7 +69,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get queue(): string {
-    return this.#home.queue;
+    return this.#context.queue;
   }
 
   get body(): Uint8Array {
@@ -91,27 +91,29 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get data(): unknown {
-    this.#read ??= this.#readJson();
-    if ("misfit" in this.#read) throw this.#read.misfit;
-    return this.#read.value;
+    this.#parsed ??= this.#readJson();
+    if ("dataError" in this.#parsed) throw this.#parsed.dataError;
+    return this.#parsed.value;
   }
 
   #readJson(): ReadData {
     try {
       return { value: this.json() };
     } catch (error) {
-      return { misfit: KQueueyError.from(error) };
+      return { dataError: KQueueyError.from(error) };
     }
   }
 
   /** The error that reading `data` throws, if any. Without a schema it is undefined until `data` has been read. */
-  get misfit(): KQueueyError | undefined {
-    return this.#read !== undefined && "misfit" in this.#read ? this.#read.misfit : undefined;
+  get dataError(): KQueueyError | undefined {
+    return this.#parsed !== undefined && "dataError" in this.#parsed
+      ? this.#parsed.dataError
+      : undefined;
   }
 
   /** Stores the result of validating the body against a schema. */
-  setData(read: ReadData): void {
-    this.#read = read;
+  setData(parsed: ReadData): void {
+    this.#parsed = parsed;
   }
 
   get attributes(): Readonly<Record<string, string | Uint8Array>> {
@@ -192,21 +194,21 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   remainingMs(): number {
-    return Math.max(0, this.deadlineMs - this.#home.timers.nowMs());
+    return Math.max(0, this.deadlineMs - this.#context.timers.nowMs());
   }
 
   async ack(options: CallOptions = {}): Promise<boolean> {
     checkOptions("ack", options, CALL);
     this.settled = true;
     try {
-      const isDeleted = await this.#do("tombstone", 0, options);
-      if (!isDeleted) this.#tellSettled(false);
+      const isDeleted = await this.#perform("tombstone", 0, options);
+      if (!isDeleted) this.#onSettled(false);
       return isDeleted;
     } catch (error) {
       // The message may still exist, so let the handler's result decide. A failed release is not reset in this way,
       // because the worker would then delete the message.
       this.settled = false;
-      this.#tellSettled(false);
+      this.#onSettled(false);
       throw error;
     }
   }
@@ -214,14 +216,14 @@ export class DeliveredMessage implements Message, Leased {
   async release(options: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
     checkOptions("release", options, RELEASE);
     this.settled = true;
-    this.#tellSettled(false);
-    return this.#do("release", options.delayMs ?? 0, options);
+    this.#onSettled(false);
+    return this.#perform("release", options.delayMs ?? 0, options);
   }
 
   async extend(visibilityTimeoutMs: number, options: CallOptions = {}): Promise<boolean> {
     checkOptions("extend", options, CALL);
     checkLease(visibilityTimeoutMs);
-    return this.#do("extend", visibilityTimeoutMs, options);
+    return this.#perform("extend", visibilityTimeoutMs, options);
   }
 
   /** Records a successful extension: the lease lasts at least `ms` from `sentMs`. */
@@ -236,16 +238,16 @@ export class DeliveredMessage implements Message, Leased {
   done(isDeleted: boolean): void {
     this.settled = true;
     this.#batch?.terms.done(this);
-    this.#tellSettled(isDeleted);
+    this.#onSettled(isDeleted);
   }
 
   /** Registers a callback that learns whether the message was deleted, each time it is acknowledged or released. */
-  whenSettled(tell: (isDeleted: boolean) => void): void {
-    this.#tellSettled = tell;
+  whenSettled(callback: (isDeleted: boolean) => void): void {
+    this.#onSettled = callback;
   }
 
-  #do(action: ReceiptAction, ms: number, options: CallOptions): Promise<boolean> {
-    return settleWithin(this.#home.timers, options, (resolve, reject) => {
+  #perform(action: ReceiptAction, ms: number, options: CallOptions): Promise<boolean> {
+    return settleWithin(this.#context.timers, options, (resolve, reject) => {
       const settle = (result: ReceiptOutcome, sentMs: number): void => {
         if (result.outcome === "error") {
           reject(result.error);
@@ -257,7 +259,7 @@ export class DeliveredMessage implements Message, Leased {
         resolve(effective);
       };
       const entry = { receipt: this.receipt, ms, settle, endsMs: 0 };
-      this.#home.receipts.addAwaited(action, entry, options.timeoutMs);
+      this.#context.receipts.addAwaited(action, entry, options.timeoutMs);
     });
   }
 }

@@ -19,15 +19,15 @@ export interface Loop {
 
 /** Yields messages until the loop exits, the signal is aborted or a poll fails. */
 export async function* iterateMessages(
-  parts: WorkerParts,
+  deps: WorkerParts,
   options: MessagesOptions,
-  loops: Set<Loop>,
+  iterations: Set<Loop>,
 ): AsyncGenerator<Message, void, undefined> {
   const { receiveMessages, receiveWaitMs } = RELAXED_LIMITS;
   const prefetch = check("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
   const waitMs = check("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max);
-  const fetcher = new Fetcher(parts, { ...options, prefetch, waitMs });
-  loops.add(fetcher);
+  const fetcher = new Fetcher(deps, { ...options, prefetch, waitMs });
+  iterations.add(fetcher);
   try {
     for (;;) {
       const message = await fetcher.next();
@@ -36,7 +36,7 @@ export async function* iterateMessages(
       fetcher.passed(message);
     }
   } finally {
-    loops.delete(fetcher);
+    iterations.delete(fetcher);
     await fetcher.close();
   }
 }
@@ -48,27 +48,27 @@ interface FetcherSettings extends MessagesOptions {
 
 /** Polls ahead of the loop, holding at most `prefetch` messages that have not been yielded. */
 class Fetcher implements Loop {
-  readonly #parts: WorkerParts;
+  readonly #deps: WorkerParts;
   readonly #settings: FetcherSettings;
-  readonly #keeper: LeaseKeeper;
-  readonly #ends = new AbortController();
-  #ahead: DeliveredMessage[] = [];
+  readonly #leases: LeaseKeeper;
+  readonly #abort = new AbortController();
+  #prefetched: DeliveredMessage[] = [];
   #poll: Promise<void> | undefined;
   #error: unknown;
   #closed = false;
   #endSignal: () => void = nothing;
 
-  constructor(parts: WorkerParts, settings: FetcherSettings) {
-    this.#parts = parts;
+  constructor(deps: WorkerParts, settings: FetcherSettings) {
+    this.#deps = deps;
     this.#settings = settings;
-    this.#keeper = new LeaseKeeper(parts, nothing);
+    this.#leases = new LeaseKeeper(deps, nothing);
     if (settings.signal?.aborted === true) this.#onSignal();
     else this.#endSignal = whenAborted(settings.signal, this.#onSignal);
   }
 
   readonly #onSignal = (): void => {
     this.#closed = true;
-    this.#ends.abort();
+    this.#abort.abort();
   };
 
   /** Returns the next message, or undefined once the signal is aborted. Throws the error of a failed poll. */
@@ -76,7 +76,7 @@ class Fetcher implements Loop {
     for (;;) {
       if (this.#closed) return undefined;
       const message = this.#takeSafe();
-      if (this.#ahead.length <= this.#settings.prefetch / 2 && this.#error === undefined) {
+      if (this.#prefetched.length <= this.#settings.prefetch / 2 && this.#error === undefined) {
         this.#poll ??= this.#startPoll();
       }
       if (message !== undefined) {
@@ -90,55 +90,55 @@ class Fetcher implements Loop {
 
   /** Stops renewing a message's lease, because the loop has moved on to the next one. */
   passed(message: DeliveredMessage): void {
-    this.#keeper.drop(message);
+    this.#leases.drop(message);
   }
 
   leave(): void {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
-    this.#ends.abort();
-    for (const message of this.#ahead) {
-      this.#keeper.drop(message);
+    this.#abort.abort();
+    for (const message of this.#prefetched) {
+      this.#leases.drop(message);
       const { receipt } = message;
-      this.#parts.receipts.add("giveBack", { receipt, ms: 0, settle: nothing });
+      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: nothing });
     }
-    this.#ahead = [];
+    this.#prefetched = [];
   }
 
   /** Stops polling and releases the messages that were not yielded. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#endSignal();
-    this.#ends.abort();
+    this.#abort.abort();
     await this.#poll;
-    this.#keeper.close();
-    const entries = this.#ahead.map(({ receipt }) => ({ receipt, ms: 0 }));
-    this.#ahead = [];
+    this.#leases.close();
+    const entries = this.#prefetched.map(({ receipt }) => ({ receipt, ms: 0 }));
+    this.#prefetched = [];
     if (entries.length === 0) return;
     // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
-    await this.#parts.receipts.all("giveBack", entries, {}).catch(nothing);
+    await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(nothing);
   }
 
   #takeSafe(): DeliveredMessage | undefined {
     for (;;) {
-      const message = this.#ahead.shift();
-      if (message === undefined || this.#keeper.isSafe(message)) return message;
-      this.#keeper.drop(message);
+      const message = this.#prefetched.shift();
+      if (message === undefined || this.#leases.isSafe(message)) return message;
+      this.#leases.drop(message);
     }
   }
 
   async #startPoll(): Promise<void> {
-    const { prefetch, visibilityTimeoutMs: told, waitMs } = this.#settings;
-    const visibilityTimeoutMs = told ?? this.#keeper.firstLeaseMs;
-    const { timers, isFifo } = this.#parts;
-    const maxMessages = isFifo ? 1 : Math.max(1, prefetch - this.#ahead.length);
-    const signal = this.#ends.signal;
-    const begunMs = timers.nowMs();
+    const { prefetch, visibilityTimeoutMs: configuredMs, waitMs } = this.#settings;
+    const visibilityTimeoutMs = configuredMs ?? this.#leases.firstLeaseMs;
+    const { timers, isFifo } = this.#deps;
+    const maxMessages = isFifo ? 1 : Math.max(1, prefetch - this.#prefetched.length);
+    const signal = this.#abort.signal;
+    const startedMs = timers.nowMs();
     try {
       const options = { maxMessages, visibilityTimeoutMs, waitMs, signal };
-      const messages = await this.#parts.receiver.receive(options);
-      this.#ahead.push(...messages);
-      this.#keeper.keep(messages, told);
-      const pauseMs = pauseAfterEmpty(begunMs, timers.nowMs());
+      const messages = await this.#deps.receiver.receive(options);
+      this.#prefetched.push(...messages);
+      this.#leases.keep(messages, configuredMs);
+      const pauseMs = pauseAfterEmpty(startedMs, timers.nowMs());
       if (messages.length > 0 || pauseMs <= 0) return;
       await settleWithin(timers, { signal, timeoutMs: pauseMs }, nothing).catch(nothing);
     } catch (error) {

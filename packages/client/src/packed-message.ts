@@ -105,29 +105,29 @@ export function receiptRunsOf(
     const first = messages[from];
     if (first === undefined || typeof first === "string") return undefined;
     const { packed } = first;
-    const places: number[] = [];
+    const indexes: number[] = [];
     for (; from < messages.length; from++) {
       const next = messages[from];
       if (next === undefined || typeof next === "string") return undefined;
       if (next.packed !== packed) break;
-      places.push(next.index);
+      indexes.push(next.index);
     }
-    runs.push({ ...packed.receipts, parts: partsAt(packed.receipts.parts, places) });
+    runs.push({ ...packed.receipts, parts: partsAt(packed.receipts.parts, indexes) });
   }
   return runs;
 }
 
-function partsAt(parts: Uint8Array, places: readonly number[]): Uint8Array {
-  if (places.length * RECEIPT_PART_BYTES === parts.length && isAscending(places)) return parts;
-  const chosen = new Uint8Array(places.length * RECEIPT_PART_BYTES);
-  places.forEach((place, i) => {
-    const at = place * RECEIPT_PART_BYTES;
+function partsAt(parts: Uint8Array, indexes: readonly number[]): Uint8Array {
+  if (indexes.length * RECEIPT_PART_BYTES === parts.length && isAscending(indexes)) return parts;
+  const chosen = new Uint8Array(indexes.length * RECEIPT_PART_BYTES);
+  indexes.forEach((index, i) => {
+    const at = index * RECEIPT_PART_BYTES;
     chosen.set(parts.subarray(at, at + RECEIPT_PART_BYTES), i * RECEIPT_PART_BYTES);
   });
   return chosen;
 }
 
-function isAscending(places: readonly number[]): boolean {
-  for (let i = 0; i < places.length; i++) if (places[i] !== i) return false;
+function isAscending(indexes: readonly number[]): boolean {
+  for (let i = 0; i < indexes.length; i++) if (indexes[i] !== i) return false;
   return true;
 }

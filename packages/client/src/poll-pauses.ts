@@ -5,14 +5,14 @@ import { KQueueyError } from "@kqueuey/contract";
 const FIRST_MS = 1_000;
 const MAX_MS = 30_000;
 /** How often a missing queue is polled, so that work starts soon after the queue is created. */
-const QUEUE_MS = 500;
+const MISSING_QUEUE_MS = 500;
 
 /** The minimum interval between the starts of empty polls, which prevents a busy loop when `waitMs` is 0. */
 const EMPTY_MS = 100;
 
 /** Returns how long to wait after an empty poll that started at `startedMs`. Zero or less means no wait. */
-export function pauseAfterEmpty(begunMs: number, nowMs: number): number {
-  return begunMs + EMPTY_MS - nowMs;
+export function pauseAfterEmpty(startedMs: number, nowMs: number): number {
+  return startedMs + EMPTY_MS - nowMs;
 }
 
 /** The reaction to one failed poll. */
@@ -26,22 +26,25 @@ export interface PollPause {
 export class PollPauses {
   #failures = 0;
   /** Failures before this time are not reported again. */
-  #tellAgainMs = 0;
+  #nextReportMs = 0;
 
   reset(): void {
     this.#failures = 0;
-    this.#tellAgainMs = 0;
+    this.#nextReportMs = 0;
   }
 
   after(error: unknown, nowMs: number): PollPause {
-    let pauseMs = this.#tellAgainMs - nowMs;
-    const isNews = pauseMs <= 0;
-    if (isNews) {
+    let pauseMs = this.#nextReportMs - nowMs;
+    const shouldReport = pauseMs <= 0;
+    if (shouldReport) {
       pauseMs = Math.min(MAX_MS, FIRST_MS * 2 ** this.#failures);
       this.#failures += 1;
-      this.#tellAgainMs = nowMs + pauseMs;
+      this.#nextReportMs = nowMs + pauseMs;
     }
     const isMissing = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
-    return { pauseMs: isMissing ? Math.min(pauseMs, QUEUE_MS) : pauseMs, isNews };
+    return {
+      pauseMs: isMissing ? Math.min(pauseMs, MISSING_QUEUE_MS) : pauseMs,
+      isNews: shouldReport,
+    };
   }
 }

@@ -28,7 +28,7 @@ export type ReceiptName = string | PackedMessage;
  * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
  * count.
  */
-export type ReceiptAction = "tombstone" | "extend" | "release" | "giveBack";
+export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed";
 
 /** A delivery and the arguments of the operation on it. */
 export interface ReceiptOrder {
@@ -55,7 +55,7 @@ export interface AwaitedEntry extends ReceiptEntry {
   endsMs: number;
 }
 
-interface BatchAnswer {
+interface BatchResponse {
   readonly exceptions: readonly HotIndexedReceiptResult[];
   readonly sentMs: number;
 }
@@ -83,7 +83,7 @@ const BATCHES: BatcherConfig = {
 /** Batches the receipt operations of one queue. */
 export class Receipts {
   readonly #queue: string;
-  readonly #caller: Caller;
+  readonly #rpc: Caller;
   readonly #ids: RequestIds;
   /** The batchers for entries that no caller awaits. */
   readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
@@ -94,13 +94,13 @@ export class Receipts {
   readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
-  constructor(queue: string, caller: Caller, ids: RequestIds, patienceMs = 0) {
+  constructor(queue: string, rpc: Caller, ids: RequestIds, deferMs = 0) {
     this.#queue = queue;
-    this.#caller = caller;
+    this.#rpc = rpc;
     this.#ids = ids;
     const batcher = (action: ReceiptAction) => {
-      const config = { ...BATCHES, patienceMs: action === "tombstone" ? patienceMs : 0 };
-      return new Batcher<ReceiptEntry>(caller.timers, config, (entries, done) =>
+      const config = { ...BATCHES, patienceMs: action === "tombstone" ? deferMs : 0 };
+      return new Batcher<ReceiptEntry>(rpc.timers, config, (entries, done) =>
         this.#runBatch(action, entries, { options: {}, done }),
       );
     };
@@ -108,31 +108,31 @@ export class Receipts {
       tombstone: batcher("tombstone"),
       extend: batcher("extend"),
       release: batcher("release"),
-      giveBack: batcher("giveBack"),
+      releaseUnprocessed: batcher("releaseUnprocessed"),
     };
   }
 
   /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
-  add(action: ReceiptAction, entry: ReceiptEntry, isPatient = false): void {
-    if (!this.#batchers[action].add(entry, RECEIPT_BYTES, isPatient)) this.#refuse(entry);
+  add(action: ReceiptAction, entry: ReceiptEntry, isDeferrable = false): void {
+    if (!this.#batchers[action].add(entry, RECEIPT_BYTES, isDeferrable)) this.#rejectEntry(entry);
   }
 
   /** Like `add`, for a caller that awaits the result for up to `timeoutMs`. */
   addAwaited(
     action: ReceiptAction,
     entry: AwaitedEntry,
-    timeoutMs: number = this.#caller.timeoutMs,
+    timeoutMs: number = this.#rpc.timeoutMs,
   ): void {
-    entry.endsMs = this.#caller.timers.nowMs() + timeoutMs;
-    const batcher = this.#awaitedBy(action, timeoutMs > this.#caller.timeoutMs);
-    if (!batcher.add(entry, RECEIPT_BYTES)) this.#refuse(entry);
+    entry.endsMs = this.#rpc.timers.nowMs() + timeoutMs;
+    const batcher = this.#awaitedBatcher(action, timeoutMs > this.#rpc.timeoutMs);
+    if (!batcher.add(entry, RECEIPT_BYTES)) this.#rejectEntry(entry);
   }
 
-  #awaitedBy(action: ReceiptAction, isLonger: boolean): Batcher<AwaitedEntry> {
+  #awaitedBatcher(action: ReceiptAction, isLonger: boolean): Batcher<AwaitedEntry> {
     const name = isLonger ? `${action} longer` : action;
     let batcher = this.#awaited.get(name);
     if (batcher === undefined) {
-      const { timers } = this.#caller;
+      const { timers } = this.#rpc;
       batcher = new Batcher<AwaitedEntry>(timers, BATCHES, (entries, done) => {
         const options = { timeoutMs: timeLeft(entries, timers.nowMs()) };
         this.#runBatch(action, entries, { options, done });
@@ -142,9 +142,10 @@ export class Receipts {
     return batcher;
   }
 
-  #refuse(entry: ReceiptEntry): void {
-    const message = "too many tombstones, extensions or releases wait in this client; await some";
-    failEntry(entry, new KQueueyError("THROTTLED", message), this.#caller.timers.nowMs());
+  #rejectEntry(entry: ReceiptEntry): void {
+    const message =
+      "too many acknowledgements, extensions or releases are pending in this client; await some";
+    failEntry(entry, new KQueueyError("THROTTLED", message), this.#rpc.timers.nowMs());
   }
 
   /** Sends deferred tombstones now. */
@@ -160,15 +161,15 @@ export class Receipts {
   ): Promise<ReceiptOutcome[]> {
     const isShort = entries.length > 0 && entries.length <= SHORT_LIST_MAX;
     if (isShort && options.signal === undefined && options.timeoutMs === undefined) {
-      return this.#gathered(action, entries);
+      return this.#allInSharedBatches(action, entries);
     }
     const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
     const batches: Promise<void>[] = [];
     for (let start = 0; start < entries.length; start += BATCH_MAX) {
       const batch = entries.slice(start, start + BATCH_MAX);
-      const answer = this.#caller.call(this.#call(action, batch), options);
+      const response = this.#rpc.call(this.#call(action, batch), options);
       batches.push(
-        answer.then(({ exceptions }) => {
+        response.then(({ exceptions }) => {
           for (const result of exceptions) outcomes[start + result.index] = toOutcome(result);
         }),
       );
@@ -178,14 +179,17 @@ export class Receipts {
   }
 
   /** Like `all`, but shares batches with other callers. */
-  #gathered(action: ReceiptAction, entries: readonly ReceiptOrder[]): Promise<ReceiptOutcome[]> {
+  #allInSharedBatches(
+    action: ReceiptAction,
+    entries: readonly ReceiptOrder[],
+  ): Promise<ReceiptOutcome[]> {
     return new Promise((resolve, reject) => {
       const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
-      let open = entries.length;
+      let pending = entries.length;
       let failed: KQueueyError | undefined;
       const end = (): void => {
-        open -= 1;
-        if (open > 0) return;
+        pending -= 1;
+        if (pending > 0) return;
         if (failed === undefined) resolve(outcomes);
         else reject(failed);
       };
@@ -208,7 +212,7 @@ export class Receipts {
    * enough for an entry with that timeout to be queued and then sent.
    */
   async idle(): Promise<void> {
-    const { timers, timeoutMs } = this.#caller;
+    const { timers, timeoutMs } = this.#rpc;
     const batchers = [...Object.values(this.#batchers), ...this.#awaited.values()];
     const all = Promise.all(batchers.map((batcher) => batcher.idle()));
     const whenIdle = (resolve: () => void): void => void all.then(resolve);
@@ -220,7 +224,7 @@ export class Receipts {
     entries: readonly ReceiptEntry[],
     { options, done }: { readonly options: CallOptions; readonly done: () => void },
   ): void {
-    this.#caller.call(this.#call(action, entries), options).then(
+    this.#rpc.call(this.#call(action, entries), options).then(
       ({ exceptions, sentMs }) => {
         done();
         const byIndex = new Map(exceptions.map((result) => [result.index, result]));
@@ -232,23 +236,23 @@ export class Receipts {
       (thrown: unknown) => {
         done();
         const error = KQueueyError.from(thrown);
-        const nowMs = this.#caller.timers.nowMs();
+        const nowMs = this.#rpc.timers.nowMs();
         for (const entry of entries) failEntry(entry, error, nowMs);
       },
     );
   }
 
-  #call(action: ReceiptAction, entries: readonly ReceiptOrder[]): Call<BatchAnswer> {
+  #call(action: ReceiptAction, entries: readonly ReceiptOrder[]): Call<BatchResponse> {
     const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
     return {
-      method: METHOD[action === "giveBack" ? "release" : action],
+      method: METHOD[action === "releaseUnprocessed" ? "release" : action],
       queue: this.#queue,
       mutates: true,
       waits: false,
       write: (writer) => writeRequest(writer, action, head, entries),
-      read: (bytes, start, facts) => ({
+      read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
-        sentMs: facts.firstSentMs,
+        sentMs: timing.firstSentMs,
       }),
     };
   }
@@ -278,10 +282,10 @@ function writeRequest(
       });
       return;
     case "release":
-    case "giveBack":
+    case "releaseUnprocessed":
       encodeReleaseRequest(writer, {
         ...head,
-        notBegun: action === "giveBack",
+        notBegun: action === "releaseUnprocessed",
         entries: entries.map(({ receipt, ms, failure, isFinal }) => ({
           receiptHandle: handleOf(receipt),
           delayMs: ms,

@@ -19,33 +19,33 @@ import type { ReceiveOptions } from "./types.ts";
 /** How much longer than its wait time a receive may take before it times out. */
 const TRANSIT_MS = 10_000;
 /** The maximum number of distinct visibility timeouts for which polls are shared. */
-const TERMS_MAX = 16;
+const SHARED_TIMEOUTS_MAX = 16;
 
 /** Implements `receive` for one queue. */
 export class Receiver {
-  readonly #home: MessageHome;
-  readonly #caller: Caller;
+  readonly #context: MessageHome;
+  readonly #rpc: Caller;
   readonly #ids: RequestIds;
   /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
   readonly #shared = new Map<number | undefined, SharedPolls>();
 
   /** The number of cancelled calls that may still get a response, plus the messages that are being released. */
-  #late = 0;
-  #whenQuiet: (() => void)[] = [];
+  #pendingCleanups = 0;
+  #whenDrained: (() => void)[] = [];
 
-  constructor(home: MessageHome, caller: Caller, ids: RequestIds) {
-    this.#home = home;
-    this.#caller = caller;
+  constructor(context: MessageHome, rpc: Caller, ids: RequestIds) {
+    this.#context = context;
+    this.#rpc = rpc;
     this.#ids = ids;
   }
 
   /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
-  receive(options: ReceiveOptions, isApart = false): Promise<DeliveredMessage[]> {
-    if (isApart) return this.#receive(options);
+  receive(options: ReceiveOptions, isUnshared = false): Promise<DeliveredMessage[]> {
+    if (isUnshared) return this.#receive(options);
     const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
     // FIFO receives are never shared, because one response could give messages of the same group to two callers.
     const isPlain = maxBytes === undefined && attemptId === undefined;
-    if (!isPlain || isFifoQueueName(this.#home.queue)) return this.#receive(options);
+    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receive(options);
     if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
       return this.#receive(options);
     }
@@ -58,24 +58,24 @@ export class Receiver {
   }
 
   get isQuiet(): boolean {
-    return this.#late === 0;
+    return this.#pendingCleanups === 0;
   }
 
   /** Resolves when all cancelled calls have ended and any messages that they received have been released. */
   quiet(): Promise<void> {
-    if (this.#late === 0) return Promise.resolve();
-    return new Promise((resolve) => this.#whenQuiet.push(resolve));
+    if (this.#pendingCleanups === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenDrained.push(resolve));
   }
 
   #sharedWith(visibilityTimeoutMs: number | undefined): SharedPolls {
     let shared = this.#shared.get(visibilityTimeoutMs);
     if (shared === undefined) {
       // A program that keeps using new timeouts gains nothing from this cache.
-      if (this.#shared.size >= TERMS_MAX) this.#shared.clear();
+      if (this.#shared.size >= SHARED_TIMEOUTS_MAX) this.#shared.clear();
       shared = new SharedPolls({
-        timers: this.#home.timers,
-        receive: (terms, signal) => this.#receive({ visibilityTimeoutMs, signal, ...terms }),
-        giveBack: (messages) => this.#giveBack(messages),
+        timers: this.#context.timers,
+        receive: (request, signal) => this.#receive({ visibilityTimeoutMs, signal, ...request }),
+        releaseUnprocessed: (messages) => this.#releaseUnprocessed(messages),
       });
       this.#shared.set(visibilityTimeoutMs, shared);
     }
@@ -83,9 +83,9 @@ export class Receiver {
   }
 
   #receive(options: ReceiveOptions): Promise<DeliveredMessage[]> {
-    const { queue, timers } = this.#home;
+    const { queue, timers } = this.#context;
     const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, signal } = options;
-    const waits = waitMs !== 0;
+    const isLongPoll = waitMs !== 0;
     const endsMs = timers.nowMs() + (waitMs ?? 0);
     // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
     const waitLeft = () =>
@@ -104,13 +104,13 @@ export class Receiver {
     let request: ReturnType<typeof newRequest> | undefined;
     // The queue's default wait time is unknown here, so assume the maximum.
     const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
-    return this.#caller.call<DeliveredMessage[]>(
+    return this.#rpc.call<DeliveredMessage[]>(
       {
         method: METHOD.receive,
         queue,
         mutates: true,
-        waits,
-        turnTimeoutMs: waits ? longestMs : undefined,
+        waits: isLongPoll,
+        turnTimeoutMs: isLongPoll ? longestMs : undefined,
         begin: () => {
           request = undefined;
         },
@@ -125,34 +125,38 @@ export class Receiver {
         read: (bytes, start, { roundTripMs }) => {
           const { messages, packed } = decodeReceiveResponse(bytes, start);
           const all = packed === undefined ? messages : unpackMessages(packed);
-          const answeredMs = this.#home.timers.nowMs() - roundTripMs;
-          return all.map((hot) => new DeliveredMessage(hot, this.#home, answeredMs));
+          const respondedMs = this.#context.timers.nowMs() - roundTripMs;
+          return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
         },
         abandoned: () => {
-          this.#late += 1;
+          this.#pendingCleanups += 1;
         },
         late: (messages = []) => {
-          this.#giveBack(messages);
-          this.#ended();
+          this.#releaseUnprocessed(messages);
+          this.#onCleanupDone();
         },
       },
-      { signal, timeoutMs: options.timeoutMs ?? (waits ? undefined : longestMs) },
+      { signal, timeoutMs: options.timeoutMs ?? (isLongPoll ? undefined : longestMs) },
     );
   }
 
   /** If the release fails, the messages are redelivered when their leases expire. */
-  #giveBack(messages: readonly DeliveredMessage[]): void {
-    this.#late += messages.length;
+  #releaseUnprocessed(messages: readonly DeliveredMessage[]): void {
+    this.#pendingCleanups += messages.length;
     for (const { receipt } of messages) {
-      this.#home.receipts.add("giveBack", { receipt, ms: 0, settle: () => this.#ended() });
+      this.#context.receipts.add("releaseUnprocessed", {
+        receipt,
+        ms: 0,
+        settle: () => this.#onCleanupDone(),
+      });
     }
   }
 
-  #ended(): void {
-    this.#late -= 1;
-    if (this.#late > 0) return;
-    const waiting = this.#whenQuiet;
-    this.#whenQuiet = [];
+  #onCleanupDone(): void {
+    this.#pendingCleanups -= 1;
+    if (this.#pendingCleanups > 0) return;
+    const waiting = this.#whenDrained;
+    this.#whenDrained = [];
     for (const resolve of waiting) resolve();
   }
 }

@@ -9,7 +9,7 @@ const LONGEST_MS = 300_000;
 const FACTOR = 2;
 const FACTOR_MAX = 1_000;
 /** Caps the exponent, which avoids overflow. Any practical factor has reached the maximum delay by then. */
-const TRIES_MAX = 100;
+const EXPONENT_MAX = 100;
 
 /**
  * Returns the delay function that the options describe. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT.
@@ -20,10 +20,13 @@ export function retryDelaysOf(
 ): (message: Message, error: unknown) => number {
   if (retryDelayMs !== undefined) {
     if (retry === undefined) return retryDelayMs;
-    throw new KQueueyError("INVALID_ARGUMENT", "retry and retryDelayMs say the same: give one");
+    throw new KQueueyError(
+      "INVALID_ARGUMENT",
+      "retry and retryDelayMs are alternatives: set only one",
+    );
   }
   const given: unknown = retry ?? {};
-  if (isRecord(given)) return grow(retry ?? {}, random);
+  if (isRecord(given)) return exponentialBackoff(retry ?? {}, random);
   throw wrong("retry", given, "an object, such as { first: 1000, factor: 2, max: 300000 }");
 }
 
@@ -34,7 +37,10 @@ const RETRY: RulesOf<RetryDelays> = {
   jitter: checkedLater,
 };
 
-function grow(retry: RetryDelays, random: () => number): (message: Message) => number {
+function exponentialBackoff(
+  retry: RetryDelays,
+  random: () => number,
+): (message: Message) => number {
   tellUnknown("retry", retry, RETRY);
   const { max: delayMax } = RELAXED_LIMITS.delayMs;
   const first = check("retry.first", retry.first ?? FIRST_MS, 0, delayMax);
@@ -42,12 +48,12 @@ function grow(retry: RetryDelays, random: () => number): (message: Message) => n
   const factor = check("retry.factor", retry.factor ?? FACTOR, 1, FACTOR_MAX);
   const jitter = check("retry.jitter", retry.jitter ?? 0, 0, 1);
   return ({ receiveCount }) => {
-    const delayMs = Math.min(max, first * factor ** Math.min(receiveCount - 1, TRIES_MAX));
+    const delayMs = Math.min(max, first * factor ** Math.min(receiveCount - 1, EXPONENT_MAX));
     return delayMs * (1 - jitter * random());
   };
 }
 
 /** Returns the default retry delay for a message. */
 export function usualRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
-  return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, TRIES_MAX));
+  return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, EXPONENT_MAX));
 }

@@ -20,31 +20,31 @@ export class Running implements HandlerContext {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
   readonly begunMs: number;
-  readonly #keeper: LeaseKeeper;
+  readonly #leases: LeaseKeeper;
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
-  lost: KQueueyError | undefined;
+  abortReason: KQueueyError | undefined;
   #controller: AbortController | undefined;
 
-  constructor(message: DeliveredMessage, keeper: LeaseKeeper, begunMs = 0) {
+  constructor(message: DeliveredMessage, leases: LeaseKeeper, startedMs = 0) {
     this.message = message;
-    this.begunMs = begunMs;
-    this.#keeper = keeper;
+    this.begunMs = startedMs;
+    this.#leases = leases;
   }
 
   get signal(): AbortSignal {
     // A handler that blocks the event loop has no other way to learn that its lease is lost.
-    this.#keeper.look(this.message);
+    this.#leases.look(this.message);
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
-      if (this.lost !== undefined) this.#controller.abort(this.lost);
+      if (this.abortReason !== undefined) this.#controller.abort(this.abortReason);
     }
     return this.#controller.signal;
   }
 
   abort(reason: KQueueyError): void {
-    if (this.lost !== undefined) return;
-    this.lost = reason;
+    if (this.abortReason !== undefined) return;
+    this.abortReason = reason;
     this.#controller?.abort(reason);
   }
 }

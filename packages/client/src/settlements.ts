@@ -6,7 +6,7 @@ import type { ReceiptOutcome } from "./types.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */
 export interface SettlementsPorts {
-  readonly receipts: Pick<Receipts, "add" | "hurry">;
+  readonly receipts: Pick<Receipts, "add" | "flush">;
   /** Called when a tombstone or release fails. */
   failed(error: KQueueyError, message: DeliveredMessage): void;
   /** Called when a handler finished after its lease had expired, so that the message is redelivered. */
@@ -33,7 +33,7 @@ class Settlement implements ReceiptEntry {
     owner: Settlements,
     action: ReceiptAction,
     message: DeliveredMessage,
-    { ms = 0, failure, isFinal, isBelieved = false }: Details = NO_DETAILS,
+    { ms = 0, failure, isFinal, isBelieved: expectsLease = false }: Details = NO_DETAILS,
   ) {
     this.#owner = owner;
     this.action = action;
@@ -42,7 +42,7 @@ class Settlement implements ReceiptEntry {
     this.ms = ms;
     this.failure = failure;
     this.isFinal = isFinal;
-    this.isBelieved = isBelieved;
+    this.isBelieved = expectsLease;
   }
 
   settle(outcome: ReceiptOutcome): void {
@@ -58,32 +58,34 @@ interface Details {
 }
 
 const NO_DETAILS: Details = {};
-const BELIEVED: Details = { isBelieved: true };
+const EXPECTS_LEASE: Details = { isBelieved: true };
 
 /** The pending tombstones and releases of one worker. */
 export class Settlements {
-  readonly #ports: SettlementsPorts;
-  #open = 0;
-  #isHurried = false;
+  readonly #deps: SettlementsPorts;
+  #pending = 0;
+  #isFlushing = false;
 
-  constructor(ports: SettlementsPorts) {
-    this.#ports = ports;
+  constructor(deps: SettlementsPorts) {
+    this.#deps = deps;
   }
 
   /** The number of settlements that have not completed. */
   get open(): number {
-    return this.#open;
+    return this.#pending;
   }
 
   /** Stops deferring tombstones, because the worker is now waiting for them. */
   hurry(): void {
-    this.#isHurried = true;
-    this.#ports.receipts.hurry();
+    this.#isFlushing = true;
+    this.#deps.receipts.flush();
   }
 
   /** Deletes a message. `expectsLease` is true unless the handler was already told that its lease was lost. */
-  tombstone(message: DeliveredMessage, isBelieved: boolean): void {
-    this.#begin(new Settlement(this, "tombstone", message, isBelieved ? BELIEVED : NO_DETAILS));
+  tombstone(message: DeliveredMessage, expectsLease: boolean): void {
+    this.#begin(
+      new Settlement(this, "tombstone", message, expectsLease ? EXPECTS_LEASE : NO_DETAILS),
+    );
   }
 
   /** Releases a message for a retry. `failure` becomes its `lastError`. */
@@ -92,39 +94,43 @@ export class Settlements {
   }
 
   /** Moves a message to the dead-letter queue with a final release. */
-  bury(message: DeliveredMessage, failure: string): void {
+  deadLetter(message: DeliveredMessage, failure: string): void {
     this.#begin(new Settlement(this, "release", message, { failure, isFinal: true }));
   }
 
   /** Releases a message that no handler started, without counting the receive. */
-  giveBack(message: DeliveredMessage): void {
-    this.#begin(new Settlement(this, "giveBack", message));
+  releaseUnprocessed(message: DeliveredMessage): void {
+    this.#begin(new Settlement(this, "releaseUnprocessed", message));
   }
 
   #begin(settlement: Settlement): void {
     settlement.message.settled = true;
-    this.#open += 1;
-    this.#ports.receipts.add(settlement.action, settlement, !this.#isHurried);
+    this.#pending += 1;
+    this.#deps.receipts.add(settlement.action, settlement, !this.#isFlushing);
   }
 
   /** Called by a settlement with its outcome. */
-  settled({ action, message, isBelieved }: Settlement, outcome: ReceiptOutcome): void {
-    this.#open -= 1;
+  settled(
+    { action, message, isBelieved: expectsLease }: Settlement,
+    outcome: ReceiptOutcome,
+  ): void {
+    this.#pending -= 1;
     // An unprocessed message that cannot be released is redelivered when its lease expires, so that error is not
     // reported.
-    if (outcome.outcome === "error" && action !== "giveBack") {
-      this.#ports.failed(outcome.error, message);
+    if (outcome.outcome === "error" && action !== "releaseUnprocessed") {
+      this.#deps.failed(outcome.error, message);
     }
-    if (isBelieved && outcome.outcome === "stale") this.#ports.late(lateError(message), message);
+    if (expectsLease && outcome.outcome === "stale") this.#deps.late(lateError(message), message);
     if (action === "tombstone") {
-      this.#ports.tombstoned(message, outcome.outcome === "effective");
+      this.#deps.tombstoned(message, outcome.outcome === "effective");
     }
-    this.#ports.ended();
+    this.#deps.ended();
   }
 }
 
 /** Creates the error for finished work that will be repeated. Only the application can judge the consequences. */
 function lateError({ id: messageId }: DeliveredMessage): KQueueyError {
-  const text = "the handler returned after its lease was over: the message is delivered again";
+  const text =
+    "the handler returned after its lease had expired, so the message will be redelivered";
   return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });
 }

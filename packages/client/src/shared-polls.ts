@@ -26,9 +26,9 @@ export interface PollTerms {
 export interface SharedPollsPorts {
   readonly timers: Timers;
   /** Makes one receive call, which the signal can cancel. */
-  receive(terms: PollTerms, signal: AbortSignal): Promise<DeliveredMessage[]>;
+  receive(request: PollTerms, signal: AbortSignal): Promise<DeliveredMessage[]>;
   /** Releases messages that no caller is waiting for any more. */
-  giveBack(messages: readonly DeliveredMessage[]): void;
+  releaseUnprocessed(messages: readonly DeliveredMessage[]): void;
 }
 
 interface Waiter {
@@ -44,29 +44,29 @@ interface Waiter {
 
 /** The long polls of one queue with one visibility timeout. */
 export class SharedPolls {
-  readonly #ports: SharedPollsPorts;
+  readonly #deps: SharedPollsPorts;
   #waiting: Waiter[] = [];
   #calls = 0;
-  #turnEnds = false;
+  #isStartScheduled = false;
   #cancelExpiry: (() => void) | undefined;
 
-  constructor(ports: SharedPollsPorts) {
-    this.#ports = ports;
+  constructor(deps: SharedPollsPorts) {
+    this.#deps = deps;
   }
 
   /** Resolves to at most `maxMessages` messages, or to none after `waitMs`. Rejects if the shared call fails. */
-  poll(terms: PollTerms, options: CallOptions): Promise<DeliveredMessage[]> {
-    const { timers } = this.#ports;
+  poll(request: PollTerms, options: CallOptions): Promise<DeliveredMessage[]> {
+    const { timers } = this.#deps;
     let own: Waiter | undefined;
     return settleWithin<DeliveredMessage[]>(
       timers,
       options,
       (resolve, reject) => {
-        const endsMs = timers.nowMs() + terms.waitMs;
-        const { maxMessages } = terms;
+        const endsMs = timers.nowMs() + request.waitMs;
+        const { maxMessages } = request;
         own = { maxMessages, endsMs, resolve, reject, gone: false, leave: nothing };
         this.#waiting.push(own);
-        this.#startAtTurnEnd();
+        this.#startOnNextTick();
       },
       () => {
         if (own === undefined) return;
@@ -76,11 +76,11 @@ export class SharedPolls {
     );
   }
 
-  #startAtTurnEnd(): void {
-    if (this.#turnEnds) return;
-    this.#turnEnds = true;
+  #startOnNextTick(): void {
+    if (this.#isStartScheduled) return;
+    this.#isStartScheduled = true;
     process.nextTick(() => {
-      this.#turnEnds = false;
+      this.#isStartScheduled = false;
       this.#start();
     });
   }
@@ -99,36 +99,36 @@ export class SharedPolls {
     this.#cancelExpiry?.();
     this.#cancelExpiry = undefined;
     if (this.#waiting.length === 0) return;
-    const { timers } = this.#ports;
+    const { timers } = this.#deps;
     const endsMs = this.#waiting.reduce(
       (least, each) => Math.min(least, each.endsMs),
       Number.POSITIVE_INFINITY,
     );
     this.#cancelExpiry = timers.schedule(Math.max(1, endsMs - timers.nowMs()), () => {
       const nowMs = timers.nowMs();
-      const over = this.#waiting.filter((waiter) => waiter.endsMs <= nowMs);
+      const expired = this.#waiting.filter((waiter) => waiter.endsMs <= nowMs);
       this.#waiting = this.#waiting.filter((waiter) => waiter.endsMs > nowMs);
-      for (const waiter of over) waiter.resolve([]);
+      for (const waiter of expired) waiter.resolve([]);
       this.#watchExpiry();
     });
   }
 
   /** Dequeues as many callers as fit into one call. */
   #takeCallers(): Waiter[] {
-    const here = this.#waiting.filter((waiter) => !waiter.gone);
+    const active = this.#waiting.filter((waiter) => !waiter.gone);
     let wanted = 0;
     let count = 0;
-    for (const { maxMessages } of here) {
+    for (const { maxMessages } of active) {
       if (count > 0 && wanted + maxMessages > RELAXED_LIMITS.batchEntries.max) break;
       wanted += maxMessages;
       count += 1;
     }
-    this.#waiting = here.slice(count);
-    return here.slice(0, count);
+    this.#waiting = active.slice(count);
+    return active.slice(0, count);
   }
 
   #call(callers: readonly Waiter[]): void {
-    const nowMs = this.#ports.timers.nowMs();
+    const nowMs = this.#deps.timers.nowMs();
     let maxMessages = 0;
     let waitMs = Number.POSITIVE_INFINITY;
     for (const caller of callers) {
@@ -136,15 +136,15 @@ export class SharedPolls {
       waitMs = Math.min(waitMs, Math.max(1, Math.ceil(caller.endsMs - nowMs)));
     }
     const abort = new AbortController();
-    const leave = (): void => {
-      if (callers.every(({ gone }) => gone)) abort.abort();
+    const onCancel = (): void => {
+      if (callers.every(({ gone: isCancelled }) => isCancelled)) abort.abort();
     };
-    for (const caller of callers) caller.leave = leave;
+    for (const caller of callers) caller.leave = onCancel;
     this.#calls += 1;
-    this.#ports.receive({ maxMessages, waitMs }, abort.signal).then(
+    this.#deps.receive({ maxMessages, waitMs }, abort.signal).then(
       (messages) => {
         this.#calls -= 1;
-        this.#deal(messages, callers);
+        this.#distribute(messages, callers);
         this.#start();
       },
       (error: unknown) => {
@@ -155,9 +155,9 @@ export class SharedPolls {
     );
   }
 
-  #deal(messages: readonly DeliveredMessage[], callers: readonly Waiter[]): void {
+  #distribute(messages: readonly DeliveredMessage[], callers: readonly Waiter[]): void {
     const left = [...messages];
-    const nowMs = this.#ports.timers.nowMs();
+    const nowMs = this.#deps.timers.nowMs();
     const queue = [...callers, ...this.#waiting];
     this.#waiting = [];
     for (const caller of queue) {
@@ -167,6 +167,6 @@ export class SharedPolls {
       else if (caller.endsMs - nowMs < WAIT_ENDS_MS) caller.resolve([]);
       else this.#waiting.push(caller);
     }
-    if (left.length > 0) this.#ports.giveBack(left);
+    if (left.length > 0) this.#deps.releaseUnprocessed(left);
   }
 }

@@ -4,7 +4,7 @@
 import type { Timers } from "./transport.ts";
 
 /** The tolerance for the two clocks not being read at the same instant. */
-const APART_MS = 250;
+const TOLERANCE_MS = 250;
 /** The thread reports a renewal within seconds of sending it, so only a few suspensions can lie in between. */
 const SUSPENSIONS_MAX = 16;
 
@@ -20,7 +20,7 @@ export class ThreadTime {
   readonly #timers: Pick<Timers, "nowMs">;
   readonly #sharedMs: () => number;
   readonly #suspensions: Suspension[] = [];
-  #aheadMs = Number.NEGATIVE_INFINITY;
+  #offsetMs = Number.NEGATIVE_INFINITY;
 
   constructor(timers: Pick<Timers, "nowMs">, sharedMs: () => number = hrtimeMs) {
     this.#timers = timers;
@@ -29,26 +29,30 @@ export class ThreadTime {
 
   /** Converts a time on the client's clock to the shared clock. */
   toShared(ms: number): number {
-    return ms + this.#look();
+    return ms + this.#updateOffset();
   }
 
   /**
    * Converts a shared time to the client's clock, using the offset at `computedAtMs`, which may precede a suspension.
    */
-  toClient(ms: number, reckonedMs: number): number {
-    const aheadMs = this.#look();
-    return ms - (this.#suspensions.find(({ overMs }) => reckonedMs <= overMs)?.aheadMs ?? aheadMs);
+  toClient(ms: number, computedAtMs: number): number {
+    const offsetMs = this.#updateOffset();
+    return (
+      ms -
+      (this.#suspensions.find(({ overMs: endedMs }) => computedAtMs <= endedMs)?.aheadMs ??
+        offsetMs)
+    );
   }
 
-  #look(): number {
+  #updateOffset(): number {
     const sharedMs = this.#sharedMs();
-    const aheadMs = sharedMs - this.#timers.nowMs();
-    if (aheadMs < this.#aheadMs - APART_MS) {
-      this.#suspensions.push({ overMs: sharedMs, aheadMs: this.#aheadMs });
+    const offsetMs = sharedMs - this.#timers.nowMs();
+    if (offsetMs < this.#offsetMs - TOLERANCE_MS) {
+      this.#suspensions.push({ overMs: sharedMs, aheadMs: this.#offsetMs });
       if (this.#suspensions.length > SUSPENSIONS_MAX) this.#suspensions.shift();
     }
-    this.#aheadMs = aheadMs;
-    return aheadMs;
+    this.#offsetMs = offsetMs;
+    return offsetMs;
   }
 }
 

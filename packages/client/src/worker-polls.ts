@@ -22,14 +22,14 @@ import type { Settings } from "./worker-settings.ts";
 /** The maximum number of concurrent polls while messages arrive one at a time. */
 const POLLS_MAX = 3;
 /** A worker whose capacity is below this uses a single poll. */
-const SIDE_BY_SIDE_MIN = 10;
+const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 
-interface PollParts extends Pick<KeeperParts, "timers"> {
+interface PollerDeps extends Pick<KeeperParts, "timers"> {
   readonly receiver: Pick<Receiver, "receive">;
 }
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
-interface Hand {
+interface PollTarget {
   readonly ahead: FetchAhead;
   /** Set for FIFO queues only. */
   readonly turns: GroupTurns | undefined;
@@ -40,34 +40,34 @@ interface Hand {
   done(): number;
   hasLastTry(): boolean;
   firstLeaseMs(): number | undefined;
-  deliver(messages: readonly DeliveredMessage[], asked: number): void;
+  deliver(messages: readonly DeliveredMessage[], requested: number): void;
   failed(error: unknown): void;
 }
 
 /** Keeps one worker supplied with messages, up to its concurrency plus its prefetch count. */
 export class WorkerPolls {
   readonly #settings: Settings;
-  readonly #parts: PollParts;
-  readonly #hand: Hand;
-  readonly #ends = new AbortController();
-  readonly #spacing = new Spacing();
-  readonly #pauses = new PollPauses();
+  readonly #deps: PollerDeps;
+  readonly #worker: PollTarget;
+  readonly #abort = new AbortController();
+  readonly #arrivals = new Spacing();
+  readonly #backoff = new PollPauses();
   /** The number of polls in flight, and the total number of messages that they requested. */
   #polls = 0;
-  #asked = 0;
-  #comeSingly = false;
+  #requested = 0;
+  #isTrafficSparse = false;
   /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
   #cancelPause: () => void = nothing;
   #isStopped = false;
 
-  constructor(settings: Settings, parts: PollParts, hand: Hand) {
+  constructor(settings: Settings, deps: PollerDeps, worker: PollTarget) {
     this.#settings = settings;
-    this.#parts = parts;
-    this.#hand = hand;
+    this.#deps = deps;
+    this.#worker = worker;
     // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each
     // time.
-    whenAborted(this.#ends.signal, nothing);
+    whenAborted(this.#abort.signal, nothing);
   }
 
   /** Starts polls for the worker's free capacity. */
@@ -80,8 +80,8 @@ export class WorkerPolls {
   pauseAfter(error: unknown): boolean {
     // A concurrent poll has already reported the same problem.
     if (this.#isPausing) return false;
-    this.#comeSingly = false;
-    const { pauseMs, isNews } = this.#pauses.after(error, this.#parts.timers.nowMs());
+    this.#isTrafficSparse = false;
+    const { pauseMs, isNews } = this.#backoff.after(error, this.#deps.timers.nowMs());
     this.#pause(pauseMs);
     return isNews;
   }
@@ -90,94 +90,96 @@ export class WorkerPolls {
   stop(): void {
     this.#isStopped = true;
     this.#cancelPause();
-    this.#ends.abort();
+    this.#abort.abort();
   }
 
   /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
-    if (!this.#comeSingly) return 1;
-    const { turns, ahead } = this.#hand;
-    if (turns !== undefined) return GROUP_POLLS_MAX;
-    return this.#settings.concurrency + ahead.count >= SIDE_BY_SIDE_MIN ? POLLS_MAX : 1;
+    if (!this.#isTrafficSparse) return 1;
+    const { turns: groups, ahead } = this.#worker;
+    if (groups !== undefined) return GROUP_POLLS_MAX;
+    return this.#settings.concurrency + ahead.count >= CONCURRENT_POLLS_MIN_CAPACITY
+      ? POLLS_MAX
+      : 1;
   }
 
   /** Returns one poll's share of the free capacity, split among `freePolls` polls, or 0 if no poll is needed now. */
-  #wanted(parts: number): number {
+  #pollSize(freePolls: number): number {
     const { concurrency } = this.#settings;
-    const hand = this.#hand;
-    const waiting = hand.waiting();
-    const capacity = concurrency + hand.ahead.count;
-    const held = hand.running() + waiting + this.#asked;
+    const worker = this.#worker;
+    const waiting = worker.waiting();
+    const capacity = concurrency + worker.ahead.count;
+    const held = worker.running() + waiting + this.#requested;
     // A small poll costs as much as a large one, so wait until half of the prefetched messages are used up.
     const plenty = waiting > (capacity - concurrency) / 2;
     if (held >= capacity || plenty) return 0;
     // This scans every held message, so it is checked last.
-    const isCareful = hand.hasLastTry();
-    if (isCareful && (held >= concurrency || waiting > 0)) return 0;
-    return Math.ceil(((isCareful ? concurrency : capacity) - held) / parts);
+    const avoidsPrefetch = worker.hasLastTry();
+    if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;
+    return Math.ceil(((avoidsPrefetch ? concurrency : capacity) - held) / freePolls);
   }
 
   /** Like `#pollSize`, for a FIFO queue. */
-  #wantedOfGroups({ behind }: GroupTurns): number {
+  #fifoPollSize({ behind }: GroupTurns): number {
     const { concurrency, prefetch } = this.#settings;
-    const hand = this.#hand;
-    const first = hand.running() + hand.waiting();
-    const polls = { polls: this.#polls, asked: this.#asked };
-    const ahead = { ahead: hand.ahead.count, isTold: prefetch !== undefined };
-    const wanted = hand.groupPolls.wanted({ concurrency, first, behind, ...ahead, ...polls });
-    if (wanted === 0 || !hand.hasLastTry()) return wanted;
-    return first + this.#polls < concurrency ? 1 : 0;
+    const worker = this.#worker;
+    const heads = worker.running() + worker.waiting();
+    const polls = { polls: this.#polls, asked: this.#requested };
+    const ahead = { ahead: worker.ahead.count, isTold: prefetch !== undefined };
+    const wanted = worker.groupPolls.wanted({ concurrency, heads, behind, ...ahead, ...polls });
+    if (wanted === 0 || !worker.hasLastTry()) return wanted;
+    return heads + this.#polls < concurrency ? 1 : 0;
   }
 
   /** Starts one poll. Returns false if none is needed now. */
-  #pollOnce(parts: number): boolean {
+  #pollOnce(freePolls: number): boolean {
     if (this.#isStopped || this.#isPausing) return false;
-    const hand = this.#hand;
-    const { turns } = hand;
-    const wanted = turns === undefined ? this.#wanted(parts) : this.#wantedOfGroups(turns);
+    const worker = this.#worker;
+    const { turns: groups } = worker;
+    const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);
     if (wanted === 0) return false;
     const { waitMs } = this.#settings;
-    const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? hand.firstLeaseMs();
+    const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? worker.firstLeaseMs();
     const maxMessages = Math.min(wanted, RELAXED_LIMITS.receiveMessages.max);
-    const options = { maxMessages, visibilityTimeoutMs, waitMs, signal: this.#ends.signal };
-    const { timers, receiver } = this.#parts;
-    const begunMs = timers.nowMs();
+    const options = { maxMessages, visibilityTimeoutMs, waitMs, signal: this.#abort.signal };
+    const { timers, receiver } = this.#deps;
+    const startedMs = timers.nowMs();
     const messages = receiver.receive(options, this.#polls > 0);
     this.#polls += 1;
-    this.#asked += maxMessages;
+    this.#requested += maxMessages;
     const ended = (): void => {
       this.#polls -= 1;
-      this.#asked -= maxMessages;
+      this.#requested -= maxMessages;
     };
     messages.then(
-      (brought) => {
+      (received) => {
         ended();
-        this.#pauses.reset();
-        this.#comeSingly = this.#areSingle(brought.length, maxMessages);
+        this.#backoff.reset();
+        this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        hand.ahead.look(hand.done(), nowMs);
-        if (brought.length === 0) this.#pause(pauseAfterEmpty(begunMs, nowMs));
-        hand.deliver(brought, maxMessages);
+        worker.ahead.look(worker.done(), nowMs);
+        if (received.length === 0) this.#pause(pauseAfterEmpty(startedMs, nowMs));
+        worker.deliver(received, maxMessages);
         this.fill();
       },
       (error: unknown) => {
         ended();
-        hand.failed(error);
+        worker.failed(error);
       },
     );
     return true;
   }
 
-  #areSingle(brought: number, asked: number): boolean {
-    if (this.#hand.turns !== undefined) return brought > 0;
-    if (brought > 0) this.#spacing.note(brought, this.#parts.timers.nowMs());
-    return brought === 1 && asked > 1 && this.#spacing.isWide;
+  #isSparse(received: number, requested: number): boolean {
+    if (this.#worker.turns !== undefined) return received > 0;
+    if (received > 0) this.#arrivals.note(received, this.#deps.timers.nowMs());
+    return received === 1 && requested > 1 && this.#arrivals.isWide;
   }
 
   #pause(pauseMs: number): void {
     if (pauseMs <= 0 || this.#isPausing || this.#isStopped) return;
     this.#isPausing = true;
-    this.#cancelPause = this.#parts.timers.schedule(pauseMs, () => {
+    this.#cancelPause = this.#deps.timers.schedule(pauseMs, () => {
       this.#isPausing = false;
       this.fill();
     });

@@ -40,7 +40,7 @@ const LEASE_MIN_MS = 1_000;
 /** How long `stop` waits for a node to confirm the cancellation of the last poll. */
 export const LAST_POLL_MS = 1_000;
 /** The `lastError` of a message whose handler was interrupted by `stop`. */
-const CUT_OFF = "the worker stopped while it worked on this";
+const INTERRUPTED = "the worker stopped while processing this message";
 
 /** The collaborators of a worker. */
 export interface WorkerParts extends KeeperParts {
@@ -60,26 +60,26 @@ export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
   readonly #handler: Handler;
   readonly #settings: Settings;
-  readonly #parts: WorkerParts;
-  readonly #keeper: LeaseKeeper;
-  readonly #polls: WorkerPolls;
+  readonly #deps: WorkerParts;
+  readonly #leases: LeaseKeeper;
+  readonly #poller: WorkerPolls;
   readonly #running = new RunningHandlers();
   /** The running handlers that have lost their lease or timed out. */
   readonly #overdue = new Set<Running>();
-  readonly #failedWork: FailedWork;
+  readonly #failurePolicy: FailedWork;
   readonly #settlements: Settlements;
   /** The messages that can start as soon as a handler is free. */
   #waiting: DeliveredMessage[] = [];
-  #losesWaiting = false;
+  #isPruneScheduled = false;
   /** Set for FIFO queues only. */
-  readonly #turns: GroupTurns | undefined;
-  readonly #groupPolls = new GroupPolls();
+  readonly #groups: GroupTurns | undefined;
+  readonly #groupPrefetch = new GroupPolls();
   /** The messages that are held back, each with the function that cancels its timer. */
   readonly #heldBack = new Map<DeliveredMessage, () => void>();
   #completed = 0;
   #failed = 0;
   #lost = 0;
-  readonly #ahead: FetchAhead;
+  readonly #prefetchTuner: FetchAhead;
   #cancelSurplus: (() => void) | undefined;
   /** True during `stop` while the cancelled poll may still deliver messages. */
   #awaitsLastPoll = false;
@@ -91,39 +91,43 @@ export class QueueWorker implements Worker {
   #endSignal: () => void = nothing;
   #finish: () => void = nothing;
 
-  constructor(handler: Handler, options: WorkOptions, parts: WorkerParts) {
+  constructor(handler: Handler, options: WorkOptions, deps: WorkerParts) {
     this.#handler = handler;
-    this.#settings = settingsOf(options, parts.random);
-    this.#parts = parts;
-    this.#turns = parts.isFifo ? new GroupTurns() : undefined;
+    this.#settings = settingsOf(options, deps.random);
+    this.#deps = deps;
+    this.#groups = deps.isFifo ? new GroupTurns() : undefined;
     const { prefetch, concurrency } = this.#settings;
-    this.#ahead = new FetchAhead(prefetch, concurrency, parts.timers.nowMs());
+    this.#prefetchTuner = new FetchAhead(prefetch, concurrency, deps.timers.nowMs());
     const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
-    const wishes = { blockedMaxMs, cuts: visibilityTimeoutMs === undefined };
-    this.#keeper = new LeaseKeeper(parts, (message, error) => this.#lose(message, error), wishes);
-    this.#failedWork = new FailedWork(this.#settings, (error, message) =>
+    const leaseOptions = { blockedMaxMs, cuts: visibilityTimeoutMs === undefined };
+    this.#leases = new LeaseKeeper(
+      deps,
+      (message, error) => this.#onLeaseLost(message, error),
+      leaseOptions,
+    );
+    this.#failurePolicy = new FailedWork(this.#settings, (error, message) =>
       this.#report(error, message),
     );
     this.#settlements = new Settlements({
-      receipts: parts.receipts,
+      receipts: deps.receipts,
       failed: (error, message) => this.#report(error, message),
       late: (error, message) => {
         this.#lost += 1;
         this.#report(error, message);
       },
-      tombstoned: (message, isDeleted) => this.#endTurn(message, isDeleted),
+      tombstoned: (message, isDeleted) => this.#advanceGroup(message, isDeleted),
       ended: () => this.#finishIfDone(),
     });
-    this.#polls = new WorkerPolls(this.#settings, parts, {
-      ahead: this.#ahead,
-      turns: this.#turns,
-      groupPolls: this.#groupPolls,
+    this.#poller = new WorkerPolls(this.#settings, deps, {
+      ahead: this.#prefetchTuner,
+      turns: this.#groups,
+      groupPolls: this.#groupPrefetch,
       running: () => this.#running.size,
       waiting: () => this.#waiting.length,
       done: () => this.#completed + this.#failed,
-      hasLastTry: () => this.#hasLastTry(),
-      firstLeaseMs: () => this.#keeper.firstLeaseMs,
-      deliver: (messages, asked) => this.#deliver(messages, asked),
+      hasLastTry: () => this.#hasLastAttempt(),
+      firstLeaseMs: () => this.#leases.firstLeaseMs,
+      deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
     });
     this.finished = new Promise((resolve) => {
@@ -135,13 +139,13 @@ export class QueueWorker implements Worker {
       return;
     }
     this.#endSignal = whenAborted(signal, () => this.#beginStop());
-    this.#polls.fill();
+    this.#poller.fill();
   }
 
   stats(): WorkerStats {
     return {
       running: this.#running.size,
-      waiting: this.#waiting.length + (this.#turns?.behind ?? 0),
+      waiting: this.#waiting.length + (this.#groups?.behind ?? 0),
       completed: this.#completed,
       failed: this.#failed,
       lost: this.#lost,
@@ -159,43 +163,44 @@ export class QueueWorker implements Worker {
 
   #pollFailed(error: unknown): void {
     if (this.#stopping) this.#finishIfDone();
-    else if (this.#parts.isClosed()) {
+    else if (this.#deps.isClosed()) {
       this.#report(error, undefined);
       this.#beginStop();
-    } else if (this.#polls.pauseAfter(error)) this.#report(error, undefined);
+    } else if (this.#poller.pauseAfter(error)) this.#report(error, undefined);
   }
 
-  #deliver(messages: readonly DeliveredMessage[], asked: number): void {
+  #deliver(messages: readonly DeliveredMessage[], requested: number): void {
     if (this.#stopping) {
-      for (const message of messages) this.#giveBack(message);
+      for (const message of messages) this.#releaseUnprocessed(message);
       this.#finishIfDone();
       return;
     }
-    const nowMs = this.#parts.timers.nowMs();
+    const nowMs = this.#deps.timers.nowMs();
     // An aborted handler may still be running when its message is redelivered. The two must not run concurrently.
     const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
     // Append all messages first, so that removing one also removes those behind it in its group.
-    const turns = this.#turns;
-    const firsts = turns && new Set(messages.filter((message) => turns.join(message)));
-    if (firsts !== undefined) this.#groupPolls.note(messages.length, firsts.size, asked);
+    const groups = this.#groups;
+    const heads = groups && new Set(messages.filter((message) => groups.join(message)));
+    if (heads !== undefined) this.#groupPrefetch.note(messages.length, heads.size, requested);
     for (const message of messages) {
       if (message.settled) continue;
       const isOverdue = overdue.size > 0 && overdue.has(message.id);
-      const isFirst = firsts === undefined || firsts.has(message);
-      if (isOver(message, nowMs)) this.#giveBack(message);
-      else if (isFirst && isOverdue) this.#holdBack(message);
-      else if (isFirst) this.#waiting.push(message);
-      else if (isOverdue || this.#parts.deadLetters.isLastTry(message)) this.#giveBack(message);
+      const isHead = heads === undefined || heads.has(message);
+      if (hasExpired(message, nowMs)) this.#releaseUnprocessed(message);
+      else if (isHead && isOverdue) this.#holdBack(message);
+      else if (isHead) this.#waiting.push(message);
+      else if (isOverdue || this.#deps.deadLetters.isLastTry(message))
+        this.#releaseUnprocessed(message);
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
-    if (this.#hasLastTry()) {
+    if (this.#hasLastAttempt()) {
       const free = Math.max(0, concurrency - this.#running.size);
-      for (const message of this.#waiting.splice(free)) this.#giveBack(message);
-      this.#giveBackBehind();
+      for (const message of this.#waiting.splice(free)) this.#releaseUnprocessed(message);
+      this.#releaseBlocked();
     }
-    if (turns !== undefined && this.#groupPolls.isSlow) this.#giveBackBehind();
+    if (groups !== undefined && this.#groupPrefetch.isSlow) this.#releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
-    this.#keeper.keep(kept, visibilityTimeoutMs);
+    this.#leases.keep(kept, visibilityTimeoutMs);
     this.#startHandlers();
     this.#watchSurplus();
   }
@@ -203,15 +208,15 @@ export class QueueWorker implements Worker {
   /** If the handlers become slower, releases surplus prefetched messages so that other workers can process them. */
   #watchSurplus(): void {
     if (this.#cancelSurplus !== undefined) return;
-    if (this.#waiting.length <= this.#ahead.worthKeeping(0)) return;
-    const { timers } = this.#parts;
+    if (this.#waiting.length <= this.#prefetchTuner.worthKeeping(0)) return;
+    const { timers } = this.#deps;
     const before = this.#completed + this.#failed;
     this.#cancelSurplus = timers.schedule(SURPLUS_MS, () => {
       this.#cancelSurplus = undefined;
       const done = this.#completed + this.#failed;
-      const surplus = this.#waiting.splice(this.#ahead.worthKeeping(done - before));
-      if (surplus.length > 0) this.#ahead.look(done, timers.nowMs());
-      for (const message of surplus) this.#giveBack(message);
+      const surplus = this.#waiting.splice(this.#prefetchTuner.worthKeeping(done - before));
+      if (surplus.length > 0) this.#prefetchTuner.look(done, timers.nowMs());
+      for (const message of surplus) this.#releaseUnprocessed(message);
       this.#watchSurplus();
     });
   }
@@ -222,9 +227,9 @@ export class QueueWorker implements Worker {
    */
   #holdBack(message: DeliveredMessage): void {
     const ms = Math.min(HOLD_MS, message.remainingMs() / 2);
-    const end = this.#parts.timers.schedule(ms, () => {
+    const end = this.#deps.timers.schedule(ms, () => {
       this.#heldBack.delete(message);
-      this.#giveBack(message);
+      this.#releaseUnprocessed(message);
     });
     this.#heldBack.set(message, end);
   }
@@ -233,15 +238,15 @@ export class QueueWorker implements Worker {
    * Whether a held message is on its last attempt. Prefetching then stops, so that a poison message that crashes the
    * process takes few other messages with it.
    */
-  #hasLastTry(): boolean {
-    const { deadLetters } = this.#parts;
+  #hasLastAttempt(): boolean {
+    const { deadLetters } = this.#deps;
     for (const { message } of this.#running.all) if (deadLetters.isLastTry(message)) return true;
     return this.#waiting.some((message) => deadLetters.isLastTry(message));
   }
 
-  #lose(message: Leased, error: KQueueyError): void {
+  #onLeaseLost(message: Leased, error: KQueueyError): void {
     this.#lost += 1;
-    this.#leaveTurn(message);
+    this.#removeFromGroup(message);
     const running = this.#running.of(message);
     if (running !== undefined) {
       this.#overdue.add(running);
@@ -249,34 +254,34 @@ export class QueueWorker implements Worker {
       this.#report(error, running.message);
       return;
     }
-    if (this.#losesWaiting) return;
-    this.#losesWaiting = true;
+    if (this.#isPruneScheduled) return;
+    this.#isPruneScheduled = true;
     // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
     process.nextTick(() => {
-      this.#losesWaiting = false;
+      this.#isPruneScheduled = false;
       this.#waiting = this.#waiting.filter(({ batch }) => batch !== undefined);
-      this.#polls.fill();
+      this.#poller.fill();
     });
   }
 
   /** FIFO only. If the message was deleted, starts the next one in its group. Otherwise releases those behind it. */
-  #endTurn(message: DeliveredMessage, isDeleted: boolean): void {
-    if (this.#turns === undefined) return;
-    const next = isDeleted ? this.#turns.passed(message) : undefined;
-    if (next === undefined) this.#leaveTurn(message);
+  #advanceGroup(message: DeliveredMessage, isDeleted: boolean): void {
+    if (this.#groups === undefined) return;
+    const next = isDeleted ? this.#groups.passed(message) : undefined;
+    if (next === undefined) this.#removeFromGroup(message);
     else {
       this.#waiting.push(next);
       this.#startHandlers();
     }
-    this.#polls.fill();
+    this.#poller.fill();
   }
 
-  #giveBackBehind(): void {
-    for (const message of this.#turns?.leaveBehind() ?? []) this.#giveBack(message);
+  #releaseBlocked(): void {
+    for (const message of this.#groups?.leaveBehind() ?? []) this.#releaseUnprocessed(message);
   }
 
-  #leaveTurn(message: Leased): void {
-    for (const behind of this.#turns?.leave(message) ?? []) this.#giveBack(behind);
+  #removeFromGroup(message: Leased): void {
+    for (const blocked of this.#groups?.leave(message) ?? []) this.#releaseUnprocessed(blocked);
   }
 
   /** Loops instead of recursing, because synchronous handlers would otherwise overflow the stack. */
@@ -286,28 +291,28 @@ export class QueueWorker implements Worker {
     while (this.#running.size < this.#settings.concurrency) {
       const message = this.#waiting.shift();
       if (message === undefined) break;
-      if (this.#keeper.isSafe(message)) this.#startHandler(message);
+      if (this.#leases.isSafe(message)) this.#startHandler(message);
       else {
-        this.#leaveTurn(message);
-        if (this.#keeper.drop(message)) this.#lost += 1;
+        this.#removeFromGroup(message);
+        if (this.#leases.drop(message)) this.#lost += 1;
       }
     }
     this.#starting = false;
   }
 
   #startHandler(message: DeliveredMessage): void {
-    const running = new Running(message, this.#keeper, this.#turns && this.#parts.timers.nowMs());
+    const running = new Running(message, this.#leases, this.#groups && this.#deps.timers.nowMs());
     this.#running.add(running);
     message.isBegun = true;
-    if (this.#turns !== undefined) {
-      message.whenSettled((isDeleted) => this.#endTurn(message, isDeleted));
+    if (this.#groups !== undefined) {
+      message.whenSettled((isDeleted) => this.#advanceGroup(message, isDeleted));
     }
     const { handlerTimeoutMs } = this.#settings;
     if (handlerTimeoutMs !== undefined) {
-      running.cancelTimeout = this.#parts.timers.schedule(handlerTimeoutMs, () => {
-        this.#keeper.drop(message);
-        this.#leaveTurn(message);
-        const text = `the handler ran longer than ${handlerTimeoutMs} ms`;
+      running.cancelTimeout = this.#deps.timers.schedule(handlerTimeoutMs, () => {
+        this.#leases.drop(message);
+        this.#removeFromGroup(message);
+        const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
         const details = { handlerTimeoutMs, messageId: message.id };
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.#overdue.add(running);
@@ -316,8 +321,8 @@ export class QueueWorker implements Worker {
         running.abort(error);
       });
     }
-    if (this.#settings.invalidData === "dead-letter" && message.misfit !== undefined) {
-      this.#handlerThrew(running, message.misfit);
+    if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
+      this.#handlerThrew(running, message.dataError);
       return;
     }
     let result: Promise<void> | void;
@@ -339,25 +344,25 @@ export class QueueWorker implements Worker {
     const { message } = running;
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
-    if (running.lost?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
-    if (!message.settled) this.#settlements.tombstone(message, running.lost === undefined);
+    if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
+    if (!message.settled) this.#settlements.tombstone(message, running.abortReason === undefined);
     this.#handlerEnded(running);
   }
 
   #handlerThrew(running: Running, error: unknown): void {
-    const { message, lost } = running;
-    const isCutOff = this.#isCutOff(running, error);
+    const { message, abortReason } = running;
+    const isInterrupted = this.#isInterrupted(running, error);
     // An aborted handler either has not failed or has already been reported.
-    if (lost === undefined && !isCutOff) {
+    if (abortReason === undefined && !isInterrupted) {
       this.#failed += 1;
       this.#report(error, message);
     }
-    if (isCutOff && !message.settled) this.#release(message, 0, CUT_OFF);
+    if (isInterrupted && !message.settled) this.#release(message, 0, INTERRUPTED);
     // A message whose lease is lost may belong to another worker, so it is left to expire.
-    else if (!message.settled && lost?.code !== "RECEIPT_STALE") {
-      const reason = this.#reasonToBury(message, error);
+    else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
+      const reason = this.#deadLetterReason(message, error);
       if (reason !== undefined) {
-        this.#bury(running, reason, error);
+        this.#deadLetter(running, reason, error);
         return;
       }
       this.#retry(message, error);
@@ -366,29 +371,30 @@ export class QueueWorker implements Worker {
   }
 
   /** Whether the handler ended only because the worker is stopping, so that the message can be retried at once. */
-  #isCutOff({ lost }: Running, error: unknown): boolean {
-    if (!this.#stopping || (lost !== undefined && lost.code !== "CANCELLED")) return false;
-    return isAbort(error, lost ?? this.#settings.signal?.reason);
+  #isInterrupted({ abortReason }: Running, error: unknown): boolean {
+    if (!this.#stopping || (abortReason !== undefined && abortReason.code !== "CANCELLED"))
+      return false;
+    return isAbort(error, abortReason ?? this.#settings.signal?.reason);
   }
 
   /** Returns the reason for dead-lettering the message, or undefined if it should be retried. */
-  #reasonToBury(message: DeliveredMessage, error: unknown): string | undefined {
+  #deadLetterReason(message: DeliveredMessage, error: unknown): string | undefined {
     if (DeadLetter.is(error)) return error.message;
-    const { misfit } = message;
-    if (this.#settings.invalidData !== "dead-letter" || error !== misfit) return undefined;
-    return misfit?.message;
+    const { dataError } = message;
+    if (this.#settings.invalidData !== "dead-letter" || error !== dataError) return undefined;
+    return dataError?.message;
   }
 
   /** The handler counts as running until the message is settled, so its lease is renewed and `stop` waits for it. */
-  #bury(running: Running, reason: string, cause: unknown): void {
+  #deadLetter(running: Running, reason: string, cause: unknown): void {
     running.cancelTimeout?.();
     const { message } = running;
-    this.#parts.deadLetters.prepare(message, reason).then(
-      (burial) => {
-        if (burial === "final") {
-          this.#leaveTurn(message);
-          this.#settlements.bury(message, finalReason(reason));
-        } else this.#settlements.tombstone(message, running.lost === undefined);
+    this.#deps.deadLetters.prepare(message, reason).then(
+      (method) => {
+        if (method === "final") {
+          this.#removeFromGroup(message);
+          this.#settlements.deadLetter(message, finalReason(reason));
+        } else this.#settlements.tombstone(message, running.abortReason === undefined);
         this.#handlerEnded(running);
       },
       (error: unknown) => {
@@ -401,37 +407,37 @@ export class QueueWorker implements Worker {
 
   #handlerEnded(running: Running): void {
     running.cancelTimeout?.();
-    this.#keeper.drop(running.message);
+    this.#leases.drop(running.message);
     this.#running.delete(running);
     this.#overdue.delete(running);
     if (this.#stopping) {
       this.#finishIfDone();
       return;
     }
-    if (this.#turns !== undefined) {
-      this.#groupPolls.took(this.#parts.timers.nowMs() - running.begunMs);
-      if (this.#groupPolls.isSlow) this.#giveBackBehind();
+    if (this.#groups !== undefined) {
+      this.#groupPrefetch.took(this.#deps.timers.nowMs() - running.begunMs);
+      if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     }
     this.#startHandlers();
-    this.#polls.fill();
+    this.#poller.fill();
   }
 
   #release(message: DeliveredMessage, delayMs: number, failure?: string): void {
-    this.#leaveTurn(message);
-    this.#keeper.drop(message);
+    this.#removeFromGroup(message);
+    this.#leases.drop(message);
     this.#settlements.release(message, delayMs, failure);
   }
 
   #retry(message: DeliveredMessage, error: unknown): void {
-    const { delayMs, text } = this.#failedWork.judge(message, error);
+    const { delayMs, text } = this.#failurePolicy.evaluate(message, error);
     this.#release(message, delayMs, text);
   }
 
   /** Releases a message that no handler started, without counting the receive. */
-  #giveBack(message: DeliveredMessage): void {
-    this.#leaveTurn(message);
-    this.#keeper.drop(message);
-    this.#settlements.giveBack(message);
+  #releaseUnprocessed(message: DeliveredMessage): void {
+    this.#removeFromGroup(message);
+    this.#leases.drop(message);
+    this.#settlements.releaseUnprocessed(message);
   }
 
   #report(error: unknown, message: Message | undefined): void {
@@ -449,24 +455,24 @@ export class QueueWorker implements Worker {
     this.#stopping = true;
     this.#endSignal();
     this.#cancelSurplus?.();
-    this.#polls.stop();
+    this.#poller.stop();
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const end of this.#heldBack.values()) end();
-    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#giveBack(message);
-    this.#giveBackBehind();
+    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
+    this.#releaseBlocked();
     this.#heldBack.clear();
     this.#settlements.hurry();
-    const { timers, receiver } = this.#parts;
+    const { timers, receiver } = this.#deps;
     const { stopTimeoutMs } = this.#settings;
     this.#awaitsLastPoll = true;
-    const quiet = (): void => {
-      cancelQuiet();
+    const onDrained = (): void => {
+      cancelDrainTimer();
       this.#awaitsLastPoll = false;
       this.#finishIfDone();
     };
-    const cancelQuiet = timers.schedule(Math.min(LAST_POLL_MS, stopTimeoutMs), quiet);
-    void receiver.quiet().then(quiet);
+    const cancelDrainTimer = timers.schedule(Math.min(LAST_POLL_MS, stopTimeoutMs), onDrained);
+    void receiver.quiet().then(onDrained);
     const abortMs = stopTimeoutMs - Math.min(ABORT_GRACE_MS, stopTimeoutMs / 10);
     this.#cancelAbort = timers.schedule(abortMs, () => this.#abortRunning());
     // Handlers and calls that outlast the timeout are abandoned, and their leases are no longer renewed.
@@ -475,7 +481,7 @@ export class QueueWorker implements Worker {
   }
 
   #abortRunning(): void {
-    const text = `the worker stops, and its ${this.#settings.stopTimeoutMs} ms are nearly over`;
+    const text = `the worker is stopping and its stopTimeoutMs of ${this.#settings.stopTimeoutMs} ms has almost elapsed`;
     for (const running of [...this.#running.all])
       running.abort(new KQueueyError("CANCELLED", text));
   }
@@ -491,7 +497,7 @@ export class QueueWorker implements Worker {
     this.#cancelAbort();
     this.#cancelEnd();
     this.#running.clear();
-    this.#keeper.close();
+    this.#leases.close();
     this.#finish();
   }
 }
@@ -500,6 +506,6 @@ export class QueueWorker implements Worker {
  * Whether the lease expired while this process was stalled, so that another worker may hold the message. Leases that
  * are too short to renew are exempt.
  */
-function isOver({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
+function hasExpired({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
   return leaseMs >= LEASE_MIN_MS && deadlineMs <= nowMs;
 }

@@ -13,15 +13,15 @@ const host = { setImmediate, setTimeout, clearTimeout };
 /** The step by which time advances for waiting calls. */
 const NEEDED_STEP_MS = 10;
 /** How long time keeps advancing after the cluster has stopped: twice the default call timeout. */
-const AFTERWARDS_MS = 60_000;
+const AFTER_STOP_MS = 60_000;
 /** The maximum number of event-loop iterations that `settle` waits for. Longer activity continues in the background. */
-const TURNS_MAX = 1_000;
+const ITERATIONS_MAX = 1_000;
 
 /** The `Timers` of `startTestCluster`, backed by the clock of the in-memory cluster. */
 export class ClusterTime implements Timers {
   readonly #cluster: MemoryCluster;
   readonly #isNeeded: () => boolean;
-  readonly #watch: StillWatch;
+  readonly #hangDetector: StillWatch;
   /** Counts the events that may trigger further work. */
   #events = 0;
   #isMoving = false;
@@ -32,8 +32,8 @@ export class ClusterTime implements Timers {
   constructor(cluster: MemoryCluster, isNeeded: () => boolean) {
     this.#cluster = cluster;
     this.#isNeeded = isNeeded;
-    this.#watch = new StillWatch(
-      { schedule: scheduleQuietly },
+    this.#hangDetector = new StillWatch(
+      { schedule: scheduleUnref },
       () => this.#events + this.nowMs(),
       (text) => process.emitWarning(text, "KQueueyTestWarning"),
     );
@@ -60,8 +60,8 @@ export class ClusterTime implements Timers {
    * Called when the cluster stops. Waiting calls still get time to fail, but workers cannot keep time running forever.
    */
   end(): void {
-    this.#endMs = this.nowMs() + AFTERWARDS_MS;
-    this.#watch.end();
+    this.#endMs = this.nowMs() + AFTER_STOP_MS;
+    this.#hangDetector.end();
   }
 
   /** Advances time by `ms`. Timers fire in order, and the work that each triggers completes before the next fires. */
@@ -89,7 +89,7 @@ export class ClusterTime implements Timers {
 
   /** Runs all work that does not require time to pass. */
   async settle(): Promise<void> {
-    for (let turns = 0; turns < TURNS_MAX; turns++) {
+    for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) {
       const before = this.#events;
       // One event-loop iteration runs all pending promise callbacks, including those that they trigger.
       await new Promise<void>((resolve) => host.setImmediate(resolve));
@@ -108,7 +108,7 @@ export class ClusterTime implements Timers {
 }
 
 /** Schedules a real timer that does not keep the process alive. */
-function scheduleQuietly(delayMs: number, run: () => void): () => void {
+function scheduleUnref(delayMs: number, run: () => void): () => void {
   const timer = host.setTimeout(run, delayMs);
   timer.unref();
   return () => host.clearTimeout(timer);

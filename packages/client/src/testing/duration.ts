@@ -24,6 +24,6 @@ export function durationMs(what: string, duration: Duration): number {
   const text = typeof given === "string" ? JSON.stringify(given) : String(given);
   throw new KQueueyError(
     "INVALID_ARGUMENT",
-    `${what} is ${text}; write ms as a number, or a text such as "500ms", "31s", "5m", "12h"`,
+    `${what} is ${text}; it must be a number of milliseconds or a string such as "500ms", "31s", "5m" or "12h"`,
   );
 }

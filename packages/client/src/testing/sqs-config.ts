@@ -49,9 +49,9 @@ export interface SqsClientConfig {
 
 /** Builds the SDK configuration. `onActivity` is called at the start and end of each request, for the virtual clock. */
 export function sqsConfig(
-  doors: MemoryEndpoints,
+  endpoints: MemoryEndpoints,
   endpoint: string,
-  noted: () => void,
+  onActivity: () => void,
 ): SqsClientConfig {
   return {
     endpoint,
@@ -59,21 +59,21 @@ export function sqsConfig(
     credentials: { accessKeyId: "TEST", secretAccessKey: "test" },
     requestHandler: {
       async handle(request, { abortSignal } = {}) {
-        const hangUp = new AbortController();
-        const endAbort = onAbort(abortSignal, () => hangUp.abort());
+        const disconnect = new AbortController();
+        const endAbort = onAbort(abortSignal, () => disconnect.abort());
         try {
-          const answer = doors.request(plainRequest(request, hangUp.signal));
-          noted();
-          return { response: sdkResponse(await answer) };
+          const response = endpoints.request(plainRequest(request, disconnect.signal));
+          onActivity();
+          return { response: sdkResponse(await response) };
         } catch (error) {
-          if (!hangUp.signal.aborted) throw error;
+          if (!disconnect.signal.aborted) throw error;
           // The SDK recognises a deliberate abort by this error name.
           throw Object.assign(new Error("Request aborted", { cause: error }), {
             name: "AbortError",
           });
         } finally {
           endAbort();
-          noted();
+          onActivity();
         }
       },
       updateHttpClientConfig: nothing,
@@ -107,7 +107,10 @@ function bytesOf(body: unknown): Uint8Array {
   if (body === undefined || body === null) return new Uint8Array();
   if (typeof body === "string") return new TextEncoder().encode(body);
   if (body instanceof Uint8Array) return body;
-  throw new KQueueyError("UNSUPPORTED", "the test cluster takes SQS requests whose body is text");
+  throw new KQueueyError(
+    "UNSUPPORTED",
+    "the test cluster supports only SQS requests whose body is a string or bytes",
+  );
 }
 
 function sdkResponse({ status, headers, body }: PlainResponse): SdkResponse {

@@ -113,12 +113,12 @@ class RunningCluster implements LocalCluster {
   readonly sqs: SqsClientConfig;
   readonly history: string[] = [];
   readonly #cluster: MemoryCluster;
-  readonly #doors: MemoryEndpoints;
+  readonly #memoryEndpoints: MemoryEndpoints;
   readonly #time: ClusterTime;
   readonly #clients = new Set<Client>();
   #stuck = 0;
   /** Whether the cluster has stopped. Later events of its nodes are ignored. */
-  #isOver = false;
+  #isStopped = false;
   #stopping: Promise<void> | undefined;
 
   constructor({ nodes = 1, now = new Date(), faults }: StartTestClusterOptions) {
@@ -136,11 +136,11 @@ class RunningCluster implements LocalCluster {
       seed: seed + 1,
     });
     this.#time = new ClusterTime(this.#cluster, () => this.#needsTime());
-    this.#doors = new MemoryEndpoints(this.#cluster, {
+    this.#memoryEndpoints = new MemoryEndpoints(this.#cluster, {
       clientUrl,
       faults: rates,
       seed,
-      onEvent: (what) => this.#tell(what),
+      onEvent: (what) => this.#record(what),
       onCall: () => this.#time.noted(),
       onFault: (error) => process.emitWarning(`KQueuey's test cluster failed: ${String(error)}`),
     });
@@ -153,7 +153,9 @@ class RunningCluster implements LocalCluster {
         this.#time.noted();
       },
     };
-    this.sqs = sqsConfig(this.#doors, "http://kqueuey.test:9324", () => this.#time.noted());
+    this.sqs = sqsConfig(this.#memoryEndpoints, "http://kqueuey.test:9324", () =>
+      this.#time.noted(),
+    );
   }
 
   client(options: Omit<ClientOptions, "endpoints" | "transport"> = {}): Client {
@@ -177,16 +179,16 @@ class RunningCluster implements LocalCluster {
   ): Promise<void> {
     const withinMs = durationMs("the time to wait", within);
     if (await this.#time.until(condition, withinMs)) return;
-    const text = `the condition is not true after ${withinMs} ms of the cluster's time`;
+    const text = `the condition is still false after ${withinMs} ms on the cluster's clock`;
     throw new KQueueyError("DEADLINE_EXCEEDED", text, { details: { timeoutMs: withinMs } });
   }
 
   async killLeader(): Promise<void> {
     await this.#elected();
     const { leader } = this.#cluster;
-    this.#doors.crash(leader);
+    this.#memoryEndpoints.crash(leader);
     if (this.#cluster.nodes.length > 1) await this.#elected();
-    this.#doors.restart(leader);
+    this.#memoryEndpoints.restart(leader);
     await this.#elected();
   }
 
@@ -207,8 +209,8 @@ class RunningCluster implements LocalCluster {
     });
     // Workers wait for their handlers, so time must advance while the clients close.
     if (await this.#time.until(() => isClosed, STOP_MS_MAX)) await closed;
-    this.#isOver = true;
-    this.#doors.stop();
+    this.#isStopped = true;
+    this.#memoryEndpoints.stop();
     this.#time.end();
   }
 
@@ -217,22 +219,22 @@ class RunningCluster implements LocalCluster {
     throw new KQueueyError("INTERNAL", "the test cluster elected no leader within a minute");
   }
 
-  #tell(what: string): void {
-    if (this.#isOver) return;
+  #record(what: string): void {
+    if (this.#isStopped) return;
     if (this.history.length === HISTORY_MAX) this.history.shift();
     this.history.push(`${this.now().toISOString()} ${what}`);
   }
 
   #needsTime(): boolean {
-    return this.#stuck > 0 || (this.#doors.needsTime && !this.#isOver);
+    return this.#stuck > 0 || (this.#memoryEndpoints.needsTime && !this.#isStopped);
   }
 
   #connect(url: string, events: SocketEvents): StreamSocket {
     const node = this.endpoints.findIndex((endpoint) => streamUrl(endpoint) === url) + 1;
-    if (node === 0) return refuse(events, `${url} is no node of the test cluster`);
-    const why =
+    if (node === 0) return refuse(events, `${url} is not a node of the test cluster`);
+    const reason =
       this.#stopping === undefined ? "connection refused" : "the test cluster was stopped";
-    return this.#doors.connect(node, events) ?? refuse(events, why);
+    return this.#memoryEndpoints.connect(node, events) ?? refuse(events, reason);
   }
 }
 
@@ -244,7 +246,7 @@ function checkFaults(faults: TestFaults): typeof NO_FAULTS {
   const rates = { lostAnswers: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };
   for (const [name, value] of Object.entries(rates)) {
     if (Number.isSafeInteger(value) && value >= 0 && value < 2 ** 31) continue;
-    const text = `faults.${name} is ${String(value)}; it must be an integer from 0 on`;
+    const text = `faults.${name} is ${String(value)}; it must be a non-negative integer`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   return rates;
@@ -258,7 +260,7 @@ function clientUrl(node: number): string {
 function checkNow(now: unknown): number {
   const ms = now instanceof Date ? now.getTime() : Number.NaN;
   if (ms >= DAY_MS) return ms;
-  const text = `now is ${String(now)}; it must be a Date from 1970-01-02 on`;
+  const text = `now is ${String(now)}; it must be a Date no earlier than 1970-01-02`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 

@@ -4,9 +4,9 @@
  */
 import type { Timers } from "../transport.ts";
 
-const LOOK_EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /** The warning is emitted after this many consecutive checks without activity. */
-const STILL_LOOKS = 3;
+const IDLE_CHECKS = 3;
 
 /** Watches a test cluster for inactivity in real time. */
 export class StillWatch {
@@ -15,35 +15,36 @@ export class StillWatch {
   readonly #warn: (text: string) => void;
   #cancel: () => void = () => undefined;
   #last = -1;
-  #looks = 0;
+  #idleChecks = 0;
 
   /** `timers` must be real timers. `state` must change whenever anything happens. The detector warns only once. */
   constructor(timers: Pick<Timers, "schedule">, state: () => number, warn: (text: string) => void) {
     this.#timers = timers;
     this.#state = state;
     this.#warn = warn;
-    this.#later();
+    this.#scheduleCheck();
   }
 
   end(): void {
     this.#cancel();
   }
 
-  #later(): void {
-    this.#cancel = this.#timers.schedule(LOOK_EVERY_MS, () => this.#look());
+  #scheduleCheck(): void {
+    this.#cancel = this.#timers.schedule(CHECK_INTERVAL_MS, () => this.#check());
   }
 
-  #look(): void {
+  #check(): void {
     const state = this.#state();
-    this.#looks = state === this.#last ? this.#looks + 1 : 0;
+    this.#idleChecks = state === this.#last ? this.#idleChecks + 1 : 0;
     this.#last = state;
-    if (this.#looks < STILL_LOOKS) {
-      this.#later();
+    if (this.#idleChecks < IDLE_CHECKS) {
+      this.#scheduleCheck();
       return;
     }
     this.#warn(
-      "nothing has happened in the test cluster for 3 s, and its time stands still. If the test waits for a lease, a " +
-        "retry or the end of a poll, move time with advance() or until().",
+      "the test cluster has been idle for 3 s and its virtual clock is not advancing. If the test " +
+        "is waiting for a lease to expire, a retry or the end of a long poll, call advance() or " +
+        "until().",
     );
   }
 }
