@@ -1,6 +1,7 @@
 /**
- * Any prefix, checkpoint, restore, suffix gives what the whole log gives: equal outcomes, running hash
- * and state hash at every index. The checkpoint is pumped in slices while further entries are applied.
+ * Property tests for checkpoints. Applying a log prefix, restoring its checkpoint and applying the suffix must give the
+ * same outcomes, chain hash and state hash at every index as applying the whole log. The checkpoint is written in
+ * batches while further entries are applied.
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -17,7 +18,7 @@ import {
 } from "./driver.ts";
 import { type DrawnEntry, histories, runs, Scenario } from "./scenario.ts";
 
-/** What a machine said and was, after one entry. */
+/** One entry, with the machine's outcomes and hashes after applying it. */
 interface Step {
   readonly data: Uint8Array;
   readonly outcomes: string;
@@ -26,8 +27,8 @@ interface Step {
 }
 
 /**
- * A machine with the scenario's queues. Lease counters of some are as they become after years: so tokens of one page
- * lie on both sides of 2^32, or far from its outbox numbers.
+ * Creates a machine with the scenario's queues. Some token counters are set to values reached after years of use, so
+ * that the tokens of one page straddle 2^32 or are far from its outbox numbers.
  */
 function begin(scenario: Scenario): Driver {
   const driver = new Driver();
@@ -38,7 +39,7 @@ function begin(scenario: Scenario): Driver {
   return driver;
 }
 
-/** The whole log on one machine, with all there is to compare. */
+/** Applies the whole history to one machine and records every step for comparison. */
 function record(history: readonly DrawnEntry[]): Step[] {
   const scenario = new Scenario();
   const driver = begin(scenario);
@@ -62,7 +63,7 @@ function step(machine: QueueMachine, data: Uint8Array, outcomes: unknown): Step 
   };
 }
 
-/** Applies `steps` from `from` to `to` (exclusive) and compares each. */
+/** Applies the steps in `range` (end exclusive) and compares each result with the recorded one. */
 function follow(
   machine: QueueMachine,
   steps: readonly Step[],

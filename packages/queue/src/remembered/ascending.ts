@@ -1,4 +1,6 @@
-/** The entries of a map by their keys, ascending: an order that all replicas share. */
+/** Deterministic iteration over maps, whose insertion order may differ between replicas. */
+
+/** Returns the entries of a map sorted by key. */
 export function ascending<T>(map: ReadonlyMap<number, T>): [key: number, value: T][] {
   return [...map].sort(([a], [b]) => a - b);
 }

@@ -1,3 +1,4 @@
+/** Tests the listing, the checkpointing and the loading of catalogue entries. */
 import { ByteReader, ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
@@ -29,7 +30,7 @@ function load(catalogue: Catalogue, id: number, bytes: Uint8Array): boolean {
   return catalogue.load(queueId(id), new ByteReader(bytes));
 }
 
-/** What a list must have: names that are active, in their order. */
+/** The reference implementation of `Catalogue.list` over the active names. */
 function expected(
   names: readonly string[],
   { prefix, after, limit }: { prefix: string; after: string; limit: number },
@@ -118,7 +119,7 @@ describe("the catalogue", () => {
     const [[, bytes = new Uint8Array()] = []] = unitsOf(catalogue);
     catalogue.setState(good, "active");
     const [[, active = new Uint8Array()] = []] = unitsOf(catalogue);
-    // Version, a name of one letter, group, placement; then the state, and whether the creation follows.
+    // The state and the creation flag follow the version, a one-letter name, the group and the placement.
     const [state, follows] = [9, 10];
     const changed = (from: Uint8Array, at: number, value: number): Uint8Array => {
       const copy = from.slice();

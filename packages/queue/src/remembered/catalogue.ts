@@ -1,7 +1,7 @@
 /**
- * The catalogue, kept by group 0: which names there are and where their queues live. Creating and
- * deleting are two steps each, in two groups, so an entry remembers which step comes next and anybody
- * can finish what somebody began:
+ * The catalogue, held by Raft group 0, which maps queue names to queue ids and Raft groups. Creating or deleting a
+ * queue changes both the catalogue and the queue's Raft group, so each entry records its progress and any node can
+ * finish an interrupted operation:
  *
  *     reserve --> reserved (then: create in the queue's group) --confirm--> active
  *     reserved or active --markDeleting--> deleting (then: delete in the queue's group) --forget--> (none)
@@ -23,30 +23,31 @@ import { ascending } from "./ascending.ts";
 import { SETTING_MARK } from "./setting-mark.ts";
 import { NotedUnit, UNIT_KIND, type Unit, type UnitLedger, unitKey } from "./units.ts";
 
-/** The least text that is greater than all names of settings. */
+/** The smallest string that sorts after every name with `SETTING_PREFIX`. */
 const AFTER_SETTINGS = "0";
 const CATALOGUE_UNIT_VERSION = 1;
 const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
 
-/** What to create. */
+/** The settings with which a reserved queue is to be created. */
 export interface Creation {
   readonly attributes: QueueAttributes;
   readonly extra: Texts;
   readonly tags: Texts;
 }
 
-/** A name's entry. */
+/** The catalogue's information about one queue name. */
 export interface CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
   readonly group: GroupId;
-  /** Counts the places that the queue had: 1 until it is moved. */
+  /** The placement generation, which would increase if the queue moved to another Raft group. It starts at 1. */
   readonly placement: number;
   readonly state: CatalogueState;
-  /** There while the queue is reserved. */
+  /** Present only while the state is "reserved". */
   readonly creation: Creation | undefined;
 }
 
+/** A mutable catalogue entry. Each one is a checkpoint unit. */
 export class CatalogueRecord extends NotedUnit implements CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
@@ -79,13 +80,14 @@ export class CatalogueRecord extends NotedUnit implements CatalogueEntry {
   }
 }
 
+/** The catalogue entries, indexed by name and by queue id. */
 export class Catalogue {
   readonly #units: UnitLedger;
   readonly #byId = new Map<number, CatalogueRecord>();
   readonly #byName = new Map<string, CatalogueRecord>();
-  /** In byte order of UTF-8, for names of ASCII; in code-unit order for others. */
+  /** Sorted by UTF-16 code unit, which equals UTF-8 byte order for ASCII names. */
   #names: string[] = [];
-  /** Entries that are not active. */
+  /** The entries that are reserved or being deleted. */
   readonly #unfinished = new Map<number, CatalogueRecord>();
   nextQueueId = 1;
 
@@ -105,7 +107,7 @@ export class Catalogue {
     return this.#byId.get(id);
   }
 
-  /** Gives the next queue id to a name that is free. */
+  /** Assigns the next queue id to a name that is not in use. */
   reserve(place: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
     const queueId = this.nextQueueId as QueueId;
     this.nextQueueId += 1;
@@ -116,7 +118,7 @@ export class Catalogue {
     return record;
   }
 
-  /** Moves an entry on. */
+  /** Advances an entry to its next state. */
   setState(record: CatalogueRecord, state: "active" | "deleting"): void {
     this.#units.touch(record);
     record.state = state;
@@ -125,7 +127,7 @@ export class Catalogue {
     else this.#unfinished.set(record.queueId, record);
   }
 
-  /** The name is free again. */
+  /** Removes an entry, which frees its name. */
   remove(record: CatalogueRecord): void {
     this.#byId.delete(record.queueId);
     this.#byName.delete(record.name);
@@ -136,8 +138,8 @@ export class Catalogue {
   }
 
   /**
-   * Active entries whose names begin with `prefix`, after `after` exclusively, in order of names. Settings are passed
-   * over, unless the prefix asks for them.
+   * Lists the active entries whose names start with `prefix` and sort after `after`, in name order. Cluster settings
+   * are skipped unless the prefix selects them.
    */
   list(options: { prefix: string; after: string; limit: number }): CatalogueEntry[] {
     const { prefix, after, limit } = options;
@@ -157,7 +159,7 @@ export class Catalogue {
     return found;
   }
 
-  /** Entries whose creation or deletion is to be finished, by id. */
+  /** Lists the entries whose creation or deletion is incomplete, sorted by id. */
   unfinished(limit: number): CatalogueEntry[] {
     return ascending(this.#unfinished)
       .slice(0, limit)
@@ -168,7 +170,7 @@ export class Catalogue {
     return ascending(this.#byId).map(([, record]) => record);
   }
 
-  /** Takes in an entry's unit; false for what is none. */
+  /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */
   load(queueId: QueueId, reader: ByteReader): boolean {
     if (reader.u8() !== CATALOGUE_UNIT_VERSION) return false;
     const name = reader.text();
@@ -199,7 +201,7 @@ export class Catalogue {
     if (record.state !== "active") this.#unfinished.set(record.queueId, record);
   }
 
-  /** The first place whose name is not before `name`. */
+  /** Returns the index of the first name that does not sort before `name`. */
   #placeOf(name: string): number {
     let low = 0;
     let high = this.#names.length;

@@ -1,3 +1,4 @@
+/** Tests that the chain hash is stable across versions, whose replicas compare it, and across checkpoints. */
 import { expect, test } from "vitest";
 import { ChainHash } from "./chain.ts";
 

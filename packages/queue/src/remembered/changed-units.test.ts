@@ -1,4 +1,4 @@
-/** The next checkpoint has all that was changed since the last: a machine made of both is in the same state. */
+/** Tests that every state change marks its units, so that incremental checkpoints restore the exact state. */
 import { groupId } from "@kqueuey/base";
 import { expect, it } from "vitest";
 import type { TestCommand, TestLease } from "../../test/commands.ts";
@@ -19,7 +19,7 @@ import {
 import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 
-/** Writes a checkpoint now, and another one of what changed since at each call: then the state is that of all. */
+/** Takes a full checkpoint. The returned function takes an incremental one and verifies the restored state. */
 function followed(machine: QueueMachine): (what: string) => void {
   const store: UnitStore = new Map();
   checkpoint(machine, store, { mode: "full" });
@@ -97,7 +97,7 @@ it("has what was done to queues as such, and to the cluster", () => {
 it("has what time did", () => {
   const driver = lived();
   const expectAll = followed(driver.machine);
-  // Moves take steps, leases and delays end, and all that is left is too old.
+  // At these times move tasks take steps, leases and delays expire, and finally retention deletes the rest.
   for (const timeMs of [4_000, 5_000, 2 * HOUR, 100 * HOUR]) {
     driver.run([], timeMs);
     expectAll(`${timeMs}`);

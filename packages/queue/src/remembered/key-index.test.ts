@@ -1,8 +1,9 @@
+/** Tests `KeyIndex` against a map, with many colliding keys. */
 import { Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { type Key, KeyIndex, readKey, sameKey } from "./key-index.ts";
 
-/** Keys by place, as an owner has them; few different first words, so that many meet in the table. */
+/** Stores keys by position, like a real owner. */
 class Owner {
   readonly keys: Key[] = [];
 
@@ -34,12 +35,12 @@ test.each([1, 2])("keys are found where they were set last (seed %i)", (seed) =>
       places.set(name, owner.keys.length - 1);
       if (places.size * 2 > slots) slots *= 2;
     } else {
-      // An older place of the same key is of no interest any more.
+      // Removing an outdated position of a key must have no effect.
       const first = owner.keys.findIndex((each) => sameKey(each, key));
       if (first >= 0) index.remove(key, first);
       if (first === place) places.delete(name);
     }
-    // Two words for each slot, at most half of them taken.
+    // Each slot has two words, and at most half of the slots are in use.
     expect(index.bytes).toBe(slots * 8);
   }
   for (const [name, place] of places) {

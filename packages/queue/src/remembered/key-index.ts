@@ -1,23 +1,26 @@
 /**
- * Finds places by keys of 16 bytes: open addressing over two words an entry. The keys themselves are where
- * the owner keeps them anyway. Keys are pieces of cryptographic hashes, so that their first word spreads.
+ * A hash index from 16-byte keys to 32-bit positions, using linear probing with two words per entry. The owner stores
+ * the full keys. Keys are truncated cryptographic hashes, so their first word serves as the hash code.
  */
 
-/** 16 bytes as four words. */
+/** A 16-byte key (a message group, deduplication or attempt key) as four words. */
 export type Key = Uint32Array;
 
+/** The size of a `Key` in bytes. */
 export const KEY_BYTES = 16;
+/** The size of a `Key` in 32-bit words. */
 export const KEY_WORDS = 4;
 const SLOTS_MIN = 64;
 
-/** What keeps the keys. */
+/** Stores the full keys, and confirms whether a given position holds a given key. */
 export interface KeyOwner {
   holdsKey(place: number, key: Key): boolean;
 }
 
+/** Maps keys to positions in their owner. It grows and shrinks with the number of keys. */
 export class KeyIndex {
   readonly #owner: KeyOwner;
-  /** Pairs: place plus 1 (0: free), first word of its key. */
+  /** Pairs of words: the position plus 1 (0 means free), and the first word of the key. */
   #table: Uint32Array = new Uint32Array(SLOTS_MIN * 2);
   #count = 0;
 
@@ -29,13 +32,13 @@ export class KeyIndex {
     return this.#table.byteLength;
   }
 
-  /** The place of a key, or -1. */
+  /** Returns the position of a key, or -1. */
   find(key: Key): number {
     const slot = this.#slotOf(key);
     return wordOf(this.#table, slot * 2) - 1;
   }
 
-  /** Notes that the key is at `place` now. */
+  /** Sets the position of a key, replacing any earlier one. */
   set(key: Key, place: number): void {
     const slot = this.#slotOf(key);
     if (this.#table[slot * 2] !== 0) {
@@ -48,7 +51,7 @@ export class KeyIndex {
     if (this.#count * 2 > this.#table.length / 2) this.#resize(this.#table.length);
   }
 
-  /** Forgets the key, if it is at `place`. Those behind it move up, so that no search ends too early. */
+  /** Removes the key if it maps to `position`. Later entries shift back so that no probe sequence is broken. */
   remove(key: Key, place: number): void {
     const mask = this.#table.length / 2 - 1;
     let hole = wordOf(key, 0) & mask;
@@ -58,19 +61,19 @@ export class KeyIndex {
     this.#count -= 1;
     for (let slot = (hole + 1) & mask; this.#table[slot * 2] !== 0; slot = (slot + 1) & mask) {
       const home = wordOf(this.#table, slot * 2 + 1) & mask;
-      // It stays if its home lies behind the hole, on the way round to where it is.
+      // An entry stays if its home slot lies cyclically between the hole and its current slot.
       if (((slot - home) & mask) < ((slot - hole) & mask)) continue;
       this.#table[hole * 2] = wordOf(this.#table, slot * 2);
       this.#table[hole * 2 + 1] = wordOf(this.#table, slot * 2 + 1);
       hole = slot;
     }
     this.#table[hole * 2] = 0;
-    // What held very many keys once does not weigh so much for as long as its queue lives.
+    // Shrink, so that a past burst of keys does not hold memory for the lifetime of the queue.
     const slots = this.#table.length / 2;
     if (slots > SLOTS_MIN && this.#count * 16 < slots) this.#resize(slots / 4);
   }
 
-  /** Where the key is in the table, or the free slot where it would be. */
+  /** Returns the slot that holds the key, or the free slot where it belongs. */
   #slotOf(key: Key): number {
     const word = wordOf(key, 0);
     const mask = this.#table.length / 2 - 1;
@@ -95,16 +98,17 @@ export class KeyIndex {
   }
 }
 
+/** Whether two keys are equal. */
 export function sameKey(a: Key, b: Key): boolean {
   return a[0] === b[0] && a[1] === b[1] && a[2] === b[2] && a[3] === b[3];
 }
 
-/** Reads the key at `at`. */
+/** Reads the key at offset `at` into `into`. */
 export function readKey(bytes: Uint8Array, at: number, into: Key): void {
   for (let word = 0; word < KEY_WORDS; word++) into[word] = wordAt(bytes, at + word * 4);
 }
 
-/** The word that four bytes are. */
+/** Reads a little-endian 32-bit word. */
 export function wordAt(bytes: Uint8Array, at: number): number {
   const high = (byteAt(bytes, at + 3) << 8) | byteAt(bytes, at + 2);
   return ((high << 16) | (byteAt(bytes, at + 1) << 8) | byteAt(bytes, at)) >>> 0;
@@ -114,7 +118,7 @@ function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0;
 }
 
-/** A word that is there. */
+/** Reads a word at an index that is known to be in bounds. */
 function wordOf(words: Uint32Array, at: number): number {
   return words[at] ?? 0;
 }

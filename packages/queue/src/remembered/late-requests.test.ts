@@ -1,3 +1,4 @@
+/** Tests the request archive: its capacity, its eviction, incremental archiving and restoring generations. */
 import { ByteWriter, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";
@@ -10,7 +11,7 @@ const RETRY_WINDOW_MS = 5 * 60_000;
 const DAY_MS = 24 * 60 * 60_000;
 const CHUNK_RECORDS = 1_800;
 
-/** The n-th of many ids, as the hash of one looks. */
+/** Returns a well-distributed hash for the n-th request id. */
 function hashOf(n: number): Uint8Array {
   const words = new Uint32Array(4);
   for (let i = 0; i < 4; i++) {
@@ -30,7 +31,7 @@ function sent(n: number): Uint8Array {
   return writer.take();
 }
 
-/** A generation of the ledger with the ids `from … end - 1`. */
+/** Builds a closed ledger generation with the request ids from `from` up to `end` (exclusive). */
 function generation(
   ids: { from: number; end: number },
   startedAt: number,
@@ -125,7 +126,7 @@ describe("late requests", () => {
       outcomes.find((_, n) => hashOf(n).join() === hash.join());
     late.follow({ ...ended, chunks: [...ended.chunks, { records: new ByteWriter(0) }], find });
     expect([late.find(hashOf(0)), late.find(hashOf(1))]).toEqual([undefined, sent(1)]);
-    // Whoever asks has a chunk of it taken over.
+    // Each call archives one chunk.
     const finished = [1, 2].map(() => [...late.finished()]);
     expect(finished.map(({ length }) => length)).toEqual([0, 1]);
     expect(finished[1]).toMatchObject([{ of: "calls", startedAt: 0, endedAt: GENERATION_MS }]);
@@ -202,7 +203,7 @@ describe("late requests", () => {
     expect(late.recall(bad)).toBe(true);
     expect(startsOf()).toEqual([60_000, 120_000, 180_000]);
     expect([1, 2, 3].map((n) => late.find(hashOf(n)))).toEqual([1, 2, 3].map(sent));
-    // The ledger still had two of them, and ends them again; then a new one.
+    // The ledger still held two of these generations and closes them again, followed by a new one.
     for (const n of [2, 1, 4])
       takeOver(late, generation({ from: n, end: n + 1 }, n * GENERATION_MS));
     expect(startsOf()).toEqual([60_000, 120_000, 180_000, 240_000]);

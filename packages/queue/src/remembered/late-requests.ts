@@ -1,12 +1,14 @@
 /**
- * Request ids for as long as clients try again, and keys for a day. What the request ledger knows is part of the state
- * that all replicas agree on, and is forgotten for all of them at once, after a minute or two. What it is about to
- * forget comes here. A leader asks for it before it puts a command into the log, so that a late retry never gets there:
- * all replicas agree.
+ * The request archive, which recognises late retries: request ids for five more minutes, and the deduplication keys of
+ * standard queues for a day.
  *
- * Only what must not happen twice is here. A receive, or a receipt, that comes again after a minute does no harm, and a
- * FIFO queue knows its deduplication ids by itself. Every replica takes the same records from the same generations of
- * the ledger, so these are equal everywhere.
+ * The request ledger is replicated state and drops a request id after one to two minutes. Each generation of the ledger
+ * is copied here before that happens. The archive is not replicated state and is never read while a command is applied.
+ * Instead the leader consults it before proposing, so a late retry never enters the Raft log and cannot make replicas
+ * diverge.
+ *
+ * Only commands that must not run twice are archived. Repeating a receive or most settle commands is harmless, and a
+ * FIFO queue tracks its own deduplication ids. Every replica archives the same records from the same generations.
  */
 import { ByteReader, type ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
@@ -14,9 +16,9 @@ import { FoundRecords, RecordGatherer, type RequestAge } from "./request-age.ts"
 import { isKeyHash } from "./request-hash.ts";
 import { SentKeys } from "./sent-keys.ts";
 
-/** How long clients try again: five tries of a minute each are usual. */
+/** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
-/** Past it the oldest are forgotten before their time. Enough for 25,000 sends a second, each with an id of its own. */
+/** Above this size the oldest generations are evicted early. It is enough for 25,000 individual sends per second. */
 export const LATE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
 
@@ -29,9 +31,9 @@ const HARMLESS: ReadonlySet<number> = new Set([
   COMMAND.sendFifo,
 ]);
 
-/** Records of the ledger that gets no more of them. */
+/** A generation of the request ledger that accepts no more records. */
 export interface Ended {
-  /** Cluster time before its first record, and after its last. */
+  /** With `endedAt`, the range of cluster time that contains its records. */
   readonly startedAt: number;
   readonly endedAt: number;
   readonly chunks: readonly { readonly records: ByteWriter }[];
@@ -44,23 +46,24 @@ interface Age {
   readonly records: FoundRecords;
 }
 
-/** A generation on its way here. */
+/** A generation that is being copied into the archive. */
 interface Source {
   readonly from: Ended;
   readonly into: Age;
   readonly keys: Uint8Array[];
   readonly calls: RecordGatherer;
   readonly keyed: RecordGatherer;
-  /** The next chunk of it. */
+  /** The index of the next chunk to copy. */
   next: number;
 }
 
+/** Keeps the outcomes of commands after the request ledger has dropped them. */
 export class LateRequests {
   readonly #bytesMax: number;
   /** Oldest first. */
   readonly #ages: Age[] = [];
   readonly #keys = new SentKeys();
-  /** Generations that are being taken over, a chunk at a time, the oldest first. */
+  /** The generations that are being archived, one chunk at a time, oldest first. */
   readonly #sources: Source[] = [];
 
   constructor(bytesMax: number = LATE_BYTES_MAX) {
@@ -77,7 +80,7 @@ export class LateRequests {
     return bytes;
   }
 
-  /** What a command left for its retries; undefined when it is not known, or does no harm when it is done again. */
+  /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
   find(hash: Uint8Array): Uint8Array | undefined {
     for (const { from } of this.#sources) {
       const record = from.find(hash);
@@ -91,7 +94,10 @@ export class LateRequests {
     return undefined;
   }
 
-  /** The ages that get no more records, oldest first. Whoever asks now and then also has the next one end soon. */
+  /**
+   * Yields the completely archived generations, oldest first. Each call also archives a chunk, so polling makes
+   * progress.
+   */
   *finished(): Iterable<RequestAge> {
     this.takeOver();
     for (const age of this.#ages) {
@@ -103,13 +109,13 @@ export class LateRequests {
   }
 
   /**
-   * Takes in an age that this or another replica kept; false for what are no records. Of what is known already nothing
-   * is taken.
+   * Adds a generation that this or another replica archived, unless it is already present. Returns false if it is
+   * malformed.
    */
   recall(age: RequestAge): boolean {
     const { startedAt, endedAt, chunks } = age;
     if (age.of === "keys") {
-      // One that is being taken over is here soon.
+      // A generation that is still being archived will be complete soon, so it is not added.
       return this.#sources.some(({ from }) => from.startedAt === startedAt) || this.#keys.add(age);
     }
     if (this.#ages.some((each) => each.startedAt === startedAt)) return true;
@@ -119,7 +125,7 @@ export class LateRequests {
     return true;
   }
 
-  /** A generation has ended. Its records are taken over by and by, and the ledger may forget it. */
+  /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
   follow(from: Ended): void {
     const known = this.#ages.findIndex((age) => age.startedAt === from.startedAt);
     if (known >= 0) this.#ages.splice(known, 1);
@@ -134,14 +140,14 @@ export class LateRequests {
       keys,
       calls: new RecordGatherer((chunk) => into.records.add(chunk)),
       keyed: new RecordGatherer((chunk) => {
-        // Each as it comes: all of them at the end would hold up every replica at the same entry.
+        // Index each chunk as it is produced. Indexing all at the end would stall every replica at the same entry.
         if (!hasKeys && this.#keys.addChunk(startedAt, chunk)) keys.push(chunk);
       }),
       next: 0,
     });
   }
 
-  /** At every entry: takes over a little, and forgets what nobody tries again. */
+  /** Called for every entry: archives one chunk and evicts what is too old or exceeds the size limit. */
   advance(now: number): void {
     this.takeOver();
     this.#keys.forget(now);
@@ -152,7 +158,7 @@ export class LateRequests {
     }
   }
 
-  /** A chunk of what has ended. Called for each new chunk of the ledger, too, it is as quick as that grows. */
+  /** Archives one chunk. The ledger also calls this for each new chunk, so archiving keeps pace with its growth. */
   takeOver(): void {
     const [source] = this.#sources;
     if (source === undefined) return;
@@ -174,7 +180,7 @@ export class LateRequests {
   }
 }
 
-/** The record, unless its command does no harm when it is done again. */
+/** Returns the record, or undefined if its command is safe to repeat. */
 export function harmful(record: Uint8Array): Uint8Array | undefined {
   return HARMLESS.has(record[0] ?? 0) ? undefined : record;
 }

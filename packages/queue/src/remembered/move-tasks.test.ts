@@ -1,3 +1,4 @@
+/** Tests the checkpoint encoding, the rate limiting and the bookkeeping of move tasks. */
 import { ByteReader, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { ID_END } from "../ids.ts";
@@ -30,7 +31,7 @@ function taskOf(changes: Partial<MoveTask> = {}): MoveTask {
   };
 }
 
-/** What a ledger makes of the unit of these tasks: undefined when it refuses it. */
+/** Encodes the tasks, applies `change` to the bytes and loads them. Returns undefined if the unit is rejected. */
 function reloaded(
   tasks: readonly MoveTask[],
   change: (bytes: Uint8Array) => Uint8Array = (bytes) => bytes,
@@ -88,7 +89,7 @@ describe("move tasks", () => {
       copy[at] = value;
       return copy;
     };
-    // The status of the first task stands behind version, count, id and seven numbers.
+    // The status of the first task follows the version, the count, the id and seven numbers.
     const status = 2 + TASK_ID_BYTES + 6 + 4 + 5 * 6;
     const changes = {
       "another version": put(0, 2),

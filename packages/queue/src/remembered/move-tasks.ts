@@ -1,6 +1,6 @@
 /**
- * The move tasks of the group, by the queue that they empty: the newest few of each, at most one of them
- * running. A queue's tasks are one unit of the state and go with the queue.
+ * The replicated state of move tasks, by source queue. Each queue keeps its most recent tasks, of which at most one is
+ * running. The tasks of a queue form one checkpoint unit and are deleted with the queue.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { ID_END } from "../ids.ts";
@@ -15,53 +15,59 @@ import {
 import { NotedUnit, UNIT_KIND, type UnitLedger, unitKey } from "./units.ts";
 
 const MOVES_UNIT_VERSION = 1;
+/** The size of a move task id. */
 export const TASK_ID_BYTES = 16;
-/** Credit is counted in messages times milliseconds, so that it has no fractions. */
+/**
+ * The credit needed to move one message. Credit is the rate per second times elapsed ms, so it is always an integer.
+ */
 export const CREDIT_OF_ONE = 1_000;
 
-/** How a task stands. Final: the place of a word is its number on disk. */
+/** The statuses of a task. The order must not change, because the index is persisted. */
 export const MOVE_STATUSES = ["running", "completed", "cancelled", "failed"] as const;
+/** One of `MOVE_STATUSES`. */
 export type MoveStatus = (typeof MOVE_STATUSES)[number];
 
-/** Why a task failed. Final, as above. */
+/** The reasons why a task can fail. The order must not change, because the index is persisted. */
 export const MOVE_FAILURES = [
-  /** It did not fail. */
+  /** The task did not fail. */
   "none",
-  /** A message was sent to the queue itself: it came from nowhere. */
+  /** The task has no destination, and a message was sent directly to this queue and so has no source to return to. */
   "no-source",
-  /** The queue that a message is to go to is not there. */
+  /** The destination queue does not exist or cannot accept the message. */
   "queue-gone",
-  /** It ran for longer than tasks may. */
+  /** The task exceeded `MOVE_DURATION_MS_MAX`. */
   "too-long",
 ] as const;
+/** One of `MOVE_FAILURES`. */
 export type MoveFailure = (typeof MOVE_FAILURES)[number];
 
+/** The settings and progress of one move task. */
 export interface MoveTask {
   readonly id: Uint8Array;
-  /** 0: the queue that each message came from. */
+  /** The destination queue id, or 0 to return each message to the queue that dead-lettered it. */
   readonly destination: number;
-  /** 0: as fast as tasks usually are. */
+  /** 0 selects the default rate. */
   readonly perSecond: number;
-  /** The task moves the messages that were there when it began: those with sequences below this. */
+  /** The task moves only messages with lower sequence numbers, which are those that existed when it started. */
   readonly horizon: number;
-  /** Messages available when it began. */
+  /** The number of messages that were available when the task started. */
   readonly toMove: number;
-  /** Cluster time. */
+  /** In cluster time. */
   readonly startedAt: number;
-  /** Wall clock, ms. */
+  /** In wall-clock ms. */
   readonly startedWall: number;
   moved: number;
   status: MoveStatus;
   failure: MoveFailure;
-  /** Cluster time of its last step, or of its start. */
+  /** The cluster time of the last step, or of the start. */
   steppedAt: number;
-  /** What its rate allows and it has not moved yet, in messages times milliseconds. */
+  /** The unused allowance of the rate limiter. See `CREDIT_PER_MESSAGE`. */
   credit: number;
 }
 
 /** The tasks of one queue, oldest first. */
 export class MoveTasks extends NotedUnit {
-  /** The queue that they empty. */
+  /** The id of the queue from which the tasks move messages. */
   readonly source: number;
   readonly key: number;
   tasks: MoveTask[] = [];
@@ -72,7 +78,7 @@ export class MoveTasks extends NotedUnit {
     this.key = unitKey(UNIT_KIND.moves, source);
   }
 
-  /** Only the newest can run. */
+  /** The running task, if any. Only the newest task can be running. */
   get running(): MoveTask | undefined {
     const last = this.tasks.at(-1);
     return last?.status === "running" ? last : undefined;
@@ -102,17 +108,17 @@ export class MoveTasks extends NotedUnit {
   }
 }
 
-/** Messages a second that the task may move. */
+/** Returns the task's rate limit in messages per second. */
 export function rateOf(task: MoveTask): number {
   return task.perSecond === 0 ? MOVE_RATE_USUAL : task.perSecond;
 }
 
-/** Credit that a task may have saved up: a time without steps is not made up for afterwards. */
+/** Returns the most credit that a task can accumulate, which bounds the burst after a pause. */
 export function creditMax(task: MoveTask): number {
   return Math.max(CREDIT_OF_ONE, rateOf(task) * MOVE_CREDIT_MS);
 }
 
-/** Cluster time of a running task's next step. */
+/** Returns the cluster time of a running task's next step. */
 export function nextStepOf(task: MoveTask): number {
   if (task.credit >= CREDIT_OF_ONE) return task.steppedAt;
   const wait = Math.ceil((CREDIT_OF_ONE - task.credit) / rateOf(task));
@@ -149,7 +155,7 @@ function decodeTask(reader: ByteReader): MoveTask | undefined {
 export class MoveLedger {
   readonly #units: UnitLedger;
   readonly #bySource = new Map<number, MoveTasks>();
-  /** Those with a running task, by source ascending: the order in which they take their steps. */
+  /** The queues with a running task, sorted by id, which is the order in which they take their steps. */
   #running: MoveTasks[] = [];
 
   constructor(units: UnitLedger) {
@@ -164,12 +170,12 @@ export class MoveLedger {
     return this.#bySource.get(source);
   }
 
-  /** Tells of every queue's tasks, by source ascending. */
+  /** Returns the tasks of every queue, sorted by queue id. */
   all(): readonly MoveTasks[] {
     return [...this.#bySource.values()].sort((a, b) => a.source - b.source);
   }
 
-  /** Begins a task; there is none running. */
+  /** Starts a task. The queue must not have a running one. */
   start(source: number, task: MoveTask): void {
     let tasks = this.#bySource.get(source);
     if (tasks === undefined) {
@@ -188,7 +194,7 @@ export class MoveLedger {
     this.#units.touch(tasks);
   }
 
-  /** The running task of `tasks`, which are touched, is over. */
+  /** Ends the running task of `tasks`. The caller must already have called `touch`. */
   end(tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
     const task = tasks.running;
     if (task === undefined) return;
@@ -197,7 +203,7 @@ export class MoveLedger {
     this.#running = this.#running.filter((other) => other !== tasks);
   }
 
-  /** The queue is gone, and its tasks with it. */
+  /** Removes the tasks of a deleted queue. */
   remove(source: number): void {
     const tasks = this.#bySource.get(source);
     if (tasks === undefined) return;
@@ -206,7 +212,7 @@ export class MoveLedger {
     this.#units.remove(tasks);
   }
 
-  /** When the first of the running tasks takes its next step; undefined while none runs. */
+  /** Returns the time of the earliest next step, or undefined if no task is running. */
   nextStep(): number | undefined {
     let next: number | undefined;
     for (const tasks of this.#running) {
@@ -218,7 +224,7 @@ export class MoveLedger {
     return next;
   }
 
-  /** Takes in a unit; false for what is none. */
+  /** Loads a queue's tasks from their checkpoint unit. Returns false if the unit is malformed. */
   load(source: number, reader: ByteReader): boolean {
     if (reader.u8() !== MOVES_UNIT_VERSION) return false;
     const tasks = new MoveTasks(source);

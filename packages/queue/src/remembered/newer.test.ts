@@ -1,3 +1,4 @@
+/** Tests the functions that inspect checkpoint units without loading them: version detection and queue counts. */
 import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Driver } from "../../test/driver.ts";
@@ -6,7 +7,7 @@ import { hasQueueCounts, readQueueCounts } from "./queue-counts.ts";
 import { UNIT_KIND, unitKey } from "./units.ts";
 
 test("what a later version wrote is told from what this one reads", () => {
-  // Raised when a unit or entry gets a version that older programs can't read.
+  // Update these when a unit gets a version that older builds cannot read.
   const newest = {
     header: 2,
     queue: 4,

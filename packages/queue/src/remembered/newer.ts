@@ -1,12 +1,15 @@
 /**
- * What a later version of this machine wrote, told from damage by the version byte that every entry and every unit of a
- * checkpoint begins with. Ask before `apply` and `loadUnit`: they take what is of a later version for a mistake.
+ * Detects data written by a newer version, using the version byte that starts every entry and checkpoint unit, so that
+ * it is not mistaken for corruption. Call these functions before `apply` and `loadUnit`, which treat an unknown version
+ * as an error.
  */
 import type { LogIndex, NewerFormat } from "@kqueuey/base";
 import { ENTRY_VERSION_MAX } from "../commands/entry.ts";
 import { UNIT_KIND } from "./units.ts";
 
-/** By kind, the newest version that this machine reads; it is raised with what an older one could not read. */
+/**
+ * The newest version that this build reads, by unit kind. Raise it whenever older builds could not read a new encoding.
+ */
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.header, 2],
   [UNIT_KIND.queue, 4],
@@ -18,14 +21,14 @@ const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.fifo, 1],
 ]);
 
-/** The version that the entry at `index` needs, if this machine does not know it. */
+/** Describes the version mismatch if the entry at `index` is newer than this build supports. */
 export function newerEntry(index: LogIndex, data: Uint8Array): NewerFormat | undefined {
   const found = data[0] ?? 0;
   if (found <= ENTRY_VERSION_MAX) return undefined;
   return { what: `entry ${index}`, found, supported: ENTRY_VERSION_MAX };
 }
 
-/** The version that a checkpoint's unit needs, if this machine does not know it. */
+/** Describes the version mismatch if a checkpoint unit is newer than this build supports. */
 export function newerUnit(key: number, bytes: Uint8Array): NewerFormat | undefined {
   const found = bytes[0] ?? 0;
   const supported = UNIT_VERSIONS_MAX.get(key % 8) ?? 0;

@@ -1,10 +1,11 @@
+/** Tests that `RecordIndex` finds records with few false probes and compares whole hashes. */
 import { Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { PlaceIndex } from "./place-index.ts";
 
 const HASH_BYTES = 8;
 
-/** A chunk of records that are no more than their hashes, and how often somebody looked into it. */
+/** Indexes one chunk of records that consist only of their hashes, and counts the reads of that chunk. */
 function setUp(count: number, hashOf: (n: number) => Uint8Array) {
   const chunk = new Uint8Array(count * HASH_BYTES);
   const seen = { looks: 0 };

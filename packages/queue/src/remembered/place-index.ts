@@ -1,31 +1,38 @@
 /**
- * Where records are in chunks of up to 64 KiB, by the hashes that they begin with. Open addressing with one word a
- * record, 26 bits for its place and 6 of its hash, so that few are looked at in vain; in many small tables, each of
- * which grows by itself, so that no call takes long.
+ * A compact hash index over records that start with a hash and are stored in chunks of up to 64 KiB. It uses linear
+ * probing with one word per record: 26 bits of position, and 6 bits of the hash to avoid most false probes. The index
+ * is sharded into small tables that grow independently, so that no insertion takes long.
  */
 import { must } from "@kqueuey/base";
 
+/** The maximum size of a chunk. */
 export const CHUNK_BYTES: number = 64 * 1024;
-/** With more, places would not fit. */
+/** The maximum number of chunks whose positions fit in 26 bits. */
 export const CHUNKS_MAX = 1_023;
 const PLACE_MASK = 0x3ff_ffff;
 const TABLES = 64;
-/** Of the first table; that of the last is half as long again, so that no two grow at a time. */
+/**
+ * The initial size of the first table. Later tables are up to half as large again, so that they grow at different
+ * times.
+ */
 const SLOTS_MIN = 32;
 
 interface Table {
-  /** 0: free; else 6 bits of hash, and the place plus 1. */
+  /** 0 means free. Otherwise the top 6 bits are from the hash and the rest is the position plus 1. */
   slots: Uint32Array;
   count: number;
 }
 
+/** Finds the position of a record by its hash. */
 export class PlaceIndex {
   readonly #chunks: readonly Uint8Array[];
   readonly #hashBytes: number;
   readonly #tables: Table[] = [];
   #slots = 0;
 
-  /** Records begin with `hashBytes` of hash, 5 at least. `chunks` grows, and its records stay as they are. */
+  /**
+   * Records start with `hashBytes` of hash, at least 5. The caller may append to `chunks` but must not change records.
+   */
   constructor(chunks: readonly Uint8Array[], hashBytes: number) {
     this.#chunks = chunks;
     this.#hashBytes = hashBytes;
@@ -40,7 +47,7 @@ export class PlaceIndex {
     return this.#slots * 4;
   }
 
-  /** The place of the record with this hash: chunk * `CHUNK_BYTES` + offset; -1 when there is none. */
+  /** Returns the position (chunk * `CHUNK_BYTES` + offset) of the record with this hash, or -1. */
   find(hash: Uint8Array): number {
     const { slots } = this.#tableOf(hash, 0);
     const tag = byteAt(hash, 4) & 0x3f;
@@ -52,7 +59,7 @@ export class PlaceIndex {
     }
   }
 
-  /** Notes the record at `offset` of a chunk. */
+  /** Indexes the record at `offset` of a chunk. */
   add(chunk: number, offset: number): void {
     const bytes = this.#chunkAt(chunk);
     const table = this.#tableOf(bytes, offset);
@@ -78,7 +85,7 @@ export class PlaceIndex {
     return true;
   }
 
-  /** By half: what is free in a table is memory, too. */
+  /** Grows by half instead of doubling, to limit the memory of free slots. */
   #grow(table: Table): void {
     const old = table.slots;
     const slots = new Uint32Array(Math.ceil(old.length * 1.5));
@@ -93,7 +100,7 @@ export class PlaceIndex {
   }
 }
 
-/** Where a hash is looked for first: 24 of its bits, as a part of the table. */
+/** Returns the first slot to probe, by scaling 24 bits of the hash to the table size. */
 function homeOf(bytes: Uint8Array, at: number, slots: number): number {
   const part = (byteAt(bytes, at + 1) << 16) | (byteAt(bytes, at + 2) << 8) | byteAt(bytes, at + 3);
   return Math.floor((part * slots) / 0x100_0000);

@@ -1,20 +1,21 @@
-/** How many messages a checkpoint has in each queue, read from the queues' own units alone. */
+/** Reads the message count of each queue from a checkpoint's queue units, without loading a machine. */
 import { ByteReader } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import { decodeQueue } from "../queue.ts";
 import { UNIT_KIND, UnitLedger } from "./units.ts";
 
+/** The name of a queue and its total number of messages. */
 export interface QueueCounts {
   readonly name: string;
   readonly messages: number;
 }
 
-/** Whether a unit with this key says so of a queue. */
+/** Whether the unit with this key is a queue unit, which `readQueueCounts` can read. */
 export function hasQueueCounts(key: number): boolean {
   return key % 8 === UNIT_KIND.queue;
 }
 
-/** Undefined for what is no such unit. */
+/** Reads the counts from a queue unit. Returns undefined if the unit is malformed. */
 export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | undefined {
   const id = Math.floor(key / 8) as QueueId;
   const host = { units: new UnitLedger(), takeUnit: () => 1 };

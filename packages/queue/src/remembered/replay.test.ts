@@ -1,4 +1,4 @@
-/** A call that comes again is answered as before, by the log and, after a minute or two, before it gets there. */
+/** Tests that a retried command gets its original outcome, first from the request ledger and later from the archive. */
 import { ByteReader } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { encodeCommand, type TestCommand } from "../../test/commands.ts";
@@ -24,7 +24,7 @@ const GROUPED = [
   { size: 1, group: "b", deduplicationId: "2" },
 ];
 
-/** Each with what it does the first time, and whether that must not happen twice, however late. */
+/** Each command with its first outcome, and whether it must run only once or is harmless to repeat. */
 const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
   [
     { op: "send", queue: 1, messages: [{ size: 1 }, { size: 2 }] },
@@ -118,7 +118,9 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
   ],
 ];
 
-/** The command under an id of its own, and what a leader asks before it puts that into the log. */
+/**
+ * Gives the command a unique request id, and returns it with the archive lookup that a leader makes before proposing.
+ */
 function underId(
   command: TestCommand,
   i: number,
@@ -128,7 +130,7 @@ function underId(
   const valid = validateCommand(bytes);
   if (!valid.ok || valid.kind === "receive")
     throw new Error(`no command to try again: ${command.op}`);
-  // Kind, length, and the id before it.
+  // The queue id follows the kind, the length and the request id.
   const queueId = new ByteReader(bytes, 5 + 17).u48() as QueueId | 0;
   const of = { kind: valid.kind, queueId };
   const late = (machine: QueueMachine): unknown => {
@@ -153,7 +155,7 @@ test("every command is answered as the first time", () => {
   const known = COMMANDS.map(([, , how], i) => (how === "once" ? again[i] : undefined));
   expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
 
-  // The log forgets them; whoever leads still knows those that matter.
+  // The ledger drops the records now, but the archive keeps those of commands that must run only once.
   driver.run([], 120_000);
   driver.run([]);
   expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
@@ -164,7 +166,7 @@ test("every command is answered as the first time", () => {
 });
 
 describe("a receive that comes again", () => {
-  /** A queue whose messages are received, and the same receive once more after each of the commands. */
+  /** Sets up a queue. `after` runs some commands and then sends the receive with the same request id. */
   function setUp(queue: number, limit: number) {
     const driver = new Driver();
     driver.run(SETUP);
@@ -188,7 +190,7 @@ describe("a receive that comes again", () => {
     expect(after(tombstone)).toEqual([true, 6, [1, 4], [6, 8]]);
     const release = { op: "release", queue: 1, leases: [[4, 8, 0]] } as const;
     expect(after(release)).toEqual([true, 6, [1], [6]]);
-    // Somebody else has it now.
+    // Another consumer now leases the released message.
     expect(after({ op: "receive", queue: 1, limit: 1 })).toEqual([true, 6, [1], [6]]);
     driver.run([{ op: "delete", queue: 1 }]);
     expect(driver.run([receive])).toEqual([{ kind: "refused", reason: "queue-not-found" }]);

@@ -1,4 +1,4 @@
-/** Answers to retries, from what the first execution left in the request ledger. */
+/** Rebuilds the outcome of a retried command from the record that its first execution left in the request ledger. */
 import type { GroupId } from "@kqueuey/base";
 import { ByteReader } from "@kqueuey/base";
 import type { CommandKind } from "../commands/command.ts";
@@ -12,7 +12,7 @@ import { grantedOutcome } from "../operations/receive.ts";
 import { PLACE } from "../pages/page.ts";
 import { TASK_ID_BYTES } from "./move-tasks.ts";
 
-/** Answers the call as its first execution was answered; a receive with what is still held under its grant. */
+/** Gives the call the outcome of its first execution. A receive gets only the messages still leased under its grant. */
 export function replay(core: Core, call: Call, record: Uint8Array): void {
   const reader = new ByteReader(record);
   if (!isOfCall(reader, call)) {
@@ -25,7 +25,7 @@ export function replay(core: Core, call: Call, record: Uint8Array): void {
   else call.outcome = outcomeOf(call.kind, call.queueId as QueueId, reader);
 }
 
-/** The same answer outside of the log, for all but receives. */
+/** Rebuilds the outcome of any command except a receive, without applying an entry. */
 export function answerAgain(
   call: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
   record: Uint8Array,
@@ -95,7 +95,7 @@ function outcomeOf(
   }
 }
 
-/** The states of a catalogue entry, as records number them. */
+/** The states of a catalogue entry, in the order in which retry records number them. */
 export const STATES = ["reserved", "active", "deleting"] as const;
 
 function readSequences(reader: ByteReader, count: number): Float64Array {
@@ -105,7 +105,7 @@ function readSequences(reader: ByteReader, count: number): Float64Array {
 function replayReceive(core: Core, call: Call, reader: ByteReader): void {
   const queue = core.queues.get(call.queueId);
   if (queue === undefined) {
-    // Only who wants the outcome comes here: the chain, which all replicas share, must not hear of it.
+    // Only a replica with a waiting caller gets here, so it must not call `reject`, which would change the chain hash.
     call.outcome = { kind: "refused", reason: "queue-not-found" };
     return;
   }

@@ -1,10 +1,11 @@
+/** Tests the encoding, chunking and indexing of archived request records. */
 import { ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";
 import { CHUNK_BYTES, CHUNKS_MAX } from "./place-index.ts";
 import { FoundRecords, RecordGatherer } from "./request-age.ts";
 
-/** Hashes that differ in one byte or another, so that many are looked for at the same place. */
+/** Returns hashes that differ in few bytes, so that many of them collide in the index. */
 function hashOf(random: Prng): Uint8Array {
   const hash = Uint8Array.from({ length: 16 }, () => 0xff);
   for (let i = 0; i < 12; i++) if (random.chance(1, 4)) hash[i] = random.between(0, 255);
@@ -25,7 +26,7 @@ function outcomeOf(random: Prng): Uint8Array {
   return random.pick([
     () => sent(random.between(1, 300), random.nextU32() * 0xffff, random.between(1, 1_000)),
     () => sent(most, most, 0xffff),
-    // With a sequence for each message it is longer, and kept as it is.
+    // A send record with a sequence number per message is longer and is stored uncompressed.
     () => Uint8Array.from({ length: 27 }, (_, i) => (i === 0 ? COMMAND.send : i)),
     () => Uint8Array.from({ length: 15 }, () => COMMAND.purgeQueue),
     () => new Uint8Array(random.between(1, 255)).fill(COMMAND.tombstone),
@@ -65,7 +66,7 @@ describe("records of calls", () => {
       const hash = hashOf(random);
       if (!known.has(hash.subarray(0, 12).join())) expect(records.find(hash)).toBeUndefined();
     }
-    // A place has four bytes; each of 64 tables is three quarters full at most, and grows by half.
+    // A slot has four bytes. Each of the 64 tables is at most three quarters full and grows by half.
     const tables = Array.from({ length: 64 }, (_, i) => ({
       size: 32 + Math.floor(i / 4),
       count: 0,
@@ -91,7 +92,7 @@ describe("records of calls", () => {
   test("fill a chunk to its last byte", () => {
     const chunks: number[] = [];
     const gatherer = new RecordGatherer((chunk) => chunks.push(chunk.length));
-    // 256 bytes each, with hash and length.
+    // Each record has 256 bytes, including its hash and length.
     const outcome = new Uint8Array(243).fill(9);
     for (let i = 0; i < 257; i++) gatherer.add(new Uint8Array(16), outcome);
     gatherer.end();
@@ -103,7 +104,7 @@ describe("records of calls", () => {
   });
 
   test("are taken from a chunk that is full to its last byte, and from no larger one", () => {
-    // Each has 256 bytes, with its hash and length.
+    // Each record has 256 bytes, including its hash and length.
     const record = Uint8Array.of(...new Uint8Array(12).fill(5), 243, ...new Uint8Array(243));
     const chunk = new Uint8Array(CHUNK_BYTES + 256);
     for (let at = 0; at < chunk.length; at += 256) chunk.set(record, at);

@@ -1,30 +1,30 @@
 /**
- * What is known of request ids after the ledger forgot them: records by the time of their commands, in chunks that
- * nobody changes any more. A record is:
+ * The storage format of the request archive: retry records in immutable chunks, grouped by ledger generation. A record
+ * has one of two forms:
  *
- *     12 bytes of hash · u8 0 · varints: queue, first sequence, count       for a send
- *     12 bytes of hash · u8 length · what the command left for its retries  for others
+ *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
+ *     12 bytes of hash · u8 length · the command's retry record         for other commands
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import { CHUNK_BYTES, CHUNKS_MAX, PlaceIndex } from "./place-index.ts";
 import { LATE_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
 
-/** What a send leaves: kind, queue, first sequence, count. */
+/** The size of a send's retry record: kind, queue, first sequence number and count. */
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
 
-/** Whole records of some time, equal on all replicas that have them: to be kept on disk, and given to others. */
+/** The archived records of one ledger generation. They are equal on all replicas, which persist and exchange them. */
 export interface RequestAge {
-  /** `calls` are known for as long as clients try again, `keys` for a day. */
+  /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
   readonly of: "calls" | "keys";
-  /** Cluster time before its first record, and after its last. */
+  /** With `endedAt`, the range of cluster time that contains its records. */
   readonly startedAt: number;
   readonly endedAt: number;
   readonly chunks: readonly Uint8Array[];
 }
 
-/** Chunks of records that are found by their hashes. */
+/** Chunks of archived records with an index by hash. */
 export class FoundRecords {
   readonly chunks: Uint8Array[] = [];
   readonly #index = new PlaceIndex(this.chunks, HASH_BYTES);
@@ -45,7 +45,10 @@ export class FoundRecords {
     return readOutcome(new ByteReader(chunk, (place % CHUNK_BYTES) + HASH_BYTES));
   }
 
-  /** Takes in whole records; false, and nothing is taken in, for what is none. What has no room is forgotten. */
+  /**
+   * Adds a chunk of whole records. Returns false and adds nothing if it is malformed. When full, drops the chunk
+   * silently.
+   */
   add(records: Uint8Array): boolean {
     if (records.length > CHUNK_BYTES) return false;
     if (this.isFull) return true;
@@ -66,17 +69,17 @@ export class FoundRecords {
   }
 }
 
-/** Records on their way into chunks. */
+/** Encodes records and groups them into chunks. */
 export class RecordGatherer {
   readonly #open = new ByteWriter(CHUNK_BYTES);
   readonly #chunk: (records: Uint8Array) => void;
 
-  /** `chunk` is given each chunk that is full. */
+  /** `onChunk` is called with each completed chunk. */
   constructor(chunk: (records: Uint8Array) => void) {
     this.#chunk = chunk;
   }
 
-  /** Of the hash the first bytes count. */
+  /** Adds a record under the first 12 bytes of `hash`. A retry record over 255 bytes is not archived. */
   add(hash: Uint8Array, outcome: Uint8Array): void {
     const { length } = outcome;
     if (length > OUTCOME_BYTES_MAX) return;
@@ -85,7 +88,7 @@ export class RecordGatherer {
     writeOutcome(this.#open, outcome);
   }
 
-  /** What is left makes a chunk, too. */
+  /** Emits the remaining records as a final chunk. */
   end(): void {
     if (this.#open.length > 0) this.#chunk(this.#open.take());
   }
@@ -104,7 +107,7 @@ function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {
   writer.varint(reader.u16());
 }
 
-/** As the command left it; undefined for what is no record. */
+/** Decodes a record to its original form. Returns undefined if it is malformed. */
 function readOutcome(reader: ByteReader): Uint8Array | undefined {
   const length = reader.u8();
   if (length > 0) {

@@ -1,3 +1,4 @@
+/** Tests the content and deduplication key variants of request id hashes. */
 import { expect, test } from "vitest";
 import { asKeyHash, isKeyHash, LATE_HASH_BYTES, withContent } from "./request-hash.ts";
 

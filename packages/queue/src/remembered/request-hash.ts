@@ -1,16 +1,19 @@
 /**
- * The 16 bytes by which a call is known again. They are read and written one by one: V8 keeps so few in its heap, and a
- * `DataView` of them would have it move them out first, for every call.
+ * Derives variants of the 16-byte request id hash. The bytes are accessed one by one because V8 stores such small
+ * arrays on its heap, and creating a `DataView` would move the array off the heap for every request.
  */
 
-/** After a minute or two only the first of them are left. */
+/** The request archive keeps only this many leading bytes of a hash. */
 export const LATE_HASH_BYTES = 12;
-/** What follows them in the hash of a key: "key!". Of other hashes one in four billion ends so, which does no harm. */
+/**
+ * The last four bytes ("key!") of a deduplication key's hash. One in four billion other hashes ends so too, which is
+ * harmless.
+ */
 const KEY_MARK = Uint8Array.of(0x6b, 0x65, 0x79, 0x21);
-/** Of the number that stands for a content. */
+/** The size of the content checksum. */
 const CONTENT_BYTES = 4;
 
-/** The hash of a call with this content. Each content has another one, and in the bytes that are left, too. */
+/** Mixes a 32-bit content checksum into a request id hash, within the bytes that the archive keeps. */
 export function withContent(hash: Uint8Array, content: number): Uint8Array {
   const mixed = new Uint8Array(hash);
   for (let byte = 0; byte < CONTENT_BYTES; byte++) {
@@ -20,13 +23,16 @@ export function withContent(hash: Uint8Array, content: number): Uint8Array {
   return mixed;
 }
 
-/** The hash of a send that is one for a day, whatever it sends: its command is remembered for so long. */
+/**
+ * Marks a hash as that of a deduplication key, so that its send is deduplicated for a day regardless of its content.
+ */
 export function asKeyHash(hash: Uint8Array): Uint8Array {
   const marked = new Uint8Array(hash);
   marked.set(KEY_MARK, LATE_HASH_BYTES);
   return marked;
 }
 
+/** Whether `asKeyHash` marked this hash. */
 export function isKeyHash(hash: Uint8Array): boolean {
   for (let at = 0; at < KEY_MARK.length; at++) {
     if (hash[LATE_HASH_BYTES + at] !== KEY_MARK[at]) return false;

@@ -1,3 +1,4 @@
+/** Tests the request ledger: generation rotation, size limits, sessions and the loading of its units. */
 import { ByteReader, ByteWriter, must, Prng, toHex } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND, REQUEST_HASH, REQUEST_SESSION } from "../commands/command.ts";
@@ -13,7 +14,7 @@ function setUp(): RequestLedger {
   return new RequestLedger(new UnitLedger(), () => next++);
 }
 
-/** The n-th of many ids; some begin alike, so that they meet in the table. */
+/** Returns the n-th request id. Every third one has the same first word, so that they collide in the table. */
 function hashId(n: number): Uint8Array {
   const words = Uint32Array.of(n % 3 === 0 ? 255 : Math.imul(n, 0x9e37_79b1), 1, 2, n);
   return Uint8Array.of(REQUEST_HASH, ...new Uint8Array(words.buffer));
@@ -32,7 +33,7 @@ function unitsOf(ledger: RequestLedger): CheckpointUnit[] {
   return [...ledger.allUnits()].map((unit) => ({ key: unit.key, bytes: units.bytesOf(unit) }));
 }
 
-/** To compare them at once, and not byte by byte. */
+/** Converts the units to strings, which compare faster than byte arrays. */
 function textsOf(ledger: RequestLedger): string[] {
   return unitsOf(ledger).map(({ key, bytes }) => `${key} ${toHex(bytes)}`);
 }
@@ -43,7 +44,7 @@ function headerOf(ledger: RequestLedger): Uint8Array {
   return writer.take();
 }
 
-/** A ledger with this header, and whether it took each of the units. */
+/** Loads a ledger from a header and units, and reports whether all units were accepted. */
 function loaded(
   header: Uint8Array,
   units: readonly CheckpointUnit[],
@@ -63,7 +64,7 @@ function reloaded(ledger: RequestLedger): RequestLedger {
   expect(again.isTaken).toBe(true);
   expect(textsOf(again.ledger)).toEqual(textsOf(ledger));
   expect(headerOf(again.ledger)).toEqual(headerOf(ledger));
-  // Else nobody would tell the next checkpoint when they are gone.
+  // Loaded units must be marked as saved, or the next checkpoint would not record their removal.
   expect([...again.ledger.allUnits()].filter(({ saved }) => !saved)).toEqual([]);
   return again.ledger;
 }
@@ -78,7 +79,7 @@ test("many request ids in one entry make no line of what is to be kept for longe
       ledger.record(hashId(next++), outcome, { ...AT, now: minute * 60_000 });
     }
   }
-  // Of five generations one takes records, and one is being taken over.
+  // Of the five generations, one is current and one may still be being archived.
   expect([...ledger.late.finished()].length).toBeGreaterThanOrEqual(3);
 });
 
@@ -119,11 +120,11 @@ describe("request ids", () => {
   test("are in units of 60 KiB, and their table is three quarters full at most", () => {
     const ledger = setUp();
     const record = (from: number, end: number): number => {
-      // With its header a record has 1 KiB.
+      // Each record has 1 KiB, including its header.
       for (let n = from; n < end; n++) ledger.record(hashId(n), new Uint8Array(1_006), AT);
       return ledger.bytes - end * 1_024;
     };
-    // Two tables of 256 places.
+    // The two tables start with 256 slots each.
     expect([record(0, 192), record(192, 193)]).toEqual([2 * 2_048, 3 * 2_048]);
     expect(unitsOf(ledger).map(({ bytes }) => bytes.length)).toEqual([
       61_441,
@@ -137,7 +138,7 @@ describe("request ids", () => {
 
   test("are known for a shorter time when there are too many, as older programs do it", () => {
     const ledger = setUp();
-    // 64 KiB each.
+    // Each record has 64 KiB.
     const outcome = new Uint8Array(65_518);
     for (let n = 0; n < 256; n++) ledger.record(hashId(n), outcome, AT);
     ledger.record(hashId(256), outcome, { ...AT, isNarrow: false, now: 4_000 });
@@ -200,7 +201,7 @@ describe("a session", () => {
     record(110);
     record(90);
     const unit = must(unitsOf(ledger)[0], "the session's unit").bytes;
-    // Version, highest and last use; then how many: 47 to 100, and 110.
+    // The outcome count follows the version, the highest number and the last use. It covers 47 to 100, and 110.
     expect([unit[1], unit[17]]).toEqual([110, 55]);
     record(250);
     expect(must(unitsOf(ledger)[0], "the session's unit").bytes[17]).toBe(1);
@@ -245,7 +246,7 @@ describe("a unit of request ids is refused", () => {
 
   test("when it is cut, too long, or of another version", () => {
     const whole = [...must(requests, "a unit").bytes];
-    // Version and hash, then the length of what follows.
+    // The version and the hash are followed by the record's length.
     const long: number[] = [...whole.slice(0, 17), 238, 239, ...new Uint8Array(61_422)];
     expect(isTaken(requests, whole)).toBe(true);
     expect(isTaken(requests, whole.slice(0, -1))).toBe(false);
@@ -258,7 +259,7 @@ describe("a unit of request ids is refused", () => {
 
   test("when a session knows counts that it can't know", () => {
     const whole = [...must(counts, "a unit").bytes];
-    // Version, highest, last use, how many, the count, its outcome.
+    // The layout is: version, highest number, last use, outcome count, sequence number, outcome.
     expect(isTaken(counts, whole)).toBe(true);
     expect(isTaken(counts, whole.with(19, 7))).toBe(true);
     for (const bad of [6, 71]) expect(isTaken(counts, whole.with(19, bad))).toBe(false);

@@ -1,11 +1,12 @@
 /**
- * How retries are recognised. Request ids of 16 bytes of hash are remembered in two append-only
- * generations: the current takes records for 60 s (or until it is full), then becomes the previous,
- * and the one before is forgotten at once. So an id is remembered for at least the length of one
- * generation; what must not happen twice is known for longer, see late-requests.ts.
- * Ids of sessions are remembered per session, within a window behind its highest sequence.
+ * The request ledger: the replicated record of recent request ids, which makes retries idempotent.
  *
- * A record is: 16 bytes of hash · u16 length · that many bytes, which its command wrote (replay.ts).
+ * Hashed request ids are stored in two append-only generations. The current one accepts records for 60 s or until it is
+ * full. It then becomes the previous one, and the old previous generation is dropped. An id is therefore kept for at
+ * least the length of one generation; request-archive.ts keeps commands that must not run twice for longer. Session
+ * request ids are stored per session, within a window below its highest sequence number.
+ *
+ * A record is: 16 bytes of hash · u16 length · the command's retry record (see replay.ts).
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { REQUEST_HASH } from "../commands/command.ts";
@@ -28,7 +29,7 @@ const REQUESTS_UNIT_VERSION = 1;
 const SESSION_UNIT_VERSION = 1;
 const TABLE_SLOTS_MIN = 256;
 
-/** Records of one generation, up to 60 KiB of them. */
+/** Up to 60 KiB of one generation's records. Each chunk is a checkpoint unit. */
 class Chunk extends NotedUnit {
   readonly number: number;
   readonly key: number;
@@ -46,14 +47,14 @@ class Chunk extends NotedUnit {
   }
 }
 
-/** One generation: its chunks, and a table that finds a record by its hash. */
+/** One generation: its chunks and a hash table that locates their records. */
 class Generation {
   startedAt: number;
   endedAt: number = Number.POSITIVE_INFINITY;
   chunks: Chunk[] = [];
   bytes = 0;
   #records = 0;
-  /** Pairs: chunk << 16 | offset, plus 1 (0: free); first 32 bits of the hash. */
+  /** Pairs of words: (chunk << 16 | offset) plus 1, where 0 means free; and the first 32 bits of the hash. */
   #table: Uint32Array = new Uint32Array(TABLE_SLOTS_MIN * 2);
 
   constructor(startedAt: number) {
@@ -64,7 +65,7 @@ class Generation {
     return this.#table.byteLength;
   }
 
-  /** The record's bytes, valid until the next record; undefined when there is none. */
+  /** Returns a view of the retry record, which is valid until the next record is added, or undefined. */
   find(hash: Uint8Array): Uint8Array | undefined {
     if (this.#records === 0) return undefined;
     const word = wordAt(hash, 0);
@@ -78,7 +79,7 @@ class Generation {
     }
   }
 
-  /** Notes that a record is at `offset` of the `chunk`-th chunk. */
+  /** Indexes the record at `offset` of the chunk with index `chunk`. */
   index(chunk: number, offset: number, word: number): void {
     this.#records += 1;
     if (this.#records * 4 > (this.#table.length / 2) * 3) this.#grow();
@@ -111,12 +112,12 @@ class Generation {
   }
 }
 
-/** A session's outcomes within its window. */
+/** The retry records of one session, within its window. */
 class Session extends NotedUnit {
   readonly id: SessionId;
   readonly key: number;
   highest = 0;
-  /** Index of the entry that used it last. */
+  /** The log index of the last entry that used the session. */
   usedAt = 0;
   readonly outcomes: Map<number, Uint8Array> = new Map();
 
@@ -138,17 +139,18 @@ class Session extends NotedUnit {
   }
 }
 
-/** What is known of a request id: the record of its first execution, nothing, or that it is too old to say. */
+/** The result of a lookup: the retry record, undefined for a new id, or "expired" if the id is too old to tell. */
 export type RequestFind = Uint8Array | undefined | "expired";
 
+/** Maps recent request ids to the retry records of their first execution. */
 export class RequestLedger {
   readonly #units: UnitLedger;
   readonly #takeUnit: () => number;
   #current = new Generation(0);
   #previous = new Generation(0);
-  /** Number of the first chunk that may be the current generation's. */
+  /** Chunks with this unit number or higher belong to the current generation. */
   #currentFrom = 0;
-  /** What was forgotten here, and must not be executed twice. */
+  /** Keeps the records of commands that must not run twice after the ledger drops them. */
   readonly late: LateRequests = new LateRequests();
   readonly #sessions = new Map<number, Session>();
   #nextSession = 1;
@@ -158,7 +160,7 @@ export class RequestLedger {
     this.#takeUnit = takeUnit;
   }
 
-  /** For how long, in ms, an id is remembered at least: less than 60,000 while the cap cuts generations short. */
+  /** The minimum time for which an id is kept. It is below 60,000 while the size limit ends generations early. */
   get windowMs(): number {
     const span = this.#current.startedAt - this.#previous.startedAt;
     return this.#previous.bytes === 0
@@ -166,7 +168,7 @@ export class RequestLedger {
       : Math.min(span, IDEMPOTENCY_WINDOW_MS);
   }
 
-  /** Bytes for hashed request ids. */
+  /** The memory used for hashed request ids, including the archive. */
   get bytes(): number {
     const records = this.#current.bytes + this.#previous.bytes;
     return records + this.#current.tableBytes + this.#previous.tableBytes + this.late.bytes;
@@ -176,13 +178,13 @@ export class RequestLedger {
     return this.#sessions.size;
   }
 
-  /** At every entry: turns the generations over when the current one is old enough. */
+  /** Called for every entry: rotates the generations when the current one is old enough. */
   advance(now: number): void {
     if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
     this.late.advance(now);
   }
 
-  /** Looks up the request id whose tag and content `id` holds (tag not none). */
+  /** Looks up a hash or session request id. `id` includes the tag. */
   find(id: Uint8Array): RequestFind {
     if (id[0] === REQUEST_HASH) {
       return this.findHash(id.subarray(1));
@@ -199,8 +201,8 @@ export class RequestLedger {
   }
 
   /**
-   * What must not be done twice, and is forgotten here or will be when the generations turn: that may be before a
-   * command is applied which is put into the log now.
+   * Looks up a command that must not run twice in the previous generation and in the archive. The previous generation
+   * counts because it may be dropped before a command that is proposed now is applied.
    */
   findLate(hash: Uint8Array): Uint8Array | undefined {
     if (this.#current.find(hash) !== undefined) return undefined;
@@ -208,7 +210,7 @@ export class RequestLedger {
     return record === undefined ? this.late.find(hash) : harmful(record);
   }
 
-  /** Remembers what was executed under `id`, which `find` did not know. */
+  /** Stores the retry record for an id that `find` did not know. */
   record(
     id: Uint8Array,
     outcome: Uint8Array,
@@ -247,7 +249,7 @@ export class RequestLedger {
   #recordSession(id: Uint8Array, outcome: Uint8Array, index: number): void {
     const reader = new ByteReader(id, 1);
     const session = this.#sessions.get(reader.u53());
-    // The command may have opened so many sessions that its own is gone; then there is nothing to keep.
+    // The command may have evicted its own session by opening a new one, in which case there is nothing to store.
     if (session === undefined) return;
     const sequence = reader.u53();
     this.#units.touch(session);
@@ -268,7 +270,7 @@ export class RequestLedger {
     this.#currentFrom = this.#takeUnit();
   }
 
-  /** Opens a session, forgetting the one that was unused for longest when there are too many. */
+  /** Opens a session, evicting the least recently used one at the limit. */
   openSession(index: number): SessionId {
     if (this.#sessions.size >= SESSIONS_MAX) this.#evict();
     const id = this.#nextSession as SessionId;
@@ -300,7 +302,7 @@ export class RequestLedger {
     for (const [, session] of ascending(this.#sessions)) yield session;
   }
 
-  /** The ledger's part of the machine's header. */
+  /** Writes the ledger's part of the header unit. */
   encodeHeader(writer: ByteWriter): void {
     writer.u48(this.#previous.startedAt);
     writer.u48(this.#current.startedAt);
@@ -308,7 +310,7 @@ export class RequestLedger {
     writer.u53(this.#nextSession);
   }
 
-  /** Reads what `encodeHeader` wrote, before any chunk. */
+  /** Reads the output of `encodeHeader`. It must be called before any chunk is loaded. */
   decodeHeader(reader: ByteReader): void {
     this.#previous.startedAt = reader.u48();
     this.#current.startedAt = reader.u48();
@@ -319,7 +321,9 @@ export class RequestLedger {
     if (this.#nextSession === 0) reader.fail();
   }
 
-  /** Takes in a chunk's unit, after the header, in ascending order of numbers; false for what is none. */
+  /**
+   * Loads a chunk. Chunks must be loaded after the header, in ascending order. Returns false if the unit is malformed.
+   */
   loadChunk(number: number, bytes: Uint8Array): boolean {
     if (bytes[0] !== REQUESTS_UNIT_VERSION || bytes.length > CHUNK_BYTES_MAX + 1) return false;
     const generation = number >= this.#currentFrom ? this.#current : this.#previous;
@@ -340,7 +344,7 @@ export class RequestLedger {
     return true;
   }
 
-  /** Takes in a session's unit; false for what is none. */
+  /** Loads a session. Returns false if the unit is malformed. */
   loadSession(id: SessionId, bytes: Uint8Array): boolean {
     const reader = new ByteReader(bytes);
     const session = new Session(id);

@@ -1,3 +1,4 @@
+/** Tests the expiry, the size limit and the hourly indexes of the deduplication key archive. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";
@@ -8,13 +9,13 @@ import { KEY_BYTES_MAX, SentKeys } from "./sent-keys.ts";
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 
-/** The n-th of many hashes. */
+/** Returns a well-distributed hash for the n-th key. */
 function hashOf(n: number): Uint8Array {
   const words = Uint32Array.of(Math.imul(n + 1, 0x9e37_79b1), Math.imul(n + 7, 0x85eb_ca6b), n, 0);
   return new Uint8Array(words.buffer);
 }
 
-/** A minute in which the keys `from … end - 1` were sent. */
+/** Builds a one-minute generation with the keys from `from` up to `end` (exclusive). */
 function minute(startedAt: number, from: number, end: number): RequestAge {
   const chunks: Uint8Array[] = [];
   const gatherer = new RecordGatherer((chunk) => chunks.push(chunk));
@@ -73,7 +74,7 @@ test("keys have room to the last byte", () => {
 
 test("an hour is let go a day after its last key, and at once only when there is another", () => {
   const keys = new SentKeys(0);
-  // The last minute that begins in the hour has keys that were sent after it.
+  // The last generation that starts in the hour contains keys that were sent after the hour ended.
   keys.add(minute(120 * MINUTE_MS - 1, 0, 1));
   keys.forget(121 * MINUTE_MS + DAY_MS);
   expect(keys.find(hashOf(0))).toBeDefined();
@@ -94,7 +95,7 @@ test("an hour with more than its index can name has a second one", () => {
   keys.add(minute(MINUTE_MS, 1, 2));
   keys.add(minute(2 * MINUTE_MS, 2, 3));
   expect([0, 1, 2].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([true, true, true]);
-  // One that is known is known in whichever of the two it is.
+  // A duplicate generation is recognised in either of the two.
   keys.add({ ...minute(0, 0, 1), chunks: many });
   expect([...keys.ages()]).toHaveLength(3);
 });

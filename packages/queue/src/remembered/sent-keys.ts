@@ -1,15 +1,16 @@
 /**
- * Keys of sends for a day. An hour of them has one index, so that a key is looked for in some 25 places, whenever it
- * was sent.
+ * Keeps the deduplication keys of sends to standard queues for a day. Each hour has its own index, so a lookup probes
+ * about 25 indexes.
  */
 import { IDEMPOTENCY_WINDOW_MS } from "../limits.ts";
 import { FoundRecords, type RequestAge } from "./request-age.ts";
 
+/** The minimum time for which a deduplication key is kept: one day. */
 export const KEY_WINDOW_MS = 86_400_000;
-/** Past it the oldest hour is forgotten before its time: eight million keys. */
+/** Above this size the oldest hour is evicted early. It is enough for eight million keys. */
 export const KEY_BYTES_MAX: number = 256 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
-/** An hour has the ages that began in it: the last of them takes keys for a minute after its end. */
+/** An hour holds the generations that started in it, and the last of them may accept keys for one more minute. */
 const HOUR_KEPT_MS = HOUR_MS + IDEMPOTENCY_WINDOW_MS + KEY_WINDOW_MS;
 
 interface Hour {
@@ -18,9 +19,10 @@ interface Hour {
   readonly ages: RequestAge[];
 }
 
+/** The part of the request archive that holds deduplication keys. */
 export class SentKeys {
   readonly #bytesMax: number;
-  /** Oldest first. One that is full is followed by another of the same hour. */
+  /** Oldest first. When an hour's index is full, another entry for the same hour follows it. */
   readonly #hours: Hour[] = [];
 
   constructor(bytesMax: number = KEY_BYTES_MAX) {
@@ -33,7 +35,7 @@ export class SentKeys {
     return bytes;
   }
 
-  /** What was kept, oldest hour first. */
+  /** Yields the stored generations, oldest hour first. */
   *ages(): Iterable<RequestAge> {
     for (const { ages } of this.#hours) yield* ages;
   }
@@ -46,12 +48,12 @@ export class SentKeys {
     return undefined;
   }
 
-  /** Whether the whole age is here. */
+  /** Whether the generation that started at this time is completely stored. */
   has(startedAt: number): boolean {
     return this.#hours.some(({ ages }) => ages.some((age) => age.startedAt === startedAt));
   }
 
-  /** Takes in an age; false for what are no records. One that is known already is passed over. */
+  /** Adds a generation, unless it is already present. Returns false if it is malformed. */
   add(age: RequestAge): boolean {
     const { startedAt, chunks } = age;
     if (this.has(startedAt)) return true;
@@ -60,19 +62,19 @@ export class SentKeys {
     return true;
   }
 
-  /** Takes in some records of an age, which `end` is told of after the last; false for what are none. */
+  /** Adds one chunk of a generation; call `end` after the last. Returns false if the chunk is malformed. */
   addChunk(startedAt: number, chunk: Uint8Array): boolean {
     const last = this.#lastOf(startedAt);
     const hour = last === undefined || last.records.isFull ? this.#open(startedAt) : last;
     return hour.records.add(chunk);
   }
 
-  /** All chunks of the age were added. */
+  /** Marks a generation as complete after all its chunks have been added. */
   end(age: RequestAge): void {
     (this.#lastOf(age.startedAt) ?? this.#open(age.startedAt)).ages.push(age);
   }
 
-  /** To be called now and then: lets go of what is over, and of the oldest when there is too much. */
+  /** Evicts the oldest hour if it has expired or the size limit is exceeded. Call it periodically. */
   forget(now: number): void {
     const [oldest] = this.#hours;
     if (oldest === undefined) return;

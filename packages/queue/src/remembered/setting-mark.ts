@@ -1,2 +1,4 @@
-/** What the names of the queues that keep settings begin with: no name that an API takes does. */
+/** The naming rule for the hidden queues that store cluster settings. */
+
+/** The prefix of their names. No API accepts a queue name that starts with it. */
 export const SETTING_MARK = "/";

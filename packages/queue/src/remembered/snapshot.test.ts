@@ -1,4 +1,4 @@
-/** A machine that is put together again goes on as the one before, and what is no state of one is told from it. */
+/** Tests that a restored machine behaves like the original, and that the loader rejects invalid checkpoints. */
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { TestCommand } from "../../test/commands.ts";
@@ -23,7 +23,7 @@ function stateOf(...entries: readonly (readonly TestCommand[])[]): UnitStore {
   return storeOf(driver);
 }
 
-/** A copy of the driver's machine behind its log, and what was loaded. */
+/** Restores a copy of the driver's machine at the same log position, and returns it with its units. */
 function copyOf(driver: Driver): { readonly copy: Driver; readonly store: UnitStore } {
   const store = storeOf(driver);
   const copy = new Driver();
@@ -33,7 +33,7 @@ function copyOf(driver: Driver): { readonly copy: Driver; readonly store: UnitSt
   return { copy, store };
 }
 
-/** A machine with something of everything. */
+/** Creates a machine that has every kind of unit. */
 function busyDriver(): Driver {
   const driver = new Driver();
   const deadLetter = { queueId: queueId(99), group: groupId(7), maximumReceives: 1 };
@@ -210,7 +210,7 @@ const gone: Change = () => undefined;
 const cut: Change = (bytes) => bytes.slice(0, -1);
 const longer: Change = (bytes) => [...bytes, 0];
 
-/** What is said when one unit has other bytes, or is not there. */
+/** Changes or removes one unit and returns the loader's error message, or "loaded" on success. */
 function verdict(store: UnitStore, key: number, change: Change): string {
   const copy = new Map(store);
   const bytes = change([...must(store.get(key), "a unit")]);
@@ -250,7 +250,7 @@ describe("what is no state of a machine", () => {
       { op: "create", queue: 5, attributes: {} },
       { op: "delete", queue: 5 },
     ]);
-    // Behind the secret: how many queues were deleted lately, and which.
+    // The count and the ids of the recently deleted queues follow the secret.
     const deleted = 112;
     const withDeleted =
       (count: number): Change =>
@@ -267,7 +267,7 @@ describe("what is no state of a machine", () => {
       [longer, malformed],
       [put(0, 3), malformed],
       [put(1, 1), malformed],
-      // The last entry that another one can follow, and the last moment.
+      // The boundaries of the applied index and of cluster time.
       [put(3, 0xfe, 0xff, 0xff, 0xff, 0xff), "a state"],
       [put(3, 0xff, 0xff, 0xff, 0xff, 0xff), malformed],
       [put(11, 0xff, 0xff, 0xff, 0xff, 0xf7), "a state"],
@@ -275,7 +275,7 @@ describe("what is no state of a machine", () => {
       [put(31, 0), malformed],
       [put(39, 0), malformed],
       [put(71, 0), malformed],
-      // A secret that is cut off, where the next parts would be empty.
+      // A truncated secret, whose remaining bytes would parse as empty fields.
       [(bytes) => [1, ...bytes.slice(1, 79), 1, 0, 0, 0], malformed],
       [withDeleted(1_024), "a state"],
       [withDeleted(1_025), malformed],
@@ -287,7 +287,7 @@ describe("what is no state of a machine", () => {
   test("is a page that no machine writes", () => {
     const key = keyOf(plain, "page");
     const malformed = `unit ${key} is malformed`;
-    // Version, queue, first sequence, base, size, used, live; then a slot and its words for each message.
+    // The layout is: version, queue, first sequence, base, size, used, live, then a slot and its words per message.
     const [size, used, slot] = [19, 21, 25];
     const [flags, next, second] = [slot + 6, slot + 18, slot + 26];
     verdicts(plain, key, [
@@ -307,7 +307,7 @@ describe("what is no state of a machine", () => {
       [put(used, 17), malformed],
       [put(second, 2), malformed],
       [put(second, 0), malformed],
-      // Places that are none, or that need a lease; flags that are none, or of FIFO queues.
+      // States that are invalid or require a lease, and flags that are unknown or valid only in FIFO queues.
       ...[0, 4, 5, 6, 7, 2 | 32, 2 | 128].map((value) => [put(flags, value), malformed] as const),
       [put(next, 1), malformed],
     ]);
@@ -325,7 +325,7 @@ describe("what is no state of a machine", () => {
       ...Array(63).fill({ op: "receive", queue: 1, limit: 1, visibilityMs: 0 }),
     ]);
     const key = keyOf(store, "page");
-    // It is the last of the unit.
+    // The overflow count is the last field of the unit.
     const counted =
       (count: number): Change =>
       (bytes) => [...bytes.slice(0, -4), count, 0, 0, 0];
@@ -386,7 +386,7 @@ describe("what is no state of a machine", () => {
       { op: "send", queue: 1, messages: [{ size: 1, group: "a" }] },
     ]);
     for (const store of [fifo, fair]) {
-      // Version, content, queue.
+      // The unit starts with the version, the content type and the queue id.
       verdicts(store, keyOf(store, "fifo"), [
         [gone, "a message of no group"],
         [put(0, 2), "a malformed group"],
@@ -402,7 +402,7 @@ describe("what is no state of a machine", () => {
   });
 
   test("are units of which each could be and all together can't", () => {
-    // The last entry is one before that of the messages.
+    // Set the applied index to before the entry that holds the messages.
     expect(verdict(plain, HEADER, put(3, 0))).toBe(
       "queue 1: message 1 (fresh) has a body from the future",
     );

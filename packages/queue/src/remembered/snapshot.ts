@@ -1,6 +1,6 @@
 /**
- * The header unit, and how a machine is put together again from units. Whatever the bytes are, loading
- * ends with a state that passes every invariant, or with a text that says what is wrong.
+ * The header unit of a checkpoint, and the loader that rebuilds a machine from its units. For any input, loading ends
+ * either with a state that satisfies every invariant or with an error message.
  */
 
 import { ByteReader, type ByteWriter, encodeUtf8, equalBytes } from "@kqueuey/base";
@@ -43,10 +43,10 @@ import { NotedUnit, UNIT_KIND, unitKey } from "./units.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "./window-log.ts";
 
 const HEADER_VERSION = 1;
-/** Of a cluster above level 1: the level follows. */
+/** The header version of a cluster above feature level 1, which also stores the level. */
 const LEVELLED_HEADER_VERSION = 2;
 
-/** What belongs to no other unit: times, counters, the running hash. Part of every checkpoint. */
+/** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
 export class HeaderUnit extends NotedUnit {
   readonly key: number = unitKey(UNIT_KIND.header, 0);
   readonly #core: Core;
@@ -88,16 +88,16 @@ function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
   }
 }
 
-/** Puts a fresh core together: `unit` for each unit in any order, then `finish`. */
+/** Fills a new `Core` from checkpoint units. Call `unit` for each unit in any order, then `finish`. */
 export class Loader {
   readonly #core: Core;
   #header: Uint8Array | undefined = undefined;
-  /** Requests wait for the header, which says which generation they are of. */
+  /** Request chunks are buffered until the header is decoded, which determines their generation. */
   readonly #requests = new Map<number, Uint8Array>();
   readonly #sessions = new Map<number, Uint8Array>();
   readonly #queues = new Map<number, QueueState>();
   readonly #pages = new Map<number, QueuePage[]>();
-  /** Groups and windows of FIFO queues wait for their queues. */
+  /** Group chunks and window log chunks are buffered until their queues are loaded. */
   readonly #fifo = new Map<number, Uint8Array>();
   readonly #keys = new Set<number>();
 
@@ -147,7 +147,7 @@ export class Loader {
     }
   }
 
-  /** Pages need their queue: those that come before it wait as bytes. */
+  /** Pages that arrive before their queue are buffered as bytes. */
   readonly #waiting = new Map<number, Uint8Array>();
 
   #takePage(number: number, bytes: Uint8Array): boolean {
@@ -166,7 +166,7 @@ export class Loader {
     const page = decodePage(this.#core, { number, bytes, queue });
     if (page === undefined) return false;
     if (page.full) this.#core.pool.noteClosed(page);
-    // At once: all planes of pages with few messages may be more than there is memory.
+    // Pack immediately, because the full planes of many sparse pages might not fit in memory.
     this.#core.pool.packSparse();
     const pages = this.#pages.get(queue.id);
     if (pages === undefined) this.#pages.set(queue.id, [page]);
@@ -204,7 +204,7 @@ export class Loader {
       if (queue === undefined) return "a page of no queue";
       if (!this.#decodePage(number, bytes, queue)) return "a malformed page";
     }
-    // Groups first: the messages of pages are linked to them.
+    // Load the groups first, because the messages are linked to them.
     for (const [number, bytes] of ascending(this.#fifo)) {
       if (!loadFifoUnit(core, this.#queues, number, bytes)) return "a malformed group";
     }
@@ -226,7 +226,7 @@ export class Loader {
     return this.#link() ? undefined : "a message of no group";
   }
 
-  /** Rebuilds what is derived from the slots: ready sets, the wheel, the outbox, the bounds of retention. */
+  /** Rebuilds the structures derived from the slots: ready sets, timing wheel, outbox order and retention bounds. */
   #link(): boolean {
     const core = this.#core;
     let first = core.now;
@@ -253,7 +253,7 @@ function isTimed(place: number): boolean {
   return place === PLACE.delayed || place === PLACE.leased;
 }
 
-/** Adds a chunk of groups, or of what a FIFO queue remembers, to its queue; false for what is none. */
+/** Adds a chunk of groups, deduplication records or attempt records to its queue. Returns false if it is malformed. */
 function loadFifoUnit(
   core: Core,
   queues: ReadonlyMap<number, QueueState>,
@@ -275,7 +275,7 @@ function loadFifoUnit(
   return (isAttempts ? fifo.attempts : fifo.deduplications).load(number, reader);
 }
 
-/** False when a message is of no group that is there. */
+/** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
 function linkPage(
   core: Core,
   page: QueuePage,
@@ -306,7 +306,7 @@ function linkPage(
   return true;
 }
 
-/** False when the message is of a group that its standard queue does not have. */
+/** Counts a message towards its tenant. Returns false if its standard queue has no such group. */
 function linkToTenant(page: QueuePage, slot: number): boolean {
   const { fair } = page.queue;
   const group = page.group(slot);
@@ -317,7 +317,10 @@ function linkToTenant(page: QueuePage, slot: number): boolean {
   return true;
 }
 
-/** Bytes that would be written in another way are no header: of another group, for example. */
+/**
+ * Decodes the header and checks that it re-encodes to the same bytes, which rejects another Raft group's header, for
+ * example.
+ */
 function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
@@ -340,7 +343,7 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   const again = new HeaderUnit(core);
   return (
     reader.ok &&
-    // One entry at least must be able to follow.
+    // At least one more entry must be possible.
     core.appliedIndex < ENTRY_INDEX_END - 1 &&
     core.now < CLUSTER_TIME_END &&
     core.nextUnit > 0 &&
@@ -350,7 +353,7 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   );
 }
 
-/** Reads a page's unit into the pool; undefined for what is none. Ready sets and wheel are not linked yet. */
+/** Decodes a page into the pool, without linking its messages. Returns undefined if the unit is malformed. */
 function decodePage(
   core: Core,
   unit: { number: number; bytes: Uint8Array; queue: QueueState },

@@ -1,3 +1,4 @@
+/** Tests `UnitTracker`: copy-on-write checkpoints, batching, and the handling of removed units and failures. */
 import { type ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MARK, NotedUnit, UnitLedger } from "./units.ts";
@@ -20,26 +21,26 @@ function readValue(bytes: Uint8Array): number {
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
 }
 
-/** A checkpoint under way: the state when it began, and what was given of it so far. */
+/** A checkpoint in progress: the state at its start, and its output so far. */
 interface Expected {
   readonly state: ReadonlyMap<number, number>;
-  /** Keys that must be given, and no others. */
+  /** Exactly the keys that the checkpoint must contain. */
   readonly keys: ReadonlySet<number>;
   readonly isFull: boolean;
   readonly given: Map<number, number>;
   readonly removed: Set<number>;
 }
 
-/** Parts that come, change and go while checkpoints are written, and a disk that has what they gave. */
+/** Randomly adds, changes and removes units during checkpoints, and keeps a model disk of their output. */
 class Simulation {
   readonly #random: Prng;
   readonly #ledger = new UnitLedger();
   readonly #header = new Part(0);
   readonly #parts = new Map<number, Part>();
   #disk = new Map<number, number>();
-  /** Keys that changed since the last good checkpoint began. */
+  /** The keys that changed since the last successful checkpoint started. */
   readonly #changed = new Set<number>();
-  /** Keys that a checkpoint, be it a failed one, may have had. */
+  /** The keys that any checkpoint, even a failed one, may have contained. */
   readonly #known = new Set<number>();
   #running: Expected | undefined;
   #nextKey = 1;
@@ -141,7 +142,7 @@ describe("checkpoints", () => {
       const { units, done } = ledger.next(bytes);
       return [units.map(({ key }) => key), done];
     };
-    // Four bytes each; the header comes first.
+    // Each unit has four bytes, and the header comes first.
     expect(slice(8)).toEqual([[0, 1], false]);
     expect(slice(1)).toEqual([[2], false]);
     expect(slice(5)).toEqual([[3, 4], false]);

@@ -1,32 +1,34 @@
 /**
- * Which parts of the state a checkpoint must write. The state is a set of units, each with a stable
- * key; a changed unit is in the next checkpoint. While one is being written, a unit that it still has
- * to take is encoded before its first change (copy on write), so that the checkpoint is the state at
- * its beginning, however long it takes.
+ * Tracks which parts of the state a checkpoint must write. The state is divided into units with stable keys, and each
+ * changed unit is included in the next checkpoint. While a checkpoint is being written, a pending unit is encoded
+ * before its first change (copy-on-write). The checkpoint therefore captures the state at its start, however long it
+ * takes.
  *
- *     clean --touch--> changed --begin--> pending --pump--> clean
+ *     clean --touch--> changed --begin--> pending --next--> clean
  *                                         pending --touch--> (copied) changed
- *                                         pending --remove--> leaving --pump--> gone
+ *                                         pending --remove--> leaving --next--> gone
  */
 import { assert, ByteWriter, must } from "@kqueuey/base";
 
+/** The checkpoint states of a unit. See the diagram above. */
 export const MARK = { clean: 0, changed: 1, pending: 2, leaving: 3, gone: 4 } as const;
+/** One of the values of `MARK`. */
 export type Mark = (typeof MARK)[keyof typeof MARK];
 
-/** A part of the state. Everything but `key` and `encode` belongs to the ledger. */
+/** A separately checkpointed part of the state. `UnitTracker` owns all members except `key` and `encode`. */
 export interface Unit {
-  /** Stable as long as the unit lives, and never given to another: see `UNIT_KIND`. */
+  /** Stable for the unit's lifetime and never reused. See `UNIT_KIND`. */
   readonly key: number;
   mark: Mark;
-  /** Place among the changed units; means something while changed. */
+  /** The unit's index in the list of changed units. Valid only while it is marked as changed. */
   position: number;
-  /** Whether a checkpoint may hold it, so that its end must be told to the next. */
+  /** Whether a checkpoint may contain the unit, so that its removal must be recorded in the next one. */
   saved: boolean;
-  /** Appends the unit's bytes, version first. Equal states give equal bytes. */
+  /** Appends the unit's encoding, starting with a version byte. Equal states must produce equal bytes. */
   encode(writer: ByteWriter): void;
 }
 
-/** What the ledger notes of a unit, for units that are no more than that. */
+/** A base class that provides the tracking fields of a unit. */
 export abstract class NotedUnit implements Unit {
   abstract readonly key: number;
   mark: Mark = MARK.clean;
@@ -36,22 +38,22 @@ export abstract class NotedUnit implements Unit {
   abstract encode(writer: ByteWriter): void;
 }
 
-/** A checkpoint's unit, as bytes. */
+/** An encoded unit. */
 export interface CheckpointUnit {
   readonly key: number;
   readonly bytes: Uint8Array;
 }
 
-/** What a pump of a checkpoint gives. */
+/** One batch of a checkpoint's output. */
 export interface CheckpointPart {
   readonly units: readonly CheckpointUnit[];
-  /** Keys of units that are no more. */
+  /** The keys of the units that have been removed. */
   readonly removed: readonly number[];
-  /** True when the checkpoint is complete: `endCheckpoint` comes next. */
+  /** True when the checkpoint is complete and the caller should call `endCheckpoint`. */
   readonly done: boolean;
 }
 
-/** The kinds of units: a key is number * 8 + kind. */
+/** The kinds of unit. A unit's key is its number * 8 + its kind. */
 export const UNIT_KIND = {
   header: 0,
   queue: 1,
@@ -63,23 +65,24 @@ export const UNIT_KIND = {
   fifo: 7,
 } as const;
 
-/** The key of the unit of `kind` with a number of its own within the kind. */
+/** Returns the key of the unit with the given kind and number. */
 export function unitKey(kind: number, number: number): number {
   return number * 8 + kind;
 }
 
 interface Running {
-  /** Units to take, in order; those touched meanwhile have left `pending` and are passed over. */
+  /** The units to write, in order. Those touched since the start have already been copied and are skipped. */
   readonly pending: readonly Unit[];
   next: number;
-  /** Encoded already: the header, and units that were about to change. */
+  /** Units that are already encoded: the header, and units that were about to change. */
   copied: CheckpointUnit[];
-  /** Units whose bytes are part of this checkpoint, for the case that it fails. */
+  /** The units included so far, which are marked as changed again if the checkpoint fails. */
   readonly taken: Unit[];
   readonly removed: readonly number[];
   removedGiven: boolean;
 }
 
+/** Tracks changed and removed units, and produces checkpoints incrementally. */
 export class UnitLedger {
   #changed: Unit[] = [];
   #removed: number[] = [];
@@ -91,7 +94,7 @@ export class UnitLedger {
     return this.#running !== undefined;
   }
 
-  /** Call before changing a unit. Callers on hot paths test for `changed` themselves. */
+  /** Must be called before a unit is changed. Hot paths check for `MARK.changed` themselves to avoid the call. */
   touch(unit: Unit): void {
     if (unit.mark === MARK.changed) return;
     assert(
@@ -102,21 +105,21 @@ export class UnitLedger {
     this.add(unit);
   }
 
-  /** Takes in a new unit. */
+  /** Registers a new unit as changed. */
   add(unit: Unit): void {
     unit.mark = MARK.changed;
     unit.position = this.#changed.length;
     this.#changed.push(unit);
   }
 
-  /** The unit is no more. One that a running checkpoint has yet to take must keep its bytes until then. */
+  /** Removes a unit. If the running checkpoint has yet to write it, its contents must stay intact until then. */
   remove(unit: Unit): void {
     if (unit.mark === MARK.changed) this.#dropChanged(unit);
     if (unit.saved || unit.mark === MARK.pending) this.#removed.push(unit.key);
     unit.mark = unit.mark === MARK.pending ? MARK.leaving : MARK.gone;
   }
 
-  /** Begins a checkpoint of the changed units, or of `all`. `header` is taken as it is now. */
+  /** Starts a checkpoint of `all`, or of the changed units if it is undefined. The header is encoded immediately. */
   begin(all: Iterable<Unit> | undefined, header: Unit): void {
     assert(this.#running === undefined, "a checkpoint is running");
     const pending = all === undefined ? this.#changed : [...all];
@@ -134,7 +137,7 @@ export class UnitLedger {
     this.#running.copied.push({ key: header.key, bytes: this.bytesOf(header) });
   }
 
-  /** The next units, of about `bytesMax` bytes: at least one while there are any. */
+  /** Returns about `bytesMax` bytes of the next units, and at least one unit while any remain. */
   next(bytesMax: number): CheckpointPart {
     const running = must(this.#running, "no checkpoint is running");
     const units = running.copied;
@@ -155,7 +158,7 @@ export class UnitLedger {
     return { units, removed, done: running.next === running.pending.length };
   }
 
-  /** Ends the checkpoint. Unless it is durable (`ok`), all that it took counts as changed again. */
+  /** Ends the checkpoint. Unless it is durable (`ok`), all of its units are marked as changed again. */
   end(ok: boolean): void {
     const running = must(this.#running, "no checkpoint is running");
     this.#running = undefined;
@@ -170,7 +173,7 @@ export class UnitLedger {
     this.#removed = [...running.removed, ...this.#removed];
   }
 
-  /** The unit as bytes of their own. */
+  /** Encodes the unit into a new array. */
   bytesOf(unit: Unit): Uint8Array {
     unit.encode(this.#writer);
     return this.#writer.take();

@@ -1,3 +1,4 @@
+/** Tests the expiry, chunking, checkpointing and validation of `WindowLog`. */
 import { ByteReader, ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { FIFO_WINDOW_MS } from "../limits.ts";
@@ -29,7 +30,7 @@ function unitsOf(log: WindowLog): CheckpointUnit[] {
   return log.units().map((unit: Unit) => ({ key: unit.key, bytes: ledger.bytesOf(unit) }));
 }
 
-/** The log that these units make; undefined when it refuses one. */
+/** Loads a log from these units. Returns undefined if one is rejected. */
 function loaded(units: readonly CheckpointUnit[]): WindowLog | undefined {
   const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
   for (const { key, bytes } of units) {
@@ -83,7 +84,7 @@ describe("what a FIFO queue remembers", () => {
   test("is in units of 60 KiB, which end with their last record", () => {
     const host = new Host();
     const log = new WindowLog(host, FIFO_UNIT.attempts, QUEUE);
-    // With its header a record has 1 KiB.
+    // Each record has 1 KiB, including its header.
     for (let n = 0; n < 121; n++) log.record(keyOf(n), n, new Uint8Array(1_000));
     const [first, second, third] = log.units();
     expect(unitsOf(log).map((unit) => unit.bytes.length - 8)).toEqual([61_440, 61_440, 1_024]);
@@ -105,7 +106,7 @@ describe("what a FIFO queue remembers", () => {
     const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
     const spread = (n: number): Key => Uint32Array.of(Math.imul(n, 0x9e37_79b1), n, 0, 0);
     const load = (n: number): boolean => {
-      // A key, a time and no content.
+      // A record with a key, a time and no content.
       const bytes = new Uint8Array(24);
       bytes.set(new Uint8Array(spread(n).buffer));
       return log.load(n, new ByteReader(bytes));

@@ -1,10 +1,10 @@
 /**
- * What a FIFO queue remembers for five minutes: an append-only log of records in chunks, found by key. A
- * record counts until exactly five minutes of cluster time after it was written; its memory goes with its
- * chunk. Two logs of a queue: deduplication ids with the sequence of their first send, and receive attempts
- * with their grant.
+ * An append-only, chunked log of records that expire after five minutes, with an index by key. Each FIFO queue has two:
+ * one maps deduplication ids to the sequence number of the first send, the other maps receive attempt ids to their
+ * grants. A record expires exactly five minutes of cluster time after it was written, and its memory is freed with its
+ * chunk. A record is:
  *
- *     16 bytes of key · u48 cluster time · u16 length · that many bytes
+ *     16 bytes of key · u48 cluster time · u16 length · content
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { FIFO_WINDOW_MS } from "../limits.ts";
@@ -21,21 +21,21 @@ import { NotedUnit, UNIT_KIND, type Unit, type UnitLedger, unitKey } from "./uni
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 24;
-/** A place is a chunk's number in the log (16 bits) and an offset in it (16 bits). */
+/** A record's position is its chunk's number in the log (16 bits) and its offset in the chunk (16 bits). */
 const CHUNKS_MAX = 0xffff;
 const FIFO_UNIT_VERSION = 1;
 
-/** What a unit of the FIFO kind holds. */
+/** The content types of a unit of kind `fifo`. */
 export const FIFO_UNIT = { groups: 1, deduplications: 2, attempts: 3 } as const;
 
-/** Begins a unit of the FIFO kind. */
+/** Writes the header of a unit of kind `fifo`. */
 export function encodeFifoUnit(writer: ByteWriter, content: number, queueId: number): void {
   writer.u8(FIFO_UNIT_VERSION);
   writer.u8(content);
   writer.u48(queueId);
 }
 
-/** Reads what `encodeFifoUnit` wrote; undefined for what is no such unit. */
+/** Reads the output of `encodeFifoUnit`. Returns undefined if it is malformed. */
 export function decodeFifoUnit(
   reader: ByteReader,
 ): { readonly content: number; readonly queueId: number } | undefined {
@@ -51,7 +51,7 @@ class WindowChunk extends NotedUnit {
   readonly #content: number;
   readonly #queueId: number;
   readonly records: ByteWriter = new ByteWriter(1_024);
-  /** Cluster time of the last record. */
+  /** The cluster time of the last record. */
   lastAt = 0;
 
   constructor(number: number, content: number, queueId: number) {
@@ -67,19 +67,20 @@ class WindowChunk extends NotedUnit {
   }
 }
 
-/** What a log needs of its machine. */
+/** The parts of the machine that a window log or group table needs to manage its checkpoint units. */
 export interface WindowHost {
   readonly units: UnitLedger;
   takeUnit(): number;
 }
 
+/** Keyed records that expire after `FIFO_WINDOW_MS`. */
 export class WindowLog implements KeyOwner {
   readonly #host: WindowHost;
   readonly #content: number;
   readonly #queueId: number;
   readonly #index: KeyIndex = new KeyIndex(this);
   #chunks: WindowChunk[] = [];
-  /** Number, in the log, of the first chunk. */
+  /** The number of the first chunk, counted from the start of the log. */
   #first = 0;
   #bytes = 0;
   readonly #key: Key = new Uint32Array(KEY_WORDS);
@@ -90,7 +91,7 @@ export class WindowLog implements KeyOwner {
     this.#queueId = queueId;
   }
 
-  /** Bytes of the records. */
+  /** The total size of the records in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -99,7 +100,7 @@ export class WindowLog implements KeyOwner {
     return this.#index.bytes;
   }
 
-  /** A reader of what was recorded last under the key, unless that was five minutes ago. */
+  /** Returns a reader for the content of the key's latest record, or undefined if there is none or it has expired. */
   find(key: Key, now: number): ByteReader | undefined {
     const place = this.#index.find(key);
     if (place < 0) return undefined;
@@ -110,7 +111,7 @@ export class WindowLog implements KeyOwner {
     return new ByteReader(bytes, reader.position, reader.position + length);
   }
 
-  /** Records something under the key, in the place of what there was. */
+  /** Appends a record, which supersedes any earlier one with the same key. */
   record(key: Key, now: number, content: Uint8Array): void {
     const length = RECORD_HEADER_BYTES + content.length;
     let chunk = this.#chunks.at(-1);
@@ -132,7 +133,7 @@ export class WindowLog implements KeyOwner {
     this.#index.set(key, this.#place(this.#chunks.length - 1, offset));
   }
 
-  /** Frees the chunks of which nothing counts any more, and more of them while there are over `bytesMax` bytes. */
+  /** Frees the chunks whose records have all expired, and further chunks while the size exceeds `bytesMax`. */
   expire(now: number, bytesMax: number = Number.POSITIVE_INFINITY): void {
     for (;;) {
       const chunk = this.#chunks[0];
@@ -142,7 +143,7 @@ export class WindowLog implements KeyOwner {
     }
   }
 
-  /** Frees everything; the log is not used again. */
+  /** Removes the log's checkpoint units. The log must not be used afterwards. */
   close(): void {
     for (const chunk of this.#chunks) this.#host.units.remove(chunk);
     this.#chunks = [];
@@ -158,7 +159,7 @@ export class WindowLog implements KeyOwner {
     return sameKey(this.#key, key);
   }
 
-  /** Takes in a chunk's unit behind the last, in ascending order of their numbers; false for what is none. */
+  /** Loads the next chunk; chunks must come in ascending order. Returns false if the unit is malformed. */
   load(number: number, reader: ByteReader): boolean {
     const records = reader.raw(reader.remaining);
     if (records.length > CHUNK_BYTES_MAX || records.length === 0) return false;
@@ -184,7 +185,7 @@ export class WindowLog implements KeyOwner {
     return this.#chunks.length <= CHUNKS_MAX;
   }
 
-  /** What is wrong with the records, in words; undefined when nothing is. */
+  /** Validates every record with `check`. Returns a description of the first problem, or undefined. */
   check(now: number, check: (reader: ByteReader) => string | undefined): string | undefined {
     for (const chunk of this.#chunks) {
       if (chunk.lastAt > now) return "remembers something of the future";
