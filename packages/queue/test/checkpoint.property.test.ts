@@ -64,7 +64,7 @@ function step(machine: QueueMachine, data: Uint8Array, outcomes: unknown): Step 
 }
 
 /** Applies the steps in `range` (end exclusive) and compares each result with the recorded one. */
-function follow(
+function replaySteps(
   machine: QueueMachine,
   steps: readonly Step[],
   range: readonly [number, number],
@@ -78,8 +78,8 @@ function follow(
   }
 }
 
-describe("a checkpoint", () => {
-  it("and the rest of the log make what the whole log makes", () => {
+describe("checkpoints", () => {
+  it("a checkpoint plus the rest of the log is equivalent to the whole log", () => {
     const cuts = fc.record({
       first: fc.nat(40),
       slice: fc.integer({ min: 1, max: 3 }),
@@ -94,9 +94,9 @@ describe("a checkpoint", () => {
         const driver = begin(new Scenario());
         const store: UnitStore = new Map();
         let at = Math.min(cut.first, steps.length);
-        follow(driver.machine, steps, [0, at]);
+        replaySteps(driver.machine, steps, [0, at]);
         const between = (): void => {
-          follow(driver.machine, steps, [at, at + cut.slice]);
+          replaySteps(driver.machine, steps, [at, at + cut.slice]);
           at = Math.min(at + cut.slice, steps.length);
         };
         const options = { mode: "full", bytes: cut.bytes, between } as const;
@@ -104,28 +104,28 @@ describe("a checkpoint", () => {
         if (cut.failFirst) failedCheckpoint(driver.machine, options);
         const firstAt = at;
         checkpoint(driver.machine, store, options);
-        follow(restored(store), steps, [firstAt, steps.length]);
+        replaySteps(restored(store), steps, [firstAt, steps.length]);
 
-        follow(driver.machine, steps, [at, at + cut.second]);
+        replaySteps(driver.machine, steps, [at, at + cut.second]);
         at = Math.min(at + cut.second, steps.length);
         if (cut.fail) failedCheckpoint(driver.machine, { ...options, mode: "changed" });
         const secondAt = at;
         checkpoint(driver.machine, store, { ...options, mode: "changed" });
         const second = restored(store);
         if (secondAt > 0) expect(second.stateHash()).toBe(steps[secondAt - 1]?.state);
-        follow(second, steps, [secondAt, steps.length]);
-        follow(driver.machine, steps, [at, steps.length]);
+        replaySteps(second, steps, [secondAt, steps.length]);
+        replaySteps(driver.machine, steps, [at, steps.length]);
       }),
       { numRuns: runs(50) },
     );
   });
 
-  it("holds each unit once, however its keys are ordered", () => {
+  it("a checkpoint restores the same state for any order of its units", () => {
     fc.assert(
       fc.property(histories(30), fc.integer(), (history, shuffle) => {
         const steps = record(history);
         const driver = begin(new Scenario());
-        follow(driver.machine, steps, [0, steps.length]);
+        replaySteps(driver.machine, steps, [0, steps.length]);
         const store: UnitStore = new Map();
         checkpoint(driver.machine, store, { mode: "full" });
         const order = [...store].sort(
@@ -138,7 +138,7 @@ describe("a checkpoint", () => {
     );
   });
 
-  it("that is damaged gives an error text, or another state that keeps every invariant", () => {
+  it("a corrupt checkpoint is either rejected or loads to a state that satisfies every invariant", () => {
     fc.assert(
       fc.property(
         histories(25),
@@ -150,23 +150,23 @@ describe("a checkpoint", () => {
           },
         ),
         fc.nat(9),
-        (history, damages, cut) => {
+        (history, corruptions, cut) => {
           const driver = begin(new Scenario());
           const steps = record(history);
           for (const { data } of steps) driver.apply(data);
           const store: UnitStore = new Map();
           checkpoint(driver.machine, store, { mode: "full" });
           const keys = [...store.keys()];
-          for (const { unit, at, xor } of damages) {
+          for (const { unit, at, xor } of corruptions) {
             const bytes = store.get(keys[unit % keys.length] ?? 0);
             if (bytes === undefined || bytes.length === 0) continue;
             bytes[at % bytes.length] = (bytes[at % bytes.length] ?? 0) ^ xor;
           }
           if (cut < 2) {
-            const key = keys[(damages[0]?.unit ?? 0) % keys.length] ?? 0;
-            store.set(key, (store.get(key) ?? new Uint8Array()).slice(0, damages[0]?.at ?? 0));
+            const key = keys[(corruptions[0]?.unit ?? 0) % keys.length] ?? 0;
+            store.set(key, (store.get(key) ?? new Uint8Array()).slice(0, corruptions[0]?.at ?? 0));
           }
-          if (cut === 9) store.delete(keys[(damages[0]?.unit ?? 0) % keys.length] ?? 0);
+          if (cut === 9) store.delete(keys[(corruptions[0]?.unit ?? 0) % keys.length] ?? 0);
           const machine = restore(store);
           if (typeof machine === "string") expect(machine).not.toBe("");
           else expect(machine.checkInvariants()).toBeUndefined();

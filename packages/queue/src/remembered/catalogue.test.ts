@@ -18,8 +18,8 @@ function reserve(catalogue: Catalogue, name: string): CatalogueRecord {
 }
 
 function unitsOf(catalogue: Catalogue): [number, Uint8Array][] {
-  const ledger = new UnitLedger();
-  return [...catalogue.units()].map((unit) => [unit.key, ledger.bytesOf(unit)]);
+  const tracker = new UnitLedger();
+  return [...catalogue.units()].map((unit) => [unit.key, tracker.bytesOf(unit)]);
 }
 
 function namesOf(entries: readonly CatalogueEntry[]): string[] {
@@ -43,50 +43,53 @@ function expected(
 }
 
 describe("the catalogue", () => {
-  test.each([1, 2, 3])("lists what is active, in the order of names (seed %i)", (seed) => {
-    const random = new Prng(seed);
-    const units = new UnitLedger();
-    let catalogue = new Catalogue(units);
-    const records = new Map<string, CatalogueRecord>();
-    for (let step = 0; step < 150; step++) {
-      const name = random.pick(NAMES);
-      const record = records.get(name);
-      if (record === undefined) records.set(name, reserve(catalogue, name));
-      else if (record.state === "reserved") catalogue.setState(record, "active");
-      else if (record.state === "active") {
-        if (random.chance(1, 3)) catalogue.setState(record, "deleting");
-      } else {
-        catalogue.remove(record);
-        records.delete(name);
+  test.each([1, 2, 3])(
+    "list returns the active entries in name order, also after a reload (seed %i)",
+    (seed) => {
+      const random = new Prng(seed);
+      const units = new UnitLedger();
+      let catalogue = new Catalogue(units);
+      const records = new Map<string, CatalogueRecord>();
+      for (let step = 0; step < 150; step++) {
+        const name = random.pick(NAMES);
+        const record = records.get(name);
+        if (record === undefined) records.set(name, reserve(catalogue, name));
+        else if (record.state === "reserved") catalogue.setState(record, "active");
+        else if (record.state === "active") {
+          if (random.chance(1, 3)) catalogue.setState(record, "deleting");
+        } else {
+          catalogue.remove(record);
+          records.delete(name);
+        }
+        const all = [...records.values()];
+        const active = namesOf(all.filter(({ state }) => state === "active"));
+        const options = {
+          prefix: random.pick(["", "", "a", "a-", "/", "x"]),
+          after: random.pick(["", ...NAMES]),
+          limit: random.between(0, 4),
+        };
+        expect(namesOf(catalogue.list(options))).toEqual(expected(active, options));
+        const open = all.filter(({ state }) => state !== "active");
+        open.sort((a, b) => a.queueId - b.queueId);
+        expect(namesOf(catalogue.unfinished(3))).toEqual(namesOf(open.slice(0, 3)));
+        expect([catalogue.size, catalogue.byName(name)]).toEqual([all.length, records.get(name)]);
+        if (step !== 75) continue;
+        const reloaded = new Catalogue(units);
+        for (const [key, bytes] of unitsOf(catalogue).reverse()) {
+          expect(load(reloaded, Math.floor(key / 8), bytes)).toBe(true);
+        }
+        expect(unitsOf(reloaded)).toEqual(unitsOf(catalogue));
+        reloaded.nextQueueId = catalogue.nextQueueId;
+        catalogue = reloaded;
+        for (const each of records.keys()) {
+          const loaded = catalogue.byName(each);
+          if (loaded !== undefined) records.set(each, loaded);
+        }
       }
-      const all = [...records.values()];
-      const active = namesOf(all.filter(({ state }) => state === "active"));
-      const options = {
-        prefix: random.pick(["", "", "a", "a-", "/", "x"]),
-        after: random.pick(["", ...NAMES]),
-        limit: random.between(0, 4),
-      };
-      expect(namesOf(catalogue.list(options))).toEqual(expected(active, options));
-      const open = all.filter(({ state }) => state !== "active");
-      open.sort((a, b) => a.queueId - b.queueId);
-      expect(namesOf(catalogue.unfinished(3))).toEqual(namesOf(open.slice(0, 3)));
-      expect([catalogue.size, catalogue.byName(name)]).toEqual([all.length, records.get(name)]);
-      if (step !== 75) continue;
-      const again = new Catalogue(units);
-      for (const [key, bytes] of unitsOf(catalogue).reverse()) {
-        expect(load(again, Math.floor(key / 8), bytes)).toBe(true);
-      }
-      expect(unitsOf(again)).toEqual(unitsOf(catalogue));
-      again.nextQueueId = catalogue.nextQueueId;
-      catalogue = again;
-      for (const each of records.keys()) {
-        const loaded = catalogue.byName(each);
-        if (loaded !== undefined) records.set(each, loaded);
-      }
-    }
-  });
+    },
+  );
 
-  test("gives an id to a name once, and tells a checkpoint of each change", () => {
+  test("queue ids are never reused, and every change appears in the next checkpoint", () => {
     const units = new UnitLedger();
     const catalogue = new Catalogue(units);
     const header: Unit = { key: 0, mark: MARK.clean, position: 0, saved: false, encode: () => {} };
@@ -113,7 +116,7 @@ describe("the catalogue", () => {
     expect(changes()).toEqual([[], [42]]);
   });
 
-  test("takes no unit that it did not write", () => {
+  test("malformed and duplicate catalogue units are rejected", () => {
     const catalogue = new Catalogue(new UnitLedger());
     const good = reserve(catalogue, "q");
     const [[, bytes = new Uint8Array()] = []] = unitsOf(catalogue);
@@ -130,14 +133,14 @@ describe("the catalogue", () => {
     removal.raw(active.subarray(0, state));
     for (const byte of [0, 1, 0, 1, 0, 1, 65, 0, 0, 0]) removal.u8(byte);
     const bad = {
-      "of another version": changed(bytes, 0, 2),
-      "in no state": changed(bytes, state, 3),
-      "active, with a creation": changed(bytes, state, 1),
-      "reserved, without one": changed(active, state, 0),
-      "with half a creation": changed(bytes, follows, 2),
+      "unknown version": changed(bytes, 0, 2),
+      "unknown state": changed(bytes, state, 3),
+      "active with creation settings": changed(bytes, state, 1),
+      "reserved without creation settings": changed(active, state, 0),
+      "invalid creation flag": changed(bytes, follows, 2),
       cut: bytes.slice(0, -1),
       longer: Uint8Array.of(...active, 0),
-      "with a text that is removed": removal.take(),
+      "text removal in the creation settings": removal.take(),
     };
     const empty = (): Catalogue => new Catalogue(new UnitLedger());
     for (const [what, unit] of Object.entries(bad)) {

@@ -57,13 +57,13 @@ export class CatalogueRecord extends NotedUnit implements CatalogueEntry {
   state: CatalogueState = "reserved";
   creation: Creation | undefined = undefined;
 
-  constructor(place: { name: string; queueId: QueueId; group: GroupId; placement: number }) {
+  constructor(fields: { name: string; queueId: QueueId; group: GroupId; placement: number }) {
     super();
-    this.name = place.name;
-    this.queueId = place.queueId;
-    this.group = place.group;
-    this.placement = place.placement;
-    this.key = unitKey(UNIT_KIND.catalogue, place.queueId);
+    this.name = fields.name;
+    this.queueId = fields.queueId;
+    this.group = fields.group;
+    this.placement = fields.placement;
+    this.key = unitKey(UNIT_KIND.catalogue, fields.queueId);
   }
 
   encode(writer: ByteWriter): void {
@@ -108,11 +108,11 @@ export class Catalogue {
   }
 
   /** Assigns the next queue id to a name that is not in use. */
-  reserve(place: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
+  reserve(fields: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
     const queueId = this.nextQueueId as QueueId;
     this.nextQueueId += 1;
-    const record = new CatalogueRecord({ ...place, queueId, placement: 1 });
-    record.creation = place.creation;
+    const record = new CatalogueRecord({ ...fields, queueId, placement: 1 });
+    record.creation = fields.creation;
     this.#add(record);
     this.#units.add(record);
     return record;
@@ -132,8 +132,8 @@ export class Catalogue {
     this.#byId.delete(record.queueId);
     this.#byName.delete(record.name);
     this.#unfinished.delete(record.queueId);
-    const place = this.#placeOf(record.name);
-    this.#names.splice(place, 1);
+    const index = this.#lowerBound(record.name);
+    this.#names.splice(index, 1);
     this.#units.remove(record);
   }
 
@@ -144,13 +144,13 @@ export class Catalogue {
   list(options: { prefix: string; after: string; limit: number }): CatalogueEntry[] {
     const { prefix, after, limit } = options;
     const found: CatalogueEntry[] = [];
-    const from = Math.max(this.#placeOf(prefix), this.#placeOf(after));
-    for (let place = from; place < this.#names.length; place++) {
+    const from = Math.max(this.#lowerBound(prefix), this.#lowerBound(after));
+    for (let index = from; index < this.#names.length; index++) {
       if (found.length >= limit) break;
-      const name = this.#names[place] ?? "";
+      const name = this.#names[index] ?? "";
       if (!name.startsWith(prefix)) break;
       if (name.startsWith(SETTING_MARK) && prefix === "") {
-        place = this.#placeOf(AFTER_SETTINGS) - 1;
+        index = this.#lowerBound(AFTER_SETTINGS) - 1;
         continue;
       }
       const record = this.#byName.get(name);
@@ -197,12 +197,12 @@ export class Catalogue {
   #add(record: CatalogueRecord): void {
     this.#byId.set(record.queueId, record);
     this.#byName.set(record.name, record);
-    this.#names.splice(this.#placeOf(record.name), 0, record.name);
+    this.#names.splice(this.#lowerBound(record.name), 0, record.name);
     if (record.state !== "active") this.#unfinished.set(record.queueId, record);
   }
 
   /** Returns the index of the first name that does not sort before `name`. */
-  #placeOf(name: string): number {
+  #lowerBound(name: string): number {
     let low = 0;
     let high = this.#names.length;
     while (low < high) {

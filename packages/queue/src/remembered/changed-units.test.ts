@@ -20,7 +20,7 @@ import { queueId } from "../ids.ts";
 import type { QueueMachine } from "../machine.ts";
 
 /** Takes a full checkpoint. The returned function takes an incremental one and verifies the restored state. */
-function followed(machine: QueueMachine): (what: string) => void {
+function trackCheckpoints(machine: QueueMachine): (what: string) => void {
   const store: UnitStore = new Map();
   checkpoint(machine, store, { mode: "full" });
   return (what) => {
@@ -32,14 +32,14 @@ function followed(machine: QueueMachine): (what: string) => void {
 }
 
 function expectWritten(driver: Driver, commands: readonly TestCommand[]): void {
-  const expectAll = followed(driver.machine);
+  const expectRestorable = trackCheckpoints(driver.machine);
   for (const command of commands) {
     expect(driver.run([command])).not.toMatchObject([{ kind: "refused" }]);
-    expectAll(command.op);
+    expectRestorable(command.op);
   }
 }
 
-it("has what came to queues and went from them", () => {
+it("an incremental checkpoint includes added, received, moved and purged messages", () => {
   const fifo = [{ size: 1, group: "new", deduplicationId: "new" }];
   const origin = { source: 77, outboxSequence: 1, origin: [77, 1] } as const;
   const accepted = { ...origin, count: 1, firstReceived: 5, ageMs: 7, size: 9 };
@@ -58,7 +58,7 @@ it("has what came to queues and went from them", () => {
 });
 
 it.each(["tombstone", "extend", "release", "undelivered", "fail"] as const)(
-  "has what became of a lease by %s",
+  "an incremental checkpoint includes the effect of %s on a lease",
   (op) => {
     for (const queue of [PLAIN, FAIR, FIFO, FULL]) {
       const driver = lived();
@@ -73,7 +73,7 @@ it.each(["tombstone", "extend", "release", "undelivered", "fail"] as const)(
   },
 );
 
-it("has what was done to queues as such, and to the cluster", () => {
+it("an incremental checkpoint includes the effects of administrative commands", () => {
   const deadLetter = { queueId: queueId(9), group: groupId(7), maximumReceives: 2 };
   expectWritten(lived(), [
     { op: "cancelMove", queue: MOVED, task: 2 },
@@ -94,12 +94,12 @@ it("has what was done to queues as such, and to the cluster", () => {
   ]);
 });
 
-it("has what time did", () => {
+it("an incremental checkpoint includes time-driven changes", () => {
   const driver = lived();
-  const expectAll = followed(driver.machine);
+  const expectRestorable = trackCheckpoints(driver.machine);
   // At these times move tasks take steps, leases and delays expire, and finally retention deletes the rest.
   for (const timeMs of [4_000, 5_000, 2 * HOUR, 100 * HOUR]) {
     driver.run([], timeMs);
-    expectAll(`${timeMs}`);
+    expectRestorable(`${timeMs}`);
   }
 });

@@ -14,7 +14,7 @@ const SLOTS_MIN = 64;
 
 /** Stores the full keys, and confirms whether a given position holds a given key. */
 export interface KeyOwner {
-  holdsKey(place: number, key: Key): boolean;
+  holdsKey(position: number, key: Key): boolean;
 }
 
 /** Maps keys to positions in their owner. It grows and shrinks with the number of keys. */
@@ -39,23 +39,23 @@ export class KeyIndex {
   }
 
   /** Sets the position of a key, replacing any earlier one. */
-  set(key: Key, place: number): void {
+  set(key: Key, position: number): void {
     const slot = this.#slotOf(key);
     if (this.#table[slot * 2] !== 0) {
-      this.#table[slot * 2] = place + 1;
+      this.#table[slot * 2] = position + 1;
       return;
     }
-    this.#table[slot * 2] = place + 1;
+    this.#table[slot * 2] = position + 1;
     this.#table[slot * 2 + 1] = wordOf(key, 0);
     this.#count += 1;
     if (this.#count * 2 > this.#table.length / 2) this.#resize(this.#table.length);
   }
 
   /** Removes the key if it maps to `position`. Later entries shift back so that no probe sequence is broken. */
-  remove(key: Key, place: number): void {
+  remove(key: Key, position: number): void {
     const mask = this.#table.length / 2 - 1;
     let hole = wordOf(key, 0) & mask;
-    for (; this.#table[hole * 2] !== place + 1; hole = (hole + 1) & mask) {
+    for (; this.#table[hole * 2] !== position + 1; hole = (hole + 1) & mask) {
       if (this.#table[hole * 2] === 0) return;
     }
     this.#count -= 1;
@@ -78,9 +78,10 @@ export class KeyIndex {
     const word = wordOf(key, 0);
     const mask = this.#table.length / 2 - 1;
     for (let slot = word & mask; ; slot = (slot + 1) & mask) {
-      const place = wordOf(this.#table, slot * 2);
-      if (place === 0) return slot;
-      if (this.#table[slot * 2 + 1] === word && this.#owner.holdsKey(place - 1, key)) return slot;
+      const position = wordOf(this.#table, slot * 2);
+      if (position === 0) return slot;
+      if (this.#table[slot * 2 + 1] === word && this.#owner.holdsKey(position - 1, key))
+        return slot;
     }
   }
 

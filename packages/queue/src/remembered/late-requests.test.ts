@@ -49,164 +49,164 @@ function generation(
   return { startedAt, endedAt: startedAt + GENERATION_MS, chunks, find: () => undefined };
 }
 
-function takeOver(late: LateRequests, ended: Ended): void {
-  late.follow(ended);
-  for (let i = 0; i <= ended.chunks.length; i++) late.advance(ended.endedAt);
+function archiveAll(archive: LateRequests, closed: Ended): void {
+  archive.follow(closed);
+  for (let i = 0; i <= closed.chunks.length; i++) archive.advance(closed.endedAt);
 }
 
-describe("late requests", () => {
-  test("of five minutes at 25,000 sends a second have room", () => {
-    const late = new LateRequests();
+describe("RequestArchive", () => {
+  test("five minutes of 25,000 sends per second fit within the size limit", () => {
+    const archive = new LateRequests();
     const count = 100_000;
-    takeOver(late, generation({ from: 0, end: count }, 0));
-    for (const n of [0, 1, count - 1]) expect(late.find(hashOf(n))).toEqual(sent(n));
-    expect(late.find(hashOf(count))).toBeUndefined();
-    const bytesEach = late.bytes / count;
+    archiveAll(archive, generation({ from: 0, end: count }, 0));
+    for (const n of [0, 1, count - 1]) expect(archive.find(hashOf(n))).toEqual(sent(n));
+    expect(archive.find(hashOf(count))).toBeUndefined();
+    const bytesEach = archive.bytes / count;
     expect(bytesEach * RATE * (RETRY_WINDOW_MS / 1_000)).toBeLessThan(LATE_BYTES_MAX);
   });
 
-  test("beyond their room are forgotten, the oldest first", () => {
-    const late = new LateRequests(500_000);
+  test("the oldest generations are evicted when the size limit is exceeded", () => {
+    const archive = new LateRequests(500_000);
     for (let i = 0; i < 5; i++) {
-      takeOver(late, generation({ from: i * 10_000, end: (i + 1) * 10_000 }, i * 1_000));
-      expect(late.bytes).toBeLessThan(750_000);
+      archiveAll(archive, generation({ from: i * 10_000, end: (i + 1) * 10_000 }, i * 1_000));
+      expect(archive.bytes).toBeLessThan(750_000);
     }
-    expect(late.find(hashOf(0))).toBeUndefined();
-    expect(late.find(hashOf(49_999))).toEqual(sent(49_999));
+    expect(archive.find(hashOf(0))).toBeUndefined();
+    expect(archive.find(hashOf(49_999))).toEqual(sent(49_999));
   });
 
-  test("have room to the last byte", () => {
-    const ended = generation({ from: 0, end: 1_000 }, 0);
-    const late = new LateRequests();
-    takeOver(late, ended);
+  test("a generation is kept at exactly the size limit and evicted one byte above it", () => {
+    const closed = generation({ from: 0, end: 1_000 }, 0);
+    const archive = new LateRequests();
+    archiveAll(archive, closed);
     const isKept = [0, -1].map((more) => {
-      const other = new LateRequests(late.bytes + more);
-      takeOver(other, ended);
+      const other = new LateRequests(archive.bytes + more);
+      archiveAll(other, closed);
       return other.find(hashOf(0)) !== undefined;
     });
     expect(isKept).toEqual([true, false]);
   });
 
-  test("without any room are known until all of them were taken over", () => {
-    const late = new LateRequests(0);
-    const ended = generation({ from: 0, end: 3 * CHUNK_RECORDS }, 0);
-    late.follow({ ...ended, find: () => sent(1) });
+  test("with a size limit of 0, a generation is still found until it is completely archived", () => {
+    const archive = new LateRequests(0);
+    const closed = generation({ from: 0, end: 3 * CHUNK_RECORDS }, 0);
+    archive.follow({ ...closed, find: () => sent(1) });
     const isKnown = [1, 2, 3].map(() => {
-      late.advance(GENERATION_MS);
-      return late.find(hashOf(1)) !== undefined;
+      archive.advance(GENERATION_MS);
+      return archive.find(hashOf(1)) !== undefined;
     });
-    expect([isKnown, late.bytes]).toEqual([[true, true, false], 0]);
+    expect([isKnown, archive.bytes]).toEqual([[true, true, false], 0]);
   });
 
-  test("are forgotten when nobody tries again", () => {
-    const late = new LateRequests();
-    takeOver(late, generation({ from: 1, end: 2 }, 0));
-    late.advance(GENERATION_MS + RETRY_WINDOW_MS);
-    expect(late.find(hashOf(1))).toEqual(sent(1));
-    late.advance(GENERATION_MS + RETRY_WINDOW_MS + 1);
-    expect(late.find(hashOf(1))).toBeUndefined();
-    expect(late.bytes).toBe(0);
+  test("a generation is evicted after the retry window", () => {
+    const archive = new LateRequests();
+    archiveAll(archive, generation({ from: 1, end: 2 }, 0));
+    archive.advance(GENERATION_MS + RETRY_WINDOW_MS);
+    expect(archive.find(hashOf(1))).toEqual(sent(1));
+    archive.advance(GENERATION_MS + RETRY_WINDOW_MS + 1);
+    expect(archive.find(hashOf(1))).toBeUndefined();
+    expect(archive.bytes).toBe(0);
   });
 
-  test("leave out what may be done again", () => {
-    const late = new LateRequests();
+  test("commands that are safe to repeat are not archived", () => {
+    const archive = new LateRequests();
     const outcomes = [Uint8Array.of(COMMAND.receive, 1), Uint8Array.of(COMMAND.purgeQueue, 1)];
-    const ended = generation({ from: 0, end: 2 }, 0, (n) => must(outcomes[n], "an outcome"));
-    takeOver(late, ended);
-    expect(late.find(hashOf(0))).toBeUndefined();
-    expect(late.find(hashOf(1))).toEqual(outcomes[1]);
+    const closed = generation({ from: 0, end: 2 }, 0, (n) => must(outcomes[n], "an outcome"));
+    archiveAll(archive, closed);
+    expect(archive.find(hashOf(0))).toBeUndefined();
+    expect(archive.find(hashOf(1))).toEqual(outcomes[1]);
   });
 
-  test("are known while they are taken over, and count as finished when that is done", () => {
-    const late = new LateRequests();
+  test("a generation is searchable while being archived, and is listed only when complete", () => {
+    const archive = new LateRequests();
     const outcomes = [Uint8Array.of(COMMAND.tombstone, 1), sent(1)];
     const outcomeOf = (n: number): Uint8Array => must(outcomes[n], "an outcome");
-    const ended = generation({ from: 0, end: 2 }, 0, outcomeOf);
+    const closed = generation({ from: 0, end: 2 }, 0, outcomeOf);
     const find = (hash: Uint8Array): Uint8Array | undefined =>
       outcomes.find((_, n) => hashOf(n).join() === hash.join());
-    late.follow({ ...ended, chunks: [...ended.chunks, { records: new ByteWriter(0) }], find });
-    expect([late.find(hashOf(0)), late.find(hashOf(1))]).toEqual([undefined, sent(1)]);
+    archive.follow({ ...closed, chunks: [...closed.chunks, { records: new ByteWriter(0) }], find });
+    expect([archive.find(hashOf(0)), archive.find(hashOf(1))]).toEqual([undefined, sent(1)]);
     // Each call archives one chunk.
-    const finished = [1, 2].map(() => [...late.finished()]);
+    const finished = [1, 2].map(() => [...archive.finished()]);
     expect(finished.map(({ length }) => length)).toEqual([0, 1]);
     expect(finished[1]).toMatchObject([{ of: "calls", startedAt: 0, endedAt: GENERATION_MS }]);
-    expect(late.find(hashOf(1))).toEqual(sent(1));
+    expect(archive.find(hashOf(1))).toEqual(sent(1));
   });
 
-  test("with a key are known for a day, by their keys alone", () => {
-    const late = new LateRequests();
+  test("deduplication keys outlive the retry window, can be restored, and expire after a day", () => {
+    const archive = new LateRequests();
     const keyed = asKeyHash(hashOf(1));
     const records = new ByteWriter(64);
     records.raw(keyed);
     records.u16(15);
     records.raw(sent(1));
-    takeOver(late, { ...generation({ from: 0, end: 0 }, 0), chunks: [{ records }] });
-    late.advance(GENERATION_MS + RETRY_WINDOW_MS + 1);
-    expect([late.find(keyed), late.find(hashOf(1))]).toEqual([sent(1), undefined]);
-    const ages = [...late.finished()];
-    expect(ages).toMatchObject([{ of: "keys", startedAt: 0 }]);
+    archiveAll(archive, { ...generation({ from: 0, end: 0 }, 0), chunks: [{ records }] });
+    archive.advance(GENERATION_MS + RETRY_WINDOW_MS + 1);
+    expect([archive.find(keyed), archive.find(hashOf(1))]).toEqual([sent(1), undefined]);
+    const generations = [...archive.finished()];
+    expect(generations).toMatchObject([{ of: "keys", startedAt: 0 }]);
     const other = new LateRequests();
-    expect(ages.map((age) => other.recall(age))).toEqual([true]);
+    expect(generations.map((archived) => other.recall(archived))).toEqual([true]);
     expect(other.find(keyed)).toEqual(sent(1));
-    late.advance(DAY_MS * 2);
-    expect(late.find(keyed)).toBeUndefined();
+    archive.advance(DAY_MS * 2);
+    expect(archive.find(keyed)).toBeUndefined();
   });
 
-  test("with keys are taken over a little at each entry", () => {
-    const late = new LateRequests();
-    const ended = generation({ from: 0, end: 20 * CHUNK_RECORDS }, 0);
-    for (const { records } of ended.chunks) {
+  test("deduplication keys are indexed incrementally, one chunk per entry", () => {
+    const archive = new LateRequests();
+    const closed = generation({ from: 0, end: 20 * CHUNK_RECORDS }, 0);
+    for (const { records } of closed.chunks) {
       const bytes = records.view();
       for (let at = 0; at < bytes.length; at += 33) {
         bytes.set(asKeyHash(bytes.subarray(at, at + 16)), at);
       }
     }
-    late.follow(ended);
-    const grown = ended.chunks.map(() => {
-      const before = late.bytes;
-      late.advance(GENERATION_MS);
-      return late.bytes - before;
+    archive.follow(closed);
+    const grown = closed.chunks.map(() => {
+      const before = archive.bytes;
+      archive.advance(GENERATION_MS);
+      return archive.bytes - before;
     });
     expect(Math.max(...grown)).toBeLessThan(2 * 64 * 1024);
     for (const n of [0, 20 * CHUNK_RECORDS - 1]) {
-      expect(late.find(asKeyHash(hashOf(n)))).toEqual(sent(n));
+      expect(archive.find(asKeyHash(hashOf(n)))).toEqual(sent(n));
     }
   });
 
-  test("with keys that others tell of meanwhile are there once", () => {
-    const ended = generation({ from: 0, end: 2 * CHUNK_RECORDS }, 0);
-    for (const { records } of ended.chunks) {
+  test("deduplication keys that a peer supplies during archiving are not stored twice", () => {
+    const closed = generation({ from: 0, end: 2 * CHUNK_RECORDS }, 0);
+    for (const { records } of closed.chunks) {
       const bytes = records.view();
       bytes.set(asKeyHash(bytes.subarray(0, 16)));
     }
     const other = new LateRequests();
-    takeOver(other, ended);
-    const late = new LateRequests();
-    late.follow(ended);
-    for (const age of other.finished()) expect(late.recall(age)).toBe(true);
-    for (const _ of ended.chunks) late.advance(GENERATION_MS);
-    expect([...late.finished()]).toEqual([...other.finished()]);
-    expect(late.bytes).toBe(other.bytes);
+    archiveAll(other, closed);
+    const archive = new LateRequests();
+    archive.follow(closed);
+    for (const archived of other.finished()) expect(archive.recall(archived)).toBe(true);
+    for (const _ of closed.chunks) archive.advance(GENERATION_MS);
+    expect([...archive.finished()]).toEqual([...other.finished()]);
+    expect(archive.bytes).toBe(other.bytes);
   });
 
-  test("come back from a disk once, each at its place in time", () => {
-    const late = new LateRequests();
-    const ages = [1, 2, 3].map((n) => {
+  test("restored generations are stored once and in time order", () => {
+    const archive = new LateRequests();
+    const generations = [1, 2, 3].map((n) => {
       const other = new LateRequests();
-      takeOver(other, generation({ from: n, end: n + 1 }, n * GENERATION_MS));
-      return must([...other.finished()][0], "an age");
+      archiveAll(other, generation({ from: n, end: n + 1 }, n * GENERATION_MS));
+      return must([...other.finished()][0], "a generation");
     });
-    const startsOf = (): number[] => [...late.finished()].map(({ startedAt }) => startedAt);
-    for (const age of ages.toReversed()) expect(late.recall(age)).toBe(true);
-    const bad = { ...must(ages[0], "an age"), chunks: [Uint8Array.of(1)] };
-    expect(late.recall({ ...bad, startedAt: 7 })).toBe(false);
-    expect(late.recall(bad)).toBe(true);
+    const startsOf = (): number[] => [...archive.finished()].map(({ startedAt }) => startedAt);
+    for (const archived of generations.toReversed()) expect(archive.recall(archived)).toBe(true);
+    const bad = { ...must(generations[0], "a generation"), chunks: [Uint8Array.of(1)] };
+    expect(archive.recall({ ...bad, startedAt: 7 })).toBe(false);
+    expect(archive.recall(bad)).toBe(true);
     expect(startsOf()).toEqual([60_000, 120_000, 180_000]);
-    expect([1, 2, 3].map((n) => late.find(hashOf(n)))).toEqual([1, 2, 3].map(sent));
+    expect([1, 2, 3].map((n) => archive.find(hashOf(n)))).toEqual([1, 2, 3].map(sent));
     // The ledger still held two of these generations and closes them again, followed by a new one.
     for (const n of [2, 1, 4])
-      takeOver(late, generation({ from: n, end: n + 1 }, n * GENERATION_MS));
+      archiveAll(archive, generation({ from: n, end: n + 1 }, n * GENERATION_MS));
     expect(startsOf()).toEqual([60_000, 120_000, 180_000, 240_000]);
-    expect([1, 2, 3, 4].map((n) => late.find(hashOf(n)))).toEqual([1, 2, 3, 4].map(sent));
+    expect([1, 2, 3, 4].map((n) => archive.find(hashOf(n)))).toEqual([1, 2, 3, 4].map(sent));
   });
 });

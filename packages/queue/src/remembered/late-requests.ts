@@ -22,7 +22,7 @@ export const RETRY_WINDOW_MS = 300_000;
 export const LATE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
 
-const HARMLESS: ReadonlySet<number> = new Set([
+const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
   COMMAND.receive,
   COMMAND.tombstone,
   COMMAND.extend,
@@ -40,16 +40,16 @@ export interface Ended {
   find(hash: Uint8Array): Uint8Array | undefined;
 }
 
-interface Age {
+interface IndexedGeneration {
   readonly startedAt: number;
   readonly endedAt: number;
   readonly records: FoundRecords;
 }
 
 /** A generation that is being copied into the archive. */
-interface Source {
+interface PendingGeneration {
   readonly from: Ended;
-  readonly into: Age;
+  readonly into: IndexedGeneration;
   readonly keys: Uint8Array[];
   readonly calls: RecordGatherer;
   readonly keyed: RecordGatherer;
@@ -61,34 +61,34 @@ interface Source {
 export class LateRequests {
   readonly #bytesMax: number;
   /** Oldest first. */
-  readonly #ages: Age[] = [];
+  readonly #generations: IndexedGeneration[] = [];
   readonly #keys = new SentKeys();
   /** The generations that are being archived, one chunk at a time, oldest first. */
-  readonly #sources: Source[] = [];
+  readonly #pending: PendingGeneration[] = [];
 
   constructor(bytesMax: number = LATE_BYTES_MAX) {
     this.#bytesMax = bytesMax;
   }
 
   get bytes(): number {
-    return this.#ageBytes + this.#keys.bytes;
+    return this.#generationBytes + this.#keys.bytes;
   }
 
-  get #ageBytes(): number {
+  get #generationBytes(): number {
     let bytes = 0;
-    for (const { records } of this.#ages) bytes += records.bytes;
+    for (const { records } of this.#generations) bytes += records.bytes;
     return bytes;
   }
 
   /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
   find(hash: Uint8Array): Uint8Array | undefined {
-    for (const { from } of this.#sources) {
+    for (const { from } of this.#pending) {
       const record = from.find(hash);
       if (record !== undefined) return harmful(record);
     }
     if (isKeyHash(hash)) return this.#keys.find(hash);
-    for (let i = this.#ages.length - 1; i >= 0; i--) {
-      const record = this.#ages[i]?.records.find(hash);
+    for (let i = this.#generations.length - 1; i >= 0; i--) {
+      const record = this.#generations[i]?.records.find(hash);
       if (record !== undefined) return record;
     }
     return undefined;
@@ -100,9 +100,9 @@ export class LateRequests {
    */
   *finished(): Iterable<RequestAge> {
     this.takeOver();
-    for (const age of this.#ages) {
-      if (this.#sources.some(({ into }) => into === age)) continue;
-      const { startedAt, endedAt, records } = age;
+    for (const generation of this.#generations) {
+      if (this.#pending.some(({ into }) => into === generation)) continue;
+      const { startedAt, endedAt, records } = generation;
       yield { of: "calls", startedAt, endedAt, chunks: records.chunks };
     }
     yield* this.#keys.ages();
@@ -112,13 +112,15 @@ export class LateRequests {
    * Adds a generation that this or another replica archived, unless it is already present. Returns false if it is
    * malformed.
    */
-  recall(age: RequestAge): boolean {
-    const { startedAt, endedAt, chunks } = age;
-    if (age.of === "keys") {
+  recall(generation: RequestAge): boolean {
+    const { startedAt, endedAt, chunks } = generation;
+    if (generation.of === "keys") {
       // A generation that is still being archived will be complete soon, so it is not added.
-      return this.#sources.some(({ from }) => from.startedAt === startedAt) || this.#keys.add(age);
+      return (
+        this.#pending.some(({ from }) => from.startedAt === startedAt) || this.#keys.add(generation)
+      );
     }
-    if (this.#ages.some((each) => each.startedAt === startedAt)) return true;
+    if (this.#generations.some((each) => each.startedAt === startedAt)) return true;
     const records = new FoundRecords();
     if (!chunks.every((chunk) => records.add(chunk))) return false;
     this.#insert({ startedAt, endedAt, records });
@@ -127,14 +129,16 @@ export class LateRequests {
 
   /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
   follow(from: Ended): void {
-    const known = this.#ages.findIndex((age) => age.startedAt === from.startedAt);
-    if (known >= 0) this.#ages.splice(known, 1);
+    const known = this.#generations.findIndex(
+      (generation) => generation.startedAt === from.startedAt,
+    );
+    if (known >= 0) this.#generations.splice(known, 1);
     const { startedAt, endedAt } = from;
-    const into: Age = { startedAt, endedAt, records: new FoundRecords() };
+    const into: IndexedGeneration = { startedAt, endedAt, records: new FoundRecords() };
     const keys: Uint8Array[] = [];
     const hasKeys = this.#keys.has(startedAt);
     this.#insert(into);
-    this.#sources.push({
+    this.#pending.push({
       from,
       into,
       keys,
@@ -151,16 +155,16 @@ export class LateRequests {
   advance(now: number): void {
     this.takeOver();
     this.#keys.forget(now);
-    const [oldest] = this.#ages;
-    if (oldest === undefined || oldest === this.#sources[0]?.into) return;
-    if (now - oldest.endedAt > RETRY_WINDOW_MS || this.#ageBytes > this.#bytesMax) {
-      this.#ages.shift();
+    const [oldest] = this.#generations;
+    if (oldest === undefined || oldest === this.#pending[0]?.into) return;
+    if (now - oldest.endedAt > RETRY_WINDOW_MS || this.#generationBytes > this.#bytesMax) {
+      this.#generations.shift();
     }
   }
 
   /** Archives one chunk. The ledger also calls this for each new chunk, so archiving keeps pace with its growth. */
   takeOver(): void {
-    const [source] = this.#sources;
+    const [source] = this.#pending;
     if (source === undefined) return;
     const { from, keys, calls, keyed } = source;
     const chunk = from.chunks[source.next];
@@ -171,26 +175,26 @@ export class LateRequests {
     keyed.end();
     const { startedAt, endedAt } = from;
     if (keys.length > 0) this.#keys.end({ of: "keys", startedAt, endedAt, chunks: keys });
-    this.#sources.shift();
+    this.#pending.shift();
   }
 
-  #insert(age: Age): void {
-    this.#ages.push(age);
-    this.#ages.sort((a, b) => a.startedAt - b.startedAt);
+  #insert(generation: IndexedGeneration): void {
+    this.#generations.push(generation);
+    this.#generations.sort((a, b) => a.startedAt - b.startedAt);
   }
 }
 
 /** Returns the record, or undefined if its command is safe to repeat. */
 export function harmful(record: Uint8Array): Uint8Array | undefined {
-  return HARMLESS.has(record[0] ?? 0) ? undefined : record;
+  return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
 }
 
-function copyRecords(records: Uint8Array, { calls, keyed }: Source): void {
+function copyRecords(records: Uint8Array, { calls, keyed }: PendingGeneration): void {
   const reader = new ByteReader(records);
   while (reader.remaining > 0) {
     const hash = reader.raw(LEDGER_HASH_BYTES);
     const outcome = reader.raw(reader.u16());
-    if (HARMLESS.has(outcome[0] ?? 0)) continue;
+    if (SAFE_TO_REPEAT.has(outcome[0] ?? 0)) continue;
     if (isKeyHash(hash)) keyed.add(hash, outcome);
     else calls.add(hash, outcome);
   }

@@ -37,19 +37,19 @@ function reloaded(
   change: (bytes: Uint8Array) => Uint8Array = (bytes) => bytes,
 ): MoveTasks | undefined {
   const units = new UnitLedger();
-  const ledger = new MoveLedger(units);
-  for (const task of tasks) ledger.start(4, task);
-  const bytes = change(units.bytesOf(must(ledger.of(4), "tasks")));
-  const again = new MoveLedger(new UnitLedger());
-  if (!again.load(4, new ByteReader(bytes))) return undefined;
-  const loaded = must(again.of(4), "loaded tasks");
-  expect(again.running).toEqual(loaded.running === undefined ? [] : [loaded]);
+  const table = new MoveLedger(units);
+  for (const task of tasks) table.start(4, task);
+  const bytes = change(units.bytesOf(must(table.of(4), "tasks")));
+  const target = new MoveLedger(new UnitLedger());
+  if (!target.load(4, new ByteReader(bytes))) return undefined;
+  const loaded = must(target.of(4), "loaded tasks");
+  expect(target.running).toEqual(loaded.running === undefined ? [] : [loaded]);
   expect(loaded.saved).toBe(true);
   return loaded;
 }
 
 describe("move tasks", () => {
-  test("are the same when they are loaded", () => {
+  test("move tasks round-trip through a checkpoint unit", () => {
     const ended = taskOf({
       status: "failed",
       failure: "too-long",
@@ -61,7 +61,7 @@ describe("move tasks", () => {
     expect(reloaded([ended])?.tasks).toEqual([ended]);
   });
 
-  test("are refused when a number is none that a task can have", () => {
+  test("a unit with an out-of-range or inconsistent task field is rejected", () => {
     const most = {
       destination: ID_END - 1,
       perSecond: MOVE_RATE_MAX,
@@ -78,12 +78,12 @@ describe("move tasks", () => {
       [{ status: "failed" }, false],
       [{ failure: "no-source" }, false],
     ];
-    for (const [changes, isSound] of tasks) {
-      expect([changes, reloaded([taskOf(changes)]) !== undefined]).toEqual([changes, isSound]);
+    for (const [changes, isValid] of tasks) {
+      expect([changes, reloaded([taskOf(changes)]) !== undefined]).toEqual([changes, isValid]);
     }
   });
 
-  test("are refused when the bytes are others", () => {
+  test("a structurally malformed unit of move tasks is rejected", () => {
     const put = (at: number, value: number) => (bytes: Uint8Array) => {
       const copy = bytes.slice();
       copy[at] = value;
@@ -92,12 +92,12 @@ describe("move tasks", () => {
     // The status of the first task follows the version, the count, the id and seven numbers.
     const status = 2 + TASK_ID_BYTES + 6 + 4 + 5 * 6;
     const changes = {
-      "another version": put(0, 2),
-      "no task": () => Uint8Array.of(1, 0),
-      "fewer than it says": put(1, 2),
-      "more than it says": (bytes: Uint8Array) => Uint8Array.of(...bytes, 0),
-      "no status": put(status, 4),
-      "no failure": put(status + 1, 4),
+      "unknown version": put(0, 2),
+      "no tasks": () => Uint8Array.of(1, 0),
+      "fewer tasks than the count": put(1, 2),
+      "trailing bytes": (bytes: Uint8Array) => Uint8Array.of(...bytes, 0),
+      "unknown status": put(status, 4),
+      "unknown failure": put(status + 1, 4),
     };
     for (const [what, change] of Object.entries(changes)) {
       expect([what, reloaded([taskOf()], change)]).toEqual([what, undefined]);
@@ -110,7 +110,7 @@ describe("move tasks", () => {
     expect(reloaded([taskOf()], many(MOVE_TASKS_MAX + 1))).toBeUndefined();
   });
 
-  test("wait until their rate allows a message, and a tenth of a second at least", () => {
+  test("a task without credit waits until its rate allows one message, and at least 100 ms", () => {
     const next = (perSecond: number, credit: number): number =>
       nextStepOf(taskOf({ perSecond, credit, steppedAt: 0 }));
     expect([next(1, 0), next(1, 999), next(3, 0), next(3, 1), next(0, 0)]).toEqual([
@@ -122,41 +122,41 @@ describe("move tasks", () => {
     ]);
   });
 
-  test("run in the order of their queues, one for each, and the newest few are known", () => {
+  test("running tasks are ordered by queue id, and each queue keeps its ten newest tasks", () => {
     const units = new UnitLedger();
-    const ledger = new MoveLedger(units);
-    expect(ledger.nextStep()).toBeUndefined();
+    const table = new MoveLedger(units);
+    expect(table.nextStep()).toBeUndefined();
     for (const source of [10, 2, 7]) {
-      ledger.start(source, taskOf({ steppedAt: source * 1_000, credit: 1_000 }));
+      table.start(source, taskOf({ steppedAt: source * 1_000, credit: 1_000 }));
     }
     const sources = (list: readonly MoveTasks[]): number[] => list.map(({ source }) => source);
-    expect([sources(ledger.running), sources(ledger.all())]).toEqual([
+    expect([sources(table.running), sources(table.all())]).toEqual([
       [2, 7, 10],
       [2, 7, 10],
     ]);
-    expect(ledger.nextStep()).toBe(2_000);
-    const two = must(ledger.of(2), "tasks");
-    ledger.end(two, "failed", "queue-gone");
-    ledger.end(two, "completed", "none");
+    expect(table.nextStep()).toBe(2_000);
+    const two = must(table.of(2), "tasks");
+    table.end(two, "failed", "queue-gone");
+    table.end(two, "completed", "none");
     expect([two.tasks[0]?.status, two.tasks[0]?.failure]).toEqual(["failed", "queue-gone"]);
-    expect([sources(ledger.running), ledger.nextStep()]).toEqual([[7, 10], 7_000]);
-    ledger.remove(7);
-    ledger.remove(7);
-    expect([sources(ledger.running), sources(ledger.all())]).toEqual([[10], [2, 10]]);
+    expect([sources(table.running), table.nextStep()]).toEqual([[7, 10], 7_000]);
+    table.remove(7);
+    table.remove(7);
+    expect([sources(table.running), sources(table.all())]).toEqual([[10], [2, 10]]);
     for (let n = 0; n < MOVE_TASKS_MAX; n++) {
-      ledger.start(2, taskOf({ moved: n }));
-      ledger.end(two, "completed", "none");
+      table.start(2, taskOf({ moved: n }));
+      table.end(two, "completed", "none");
     }
     expect(two.tasks.map(({ moved }) => moved)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
     expect(two.find(taskOf().id)).toBe(two.tasks[0]);
     expect(two.find(taskOf().id.with(15, 0))).toBeUndefined();
   });
 
-  test("are in the next checkpoint once they change", () => {
-    const ledger = new MoveLedger(new UnitLedger());
-    ledger.start(3, taskOf());
-    const tasks = must(ledger.of(3), "tasks");
-    for (const change of [() => ledger.touch(tasks), () => ledger.start(3, taskOf())]) {
+  test("touching or starting a task marks its unit as changed", () => {
+    const table = new MoveLedger(new UnitLedger());
+    table.start(3, taskOf());
+    const tasks = must(table.of(3), "tasks");
+    for (const change of [() => table.touch(tasks), () => table.start(3, taskOf())]) {
       tasks.mark = MARK.clean;
       change();
       expect(tasks.mark).toBe(MARK.changed);

@@ -139,16 +139,16 @@ function decodeTask(reader: ByteReader): MoveTask | undefined {
   const steppedAt = reader.u48();
   const credit = reader.u32();
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
-  const what = { id, destination, perSecond, horizon, toMove, startedAt, startedWall };
-  const task = { ...what, moved, status, failure, steppedAt, credit };
-  const sound =
+  const settings = { id, destination, perSecond, horizon, toMove, startedAt, startedWall };
+  const task = { ...settings, moved, status, failure, steppedAt, credit };
+  const isValid =
     destination < ID_END &&
     perSecond <= MOVE_RATE_MAX &&
     startedAt <= steppedAt &&
     steppedAt < CLUSTER_TIME_END &&
     credit <= creditMax(task) &&
     (status === "failed") === (failure !== "none");
-  return sound ? task : undefined;
+  return isValid ? task : undefined;
 }
 
 /** The move tasks of all queues. */

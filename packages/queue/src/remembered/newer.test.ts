@@ -6,7 +6,7 @@ import { newerEntry, newerUnit } from "./newer.ts";
 import { hasQueueCounts, readQueueCounts } from "./queue-counts.ts";
 import { UNIT_KIND, unitKey } from "./units.ts";
 
-test("what a later version wrote is told from what this one reads", () => {
+test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
     header: 2,
@@ -23,7 +23,7 @@ test("what a later version wrote is told from what this one reads", () => {
     const key = unitKey(kind, 5);
     expect(newerUnit(key, Uint8Array.of(supported))).toBeUndefined();
     const found = supported + 1;
-    const what = `unit ${key} of the state`;
+    const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
   expect(newerEntry(logIndex(8), Uint8Array.of(3))).toBeUndefined();
@@ -34,7 +34,7 @@ test("what a later version wrote is told from what this one reads", () => {
   });
 });
 
-test("a checkpoint's units say how many messages each queue has", () => {
+test("readQueueCounts reads each queue's name and message count from its unit", () => {
   const driver = new Driver(groupId(0));
   driver.run([
     { op: "create", queue: 3, attributes: {} },

@@ -32,5 +32,5 @@ export function newerEntry(index: LogIndex, data: Uint8Array): NewerFormat | und
 export function newerUnit(key: number, bytes: Uint8Array): NewerFormat | undefined {
   const found = bytes[0] ?? 0;
   const supported = UNIT_VERSIONS_MAX.get(key % 8) ?? 0;
-  return found <= supported ? undefined : { what: `unit ${key} of the state`, found, supported };
+  return found <= supported ? undefined : { what: `checkpoint unit ${key}`, found, supported };
 }

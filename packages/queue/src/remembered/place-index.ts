@@ -9,7 +9,7 @@ import { must } from "@kqueuey/base";
 export const CHUNK_BYTES: number = 64 * 1024;
 /** The maximum number of chunks whose positions fit in 26 bits. */
 export const CHUNKS_MAX = 1_023;
-const PLACE_MASK = 0x3ff_ffff;
+const POSITION_MASK = 0x3ff_ffff;
 const TABLES = 64;
 /**
  * The initial size of the first table. Later tables are up to half as large again, so that they grow at different
@@ -54,8 +54,8 @@ export class PlaceIndex {
     for (let at = homeOf(hash, 0, slots.length); ; at = at + 1 === slots.length ? 0 : at + 1) {
       const slot = slots[at] ?? 0;
       if (slot === 0) return -1;
-      const place = (slot & PLACE_MASK) - 1;
-      if (slot >>> 26 === tag && this.#isAt(place, hash)) return place;
+      const position = (slot & POSITION_MASK) - 1;
+      if (slot >>> 26 === tag && this.#isAt(position, hash)) return position;
     }
   }
 
@@ -78,9 +78,9 @@ export class PlaceIndex {
     return must(this.#chunks[chunk], "the chunk of a record");
   }
 
-  #isAt(place: number, hash: Uint8Array): boolean {
-    const bytes = this.#chunkAt(place >>> 16);
-    const offset = place & 0xffff;
+  #isAt(position: number, hash: Uint8Array): boolean {
+    const bytes = this.#chunkAt(position >>> 16);
+    const offset = position & 0xffff;
     for (let i = 0; i < this.#hashBytes; i++) if (bytes[offset + i] !== hash[i]) return false;
     return true;
   }
@@ -93,9 +93,9 @@ export class PlaceIndex {
     this.#slots += slots.length - old.length;
     for (const slot of old) {
       if (slot === 0) continue;
-      const place = (slot & PLACE_MASK) - 1;
-      const bytes = this.#chunkAt(place >>> 16);
-      put(slots, homeOf(bytes, place & 0xffff, slots.length), slot);
+      const position = (slot & POSITION_MASK) - 1;
+      const bytes = this.#chunkAt(position >>> 16);
+      put(slots, homeOf(bytes, position & 0xffff, slots.length), slot);
     }
   }
 }

@@ -121,7 +121,7 @@ const COMMANDS: readonly [TestCommand, PlainOutcome, "once" | "harmless"][] = [
 /**
  * Gives the command a unique request id, and returns it with the archive lookup that a leader makes before proposing.
  */
-function underId(
+function withRequestId(
   command: TestCommand,
   i: number,
 ): { command: TestCommand; late: (machine: QueueMachine) => unknown } {
@@ -129,7 +129,7 @@ function underId(
   const bytes = encodeCommand(named);
   const valid = validateCommand(bytes);
   if (!valid.ok || valid.kind === "receive")
-    throw new Error(`no command to try again: ${command.op}`);
+    throw new Error(`not a command with an archived outcome: ${command.op}`);
   // The queue id follows the kind, the length and the request id.
   const queueId = new ByteReader(bytes, 5 + 17).u48() as QueueId | 0;
   const of = { kind: valid.kind, queueId };
@@ -140,32 +140,32 @@ function underId(
   return { command: named, late };
 }
 
-test("every command is answered as the first time", () => {
+test("a retry of any command gets the outcome of its first execution", () => {
   const driver = new Driver();
   driver.run(SETUP);
-  const named = COMMANDS.map(([command], i) => underId(command, i));
+  const named = COMMANDS.map(([command], i) => withRequestId(command, i));
   const all = (): PlainOutcome[] => named.flatMap(({ command }) => driver.run([command]));
   expect(all()).toEqual(COMMANDS.map(([, outcome]) => ({ ...outcome, replayed: false })));
-  const again = COMMANDS.map(([, outcome]) => ({ ...outcome, replayed: true }));
+  const replayed = COMMANDS.map(([, outcome]) => ({ ...outcome, replayed: true }));
   const before = driver.machine.available(3 as QueueId);
   expect(named.map(({ late }) => late(driver.machine))).toEqual(COMMANDS.map(() => undefined));
   driver.timeMs = 60_000;
-  expect(all()).toEqual(again);
+  expect(all()).toEqual(replayed);
   expect(driver.machine.available(3 as QueueId)).toBe(before);
-  const known = COMMANDS.map(([, , how], i) => (how === "once" ? again[i] : undefined));
+  const known = COMMANDS.map(([, , how], i) => (how === "once" ? replayed[i] : undefined));
   expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
 
   // The ledger drops the records now, but the archive keeps those of commands that must run only once.
   driver.run([], 120_000);
   driver.run([]);
   expect(named.map(({ late }) => late(driver.machine))).toEqual(known);
-  const other = underId({ op: "purge", queue: 1 }, 0);
+  const other = withRequestId({ op: "purge", queue: 1 }, 0);
   expect(other.late(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
-  const elsewhere = underId({ op: "send", queue: 3, messages: [{ size: 1 }] }, 0);
+  const elsewhere = withRequestId({ op: "send", queue: 3, messages: [{ size: 1 }] }, 0);
   expect(elsewhere.late(driver.machine)).toEqual({ kind: "refused", reason: "request-id-reused" });
 });
 
-describe("a receive that comes again", () => {
+describe("a retried receive", () => {
   /** Sets up a queue. `after` runs some commands and then sends the receive with the same request id. */
   function setUp(queue: number, limit: number) {
     const driver = new Driver();
@@ -181,7 +181,7 @@ describe("a receive that comes again", () => {
     return { driver, receive, after };
   }
 
-  test("is answered with what is still held under it", () => {
+  test("a retried receive returns only the messages that are still leased under its grant", () => {
     const { driver, receive, after } = setUp(1, 3);
     const leases = [1, 3, 4].map((each) => [each, each, 0] as const);
     expect(after({ op: "release", queue: 1, leases })).toEqual([false, 6, [1, 3, 4], [6, 7, 8]]);
@@ -196,7 +196,7 @@ describe("a receive that comes again", () => {
     expect(driver.run([receive])).toEqual([{ kind: "refused", reason: "queue-not-found" }]);
   });
 
-  test("is answered with nothing when all of it is gone, and the memory that it was in", () => {
+  test("a retried receive returns nothing after all its messages are deleted and their page is freed", () => {
     const { driver, after } = setUp(3, 20);
     driver.run([{ op: "send", queue: 3, messages: Array(20).fill({ size: 1 }) }]);
     const all = Array.from({ length: 20 }, (_, i) => i + 1);

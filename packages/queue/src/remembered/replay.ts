@@ -15,7 +15,7 @@ import { TASK_ID_BYTES } from "./move-tasks.ts";
 /** Gives the call the outcome of its first execution. A receive gets only the messages still leased under its grant. */
 export function replay(core: Core, call: Call, record: Uint8Array): void {
   const reader = new ByteReader(record);
-  if (!isOfCall(reader, call)) {
+  if (!matchesCall(reader, call)) {
     refuse(core, call, "request-id-reused");
     return;
   }
@@ -31,11 +31,11 @@ export function answerAgain(
   record: Uint8Array,
 ): Exclude<Outcome, GrantedOutcome> {
   const reader = new ByteReader(record);
-  if (!isOfCall(reader, call)) return { kind: "refused", reason: "request-id-reused" };
+  if (!matchesCall(reader, call)) return { kind: "refused", reason: "request-id-reused" };
   return outcomeOf(call.kind, call.queueId as QueueId, reader);
 }
 
-function isOfCall(reader: ByteReader, call: Pick<Call, "kind" | "queueId">): boolean {
+function matchesCall(reader: ByteReader, call: Pick<Call, "kind" | "queueId">): boolean {
   return reader.u8() === rememberedKind(call.kind) && reader.u48() === call.queueId;
 }
 

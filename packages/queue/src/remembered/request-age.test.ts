@@ -33,12 +33,12 @@ function outcomeOf(random: Prng): Uint8Array {
   ])();
 }
 
-describe("records of calls", () => {
-  test("are found by the first twelve bytes of their hashes", () => {
+describe("archived request records", () => {
+  test("records are found by the first twelve bytes of their hashes", () => {
     const random = new Prng(1);
     const records = new FoundRecords();
     const chunks: Uint8Array[] = [];
-    const gatherer = new RecordGatherer((chunk) => {
+    const chunker = new RecordGatherer((chunk) => {
       chunks.push(chunk);
       expect(records.add(chunk)).toBe(true);
     });
@@ -49,10 +49,10 @@ describe("records of calls", () => {
       if (known.has(name)) continue;
       const outcome = outcomeOf(random);
       known.set(name, outcome);
-      gatherer.add(hash, outcome);
+      chunker.add(hash, outcome);
     }
-    gatherer.end();
-    gatherer.end();
+    chunker.end();
+    chunker.end();
     expect(records.chunks).toEqual(chunks);
     const lengths = chunks.map(({ length }) => length);
     expect(Math.max(...lengths)).toBeLessThanOrEqual(CHUNK_BYTES);
@@ -80,30 +80,30 @@ describe("records of calls", () => {
     expect(index).toBe(tables.reduce((sum, { size }) => sum + size * 4, 0));
   });
 
-  test("that are too long are left out: whoever asks again is answered anew", () => {
+  test("a record over 255 bytes is not archived", () => {
     const records = new FoundRecords();
-    const gatherer = new RecordGatherer((chunk) => records.add(chunk));
+    const chunker = new RecordGatherer((chunk) => records.add(chunk));
     const hashes = [1, 2].map((first) => new Uint8Array(16).fill(first));
-    for (const [i, hash] of hashes.entries()) gatherer.add(hash, new Uint8Array(255 + i).fill(9));
-    gatherer.end();
+    for (const [i, hash] of hashes.entries()) chunker.add(hash, new Uint8Array(255 + i).fill(9));
+    chunker.end();
     expect(hashes.map((hash) => records.find(hash)?.length)).toEqual([255, undefined]);
   });
 
-  test("fill a chunk to its last byte", () => {
+  test("the chunker fills a chunk to its last byte", () => {
     const chunks: number[] = [];
-    const gatherer = new RecordGatherer((chunk) => chunks.push(chunk.length));
+    const chunker = new RecordGatherer((chunk) => chunks.push(chunk.length));
     // Each record has 256 bytes, including its hash and length.
     const outcome = new Uint8Array(243).fill(9);
-    for (let i = 0; i < 257; i++) gatherer.add(new Uint8Array(16), outcome);
-    gatherer.end();
+    for (let i = 0; i < 257; i++) chunker.add(new Uint8Array(16), outcome);
+    chunker.end();
     expect(chunks).toEqual([CHUNK_BYTES, 256]);
-    for (let i = 0; i < 255; i++) gatherer.add(new Uint8Array(16), outcome);
-    gatherer.add(new Uint8Array(16), new Uint8Array(244).fill(9));
-    gatherer.end();
+    for (let i = 0; i < 255; i++) chunker.add(new Uint8Array(16), outcome);
+    chunker.add(new Uint8Array(16), new Uint8Array(244).fill(9));
+    chunker.end();
     expect(chunks.slice(2)).toEqual([CHUNK_BYTES - 256, 257]);
   });
 
-  test("are taken from a chunk that is full to its last byte, and from no larger one", () => {
+  test("a chunk of exactly the maximum size is accepted, and a larger one is rejected", () => {
     // Each record has 256 bytes, including its hash and length.
     const record = Uint8Array.of(...new Uint8Array(12).fill(5), 243, ...new Uint8Array(243));
     const chunk = new Uint8Array(CHUNK_BYTES + 256);
@@ -116,7 +116,7 @@ describe("records of calls", () => {
     expect(records.find(new Uint8Array(12).fill(5))).toEqual(new Uint8Array(243));
   });
 
-  test("have room for so many chunks, and what comes then is forgotten", () => {
+  test("chunks beyond the maximum number are dropped", () => {
     const records = new FoundRecords();
     const hashAt = (n: number): Uint8Array => {
       const hash = new Uint8Array(12);
@@ -127,12 +127,12 @@ describe("records of calls", () => {
       expect(records.isFull).toBe(n === CHUNKS_MAX);
       expect(records.add(Uint8Array.of(...hashAt(n), 2, 7, n))).toBe(true);
     }
-    const last = must(records.find(hashAt(CHUNKS_MAX - 1)), "the last record with room");
+    const last = must(records.find(hashAt(CHUNKS_MAX - 1)), "the last stored record");
     expect([...last]).toEqual([7, (CHUNKS_MAX - 1) & 0xff]);
     expect(records.find(hashAt(CHUNKS_MAX))).toBeUndefined();
   });
 
-  test("are refused whole when they are cut, or more than a chunk", () => {
+  test("a truncated or oversized chunk is rejected entirely", () => {
     const hash = new Uint8Array(12).fill(5);
     const whole = Uint8Array.of(...hash, 2, 7, 8);
     const send = Uint8Array.of(...new Uint8Array(12).fill(6), 0, 1, 2, 3);
@@ -150,7 +150,7 @@ describe("records of calls", () => {
     expect(records.find(send)).toEqual(sent(1, 2, 3));
   });
 
-  test("of a send with impossible numbers say nothing", () => {
+  test("a send record with out-of-range numbers is treated as not found", () => {
     const numbers = [
       [2 ** 48, 1, 1],
       [1, 2 ** 48, 1],

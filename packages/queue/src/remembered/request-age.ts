@@ -39,10 +39,10 @@ export class FoundRecords {
   }
 
   find(hash: Uint8Array): Uint8Array | undefined {
-    const place = this.#index.find(hash);
-    if (place < 0) return undefined;
-    const chunk = must(this.chunks[Math.floor(place / CHUNK_BYTES)], "a record's chunk");
-    return readOutcome(new ByteReader(chunk, (place % CHUNK_BYTES) + HASH_BYTES));
+    const position = this.#index.find(hash);
+    if (position < 0) return undefined;
+    const chunk = must(this.chunks[Math.floor(position / CHUNK_BYTES)], "the chunk of a record");
+    return readOutcome(new ByteReader(chunk, (position % CHUNK_BYTES) + HASH_BYTES));
   }
 
   /**
@@ -72,11 +72,11 @@ export class FoundRecords {
 /** Encodes records and groups them into chunks. */
 export class RecordGatherer {
   readonly #open = new ByteWriter(CHUNK_BYTES);
-  readonly #chunk: (records: Uint8Array) => void;
+  readonly #onChunk: (records: Uint8Array) => void;
 
   /** `onChunk` is called with each completed chunk. */
-  constructor(chunk: (records: Uint8Array) => void) {
-    this.#chunk = chunk;
+  constructor(onChunk: (records: Uint8Array) => void) {
+    this.#onChunk = onChunk;
   }
 
   /** Adds a record under the first 12 bytes of `hash`. A retry record over 255 bytes is not archived. */
@@ -90,7 +90,7 @@ export class RecordGatherer {
 
   /** Emits the remaining records as a final chunk. */
   end(): void {
-    if (this.#open.length > 0) this.#chunk(this.#open.take());
+    if (this.#open.length > 0) this.#onChunk(this.#open.take());
   }
 }
 

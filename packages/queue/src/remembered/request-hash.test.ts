@@ -4,7 +4,7 @@ import { asKeyHash, isKeyHash, LATE_HASH_BYTES, withContent } from "./request-ha
 
 const HASH = Uint8Array.from({ length: 16 }, (_, i) => i + 1);
 
-test("each content has a hash of its own, in the bytes that stay known, too", () => {
+test("different contents produce hashes that differ within the archived bytes", () => {
   const contents = [0, 1, 0x8000_0000, 0xffff_ffff];
   const hashes = contents.map((content) => withContent(HASH, content));
   const short = hashes.map((hash) => hash.slice(0, LATE_HASH_BYTES).join());
@@ -15,7 +15,7 @@ test("each content has a hash of its own, in the bytes that stay known, too", ()
   );
 });
 
-test("a key's hash is known as one, also inside of other bytes", () => {
+test("isKeyHash recognises a marked hash, also as a view into a larger buffer", () => {
   const marked = asKeyHash(HASH);
   expect(isKeyHash(HASH)).toBe(false);
   expect(marked.slice(0, LATE_HASH_BYTES)).toEqual(HASH.slice(0, LATE_HASH_BYTES));

@@ -20,7 +20,7 @@ function hashId(n: number): Uint8Array {
   return Uint8Array.of(REQUEST_HASH, ...new Uint8Array(words.buffer));
 }
 
-function countId(session: number, count: number): Uint8Array {
+function sessionRequestId(session: number, count: number): Uint8Array {
   const writer = new ByteWriter(17);
   writer.u8(REQUEST_SESSION);
   writer.u53(session);
@@ -48,28 +48,28 @@ function headerOf(ledger: RequestLedger): Uint8Array {
 function loaded(
   header: Uint8Array,
   units: readonly CheckpointUnit[],
-): { readonly ledger: RequestLedger; readonly isTaken: boolean } {
+): { readonly ledger: RequestLedger; readonly isAccepted: boolean } {
   const ledger = new RequestLedger(new UnitLedger(), () => 1_000);
   ledger.decodeHeader(new ByteReader(header));
-  const isTaken = units.every(({ key, bytes }) => {
+  const isAccepted = units.every(({ key, bytes }) => {
     const number = Math.floor(key / 8);
     if (key % 8 === UNIT_KIND.requests) return ledger.loadChunk(number, bytes);
     return ledger.loadSession(sessionId(number), bytes);
   });
-  return { ledger, isTaken };
+  return { ledger, isAccepted };
 }
 
 function reloaded(ledger: RequestLedger): RequestLedger {
-  const again = loaded(headerOf(ledger), unitsOf(ledger));
-  expect(again.isTaken).toBe(true);
-  expect(textsOf(again.ledger)).toEqual(textsOf(ledger));
-  expect(headerOf(again.ledger)).toEqual(headerOf(ledger));
+  const copy = loaded(headerOf(ledger), unitsOf(ledger));
+  expect(copy.isAccepted).toBe(true);
+  expect(textsOf(copy.ledger)).toEqual(textsOf(ledger));
+  expect(headerOf(copy.ledger)).toEqual(headerOf(ledger));
   // Loaded units must be marked as saved, or the next checkpoint would not record their removal.
-  expect([...again.ledger.allUnits()].filter(({ saved }) => !saved)).toEqual([]);
-  return again.ledger;
+  expect([...copy.ledger.allUnits()].filter(({ saved }) => !saved)).toEqual([]);
+  return copy.ledger;
 }
 
-test("many request ids in one entry make no line of what is to be kept for longer", () => {
+test("archiving keeps pace when many request ids arrive in a single entry", () => {
   const ledger = setUp();
   const outcome = Uint8Array.of(COMMAND.send, ...new Uint8Array(81));
   let next = 0;
@@ -83,8 +83,8 @@ test("many request ids in one entry make no line of what is to be kept for longe
   expect([...ledger.late.finished()].length).toBeGreaterThanOrEqual(3);
 });
 
-describe("request ids", () => {
-  test("are known for a minute at least, and are forgotten together", () => {
+describe("hashed request ids", () => {
+  test("request ids are kept for at least a minute and dropped a generation at a time", () => {
     const random = new Prng(1);
     let ledger = setUp();
     let previous = new Map<number, string>();
@@ -117,7 +117,7 @@ describe("request ids", () => {
     expect(previous.size).toBeGreaterThan(200);
   });
 
-  test("are in units of 60 KiB, and their table is three quarters full at most", () => {
+  test("records are stored in units of 60 KiB, and the table grows when three quarters full", () => {
     const ledger = setUp();
     const record = (from: number, end: number): number => {
       // Each record has 1 KiB, including its header.
@@ -132,11 +132,11 @@ describe("request ids", () => {
       61_441,
       13 * 1_024 + 1,
     ]);
-    const again = reloaded(ledger);
-    expect(again.bytes - again.late.bytes).toBe(ledger.bytes);
+    const copy = reloaded(ledger);
+    expect(copy.bytes - copy.late.bytes).toBe(ledger.bytes);
   });
 
-  test("are known for a shorter time when there are too many, as older programs do it", () => {
+  test("the window shrinks when the narrow size limit ends a generation early", () => {
     const ledger = setUp();
     // Each record has 64 KiB.
     const outcome = new Uint8Array(65_518);
@@ -153,22 +153,22 @@ describe("request ids", () => {
     expect(ledger.find(hashId(257))).toEqual(Uint8Array.of(1));
   });
 
-  test("that were loaded are known late as well, when they are forgotten here", () => {
+  test("request ids loaded from a checkpoint are archived when the ledger drops them", () => {
     const ledger = setUp();
     const outcome = Uint8Array.of(COMMAND.purgeQueue, 1);
     ledger.record(hashId(1), outcome, AT);
     ledger.advance(60_000);
-    const ages = [ledger, reloaded(ledger)].map((each) => {
+    const generations = [ledger, reloaded(ledger)].map((each) => {
       for (let i = 0; i < 3; i++) each.advance(120_000);
       expect(each.find(hashId(1))).toBeUndefined();
       expect(each.late.find(hashId(1).subarray(1))).toEqual(outcome);
       return [...each.late.finished()];
     });
-    expect(ages[0]).toMatchObject([{ startedAt: 0, endedAt: 60_000 }, { endedAt: 120_000 }]);
-    expect(ages[1]).toEqual(ages[0]);
+    expect(generations[0]).toMatchObject([{ startedAt: 0, endedAt: 60_000 }, { endedAt: 120_000 }]);
+    expect(generations[1]).toEqual(generations[0]);
   });
 
-  test("of 16 MiB in all are the most for older programs", () => {
+  test("a generation ends at exactly 16 MiB under the narrow size limit", () => {
     const ledger = setUp();
     for (let n = 0; n < 256; n++) ledger.record(hashId(n), new Uint8Array(65_518), AT);
     ledger.record(hashId(256), Uint8Array.of(1), { ...AT, now: 7_000 });
@@ -176,16 +176,16 @@ describe("request ids", () => {
   });
 });
 
-describe("a session", () => {
-  test("knows the last 64 counts", () => {
+describe("sessions", () => {
+  test("a session keeps the outcomes of its last 64 sequence numbers", () => {
     let ledger = setUp();
     const session = ledger.openSession(1);
     const record = (count: number): void =>
-      ledger.record(countId(session, count), Uint8Array.of(count), AT);
+      ledger.record(sessionRequestId(session, count), Uint8Array.of(count), AT);
     const known = (): number[] => {
       const counts: number[] = [];
       for (let count = 0; count < 300; count++) {
-        const found = ledger.find(countId(session, count));
+        const found = ledger.find(sessionRequestId(session, count));
         if (found === "expired") continue;
         counts.push(count);
         expect(found?.join()).toBe(found === undefined ? undefined : String(count));
@@ -194,10 +194,10 @@ describe("a session", () => {
     };
     for (let count = 1; count <= 100; count++) if (count !== 50) record(count);
     expect([known().length, known()[0]]).toEqual([263, 37]);
-    expect(ledger.find(countId(session, 50))).toBeUndefined();
+    expect(ledger.find(sessionRequestId(session, 50))).toBeUndefined();
     record(50);
     ledger = reloaded(ledger);
-    expect(ledger.find(countId(session, 50))).toEqual(Uint8Array.of(50));
+    expect(ledger.find(sessionRequestId(session, 50))).toEqual(Uint8Array.of(50));
     record(110);
     record(90);
     const unit = must(unitsOf(ledger)[0], "the session's unit").bytes;
@@ -207,76 +207,76 @@ describe("a session", () => {
     expect(must(unitsOf(ledger)[0], "the session's unit").bytes[17]).toBe(1);
   });
 
-  test("is forgotten for a new one when it was unused for longest", () => {
+  test("opening a session at the limit evicts the least recently used one", () => {
     const ledger = setUp();
     for (let n = 1; n <= SESSIONS_MAX; n++) expect(ledger.openSession(n < 4 ? 5 : 6)).toBe(n);
-    ledger.record(countId(1, 1), Uint8Array.of(7), { ...AT, index: 7 });
+    ledger.record(sessionRequestId(1, 1), Uint8Array.of(7), { ...AT, index: 7 });
     const known = (): boolean[] =>
-      [1, 2, 3, 4].map((n) => ledger.find(countId(n, 1)) !== "expired");
+      [1, 2, 3, 4].map((n) => ledger.find(sessionRequestId(n, 1)) !== "expired");
     expect([ledger.sessions, known()]).toEqual([SESSIONS_MAX, [true, true, true, true]]);
     ledger.openSession(8);
     expect([ledger.sessions, known()]).toEqual([SESSIONS_MAX, [true, false, true, true]]);
-    const again = reloaded(ledger);
-    again.openSession(8);
-    again.record(countId(3, 1), Uint8Array.of(7), AT);
-    expect(again.find(countId(3, 1))).toBe("expired");
-    expect(again.find(countId(4, 1))).toBeUndefined();
+    const copy = reloaded(ledger);
+    copy.openSession(8);
+    copy.record(sessionRequestId(3, 1), Uint8Array.of(7), AT);
+    expect(copy.find(sessionRequestId(3, 1))).toBe("expired");
+    expect(copy.find(sessionRequestId(4, 1))).toBeUndefined();
   });
 
-  test("is forgotten before those that were opened later, in whatever order they were loaded", () => {
+  test("among equally old sessions the lowest id is evicted, regardless of load order", () => {
     const ledger = setUp();
     for (let n = 1; n <= SESSIONS_MAX; n++) ledger.openSession(5);
-    const again = loaded(headerOf(ledger), unitsOf(ledger).reverse()).ledger;
-    again.openSession(6);
-    expect([1, 2].map((n) => again.find(countId(n, 1)))).toEqual(["expired", undefined]);
+    const copy = loaded(headerOf(ledger), unitsOf(ledger).reverse()).ledger;
+    copy.openSession(6);
+    expect([1, 2].map((n) => copy.find(sessionRequestId(n, 1)))).toEqual(["expired", undefined]);
   });
 });
 
-describe("a unit of request ids is refused", () => {
+describe("loading ledger units", () => {
   const ledger = setUp();
   const session = ledger.openSession(1);
   ledger.record(hashId(1), Uint8Array.of(1, 2, 3), AT);
-  ledger.record(countId(session, 70), Uint8Array.of(9), AT);
+  ledger.record(sessionRequestId(session, 70), Uint8Array.of(9), AT);
   const [requests, counts] = unitsOf(ledger);
 
-  function isTaken(unit: CheckpointUnit | undefined, bytes: readonly number[]): boolean {
+  function isAccepted(unit: CheckpointUnit | undefined, bytes: readonly number[]): boolean {
     const { key } = must(unit, "a unit");
-    return loaded(headerOf(ledger), [{ key, bytes: Uint8Array.from(bytes) }]).isTaken;
+    return loaded(headerOf(ledger), [{ key, bytes: Uint8Array.from(bytes) }]).isAccepted;
   }
 
-  test("when it is cut, too long, or of another version", () => {
+  test("a request chunk that is truncated, oversized or of an unknown version is rejected", () => {
     const whole = [...must(requests, "a unit").bytes];
     // The version and the hash are followed by the record's length.
     const long: number[] = [...whole.slice(0, 17), 238, 239, ...new Uint8Array(61_422)];
-    expect(isTaken(requests, whole)).toBe(true);
-    expect(isTaken(requests, whole.slice(0, -1))).toBe(false);
-    expect(isTaken(requests, [...whole, 0])).toBe(false);
-    expect(isTaken(requests, whole.with(0, 2))).toBe(false);
+    expect(isAccepted(requests, whole)).toBe(true);
+    expect(isAccepted(requests, whole.slice(0, -1))).toBe(false);
+    expect(isAccepted(requests, [...whole, 0])).toBe(false);
+    expect(isAccepted(requests, whole.with(0, 2))).toBe(false);
     expect(long).toHaveLength(61_441);
-    expect(isTaken(requests, long)).toBe(true);
-    expect(isTaken(requests, [...long.with(17, 239), 0])).toBe(false);
+    expect(isAccepted(requests, long)).toBe(true);
+    expect(isAccepted(requests, [...long.with(17, 239), 0])).toBe(false);
   });
 
-  test("when a session knows counts that it can't know", () => {
+  test("a session unit that is malformed or has a sequence number outside its window is rejected", () => {
     const whole = [...must(counts, "a unit").bytes];
     // The layout is: version, highest number, last use, outcome count, sequence number, outcome.
-    expect(isTaken(counts, whole)).toBe(true);
-    expect(isTaken(counts, whole.with(19, 7))).toBe(true);
-    for (const bad of [6, 71]) expect(isTaken(counts, whole.with(19, bad))).toBe(false);
-    expect(isTaken(counts, whole.with(0, 2))).toBe(false);
-    expect(isTaken(counts, whole.slice(0, -1))).toBe(false);
-    expect(isTaken(counts, [...whole, 0])).toBe(false);
+    expect(isAccepted(counts, whole)).toBe(true);
+    expect(isAccepted(counts, whole.with(19, 7))).toBe(true);
+    for (const bad of [6, 71]) expect(isAccepted(counts, whole.with(19, bad))).toBe(false);
+    expect(isAccepted(counts, whole.with(0, 2))).toBe(false);
+    expect(isAccepted(counts, whole.slice(0, -1))).toBe(false);
+    expect(isAccepted(counts, [...whole, 0])).toBe(false);
   });
 
-  test("when there are sessions that were not opened, or too many", () => {
+  test("session units with unassigned ids or beyond the session limit are rejected", () => {
     const bytes = must(counts, "a unit").bytes;
     const unitOf = (n: number): CheckpointUnit => ({ key: n * 8 + UNIT_KIND.session, bytes });
-    expect(loaded(headerOf(ledger), [unitOf(2)]).isTaken).toBe(false);
+    expect(loaded(headerOf(ledger), [unitOf(2)]).isAccepted).toBe(false);
     const many = setUp();
     for (let n = 0; n <= SESSIONS_MAX; n++) many.openSession(1);
     const units = Array.from({ length: SESSIONS_MAX + 1 }, (_, i) => unitOf(i + 1));
-    expect(loaded(headerOf(many), units.slice(1)).isTaken).toBe(true);
-    expect(loaded(headerOf(many), units).isTaken).toBe(false);
+    expect(loaded(headerOf(many), units.slice(1)).isAccepted).toBe(true);
+    expect(loaded(headerOf(many), units).isAccepted).toBe(false);
     const reader = new ByteReader(headerOf(many).fill(0, 20));
     many.decodeHeader(reader);
     expect(reader.ok).toBe(false);

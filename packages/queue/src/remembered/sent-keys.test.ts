@@ -18,15 +18,15 @@ function hashOf(n: number): Uint8Array {
 /** Builds a one-minute generation with the keys from `from` up to `end` (exclusive). */
 function minute(startedAt: number, from: number, end: number): RequestAge {
   const chunks: Uint8Array[] = [];
-  const gatherer = new RecordGatherer((chunk) => chunks.push(chunk));
+  const chunker = new RecordGatherer((chunk) => chunks.push(chunk));
   const outcome = new Uint8Array(15);
   outcome[0] = COMMAND.send;
-  for (let n = from; n < end; n++) gatherer.add(hashOf(n), outcome);
-  gatherer.end();
+  for (let n = from; n < end; n++) chunker.add(hashOf(n), outcome);
+  chunker.end();
   return { of: "keys", startedAt, endedAt: startedAt + MINUTE_MS, chunks };
 }
 
-test("a key is known for a day, and forgotten within two hours more", () => {
+test("a deduplication key is kept for a day and evicted within two more hours", () => {
   const keys = new SentKeys();
   for (let at = 0; at < 30; at++) keys.add(minute(at * MINUTE_MS, at, at + 1));
   keys.forget(30 * MINUTE_MS + DAY_MS);
@@ -35,21 +35,21 @@ test("a key is known for a day, and forgotten within two hours more", () => {
   expect([keys.find(hashOf(29)), keys.bytes, [...keys.ages()]]).toEqual([undefined, 0, []]);
 });
 
-test("an age that comes twice, from the disk and from others, counts once", () => {
+test("a generation that is added twice is stored once", () => {
   const keys = new SentKeys();
-  const age = minute(0, 0, 100);
-  expect([keys.add(age), keys.add({ ...age })]).toEqual([true, true]);
-  expect([...keys.ages()]).toEqual([age]);
+  const generation = minute(0, 0, 100);
+  expect([keys.add(generation), keys.add({ ...generation })]).toEqual([true, true]);
+  expect([...keys.ages()]).toEqual([generation]);
 });
 
-test("what is no age is not taken", () => {
+test("a malformed generation is rejected", () => {
   const keys = new SentKeys();
   const chunks = [Uint8Array.of(1, 2, 3)];
   expect(keys.add({ of: "keys", startedAt: 0, endedAt: 1, chunks })).toBe(false);
   expect([...keys.ages()]).toEqual([]);
 });
 
-test("eight million keys have room, and the oldest hour goes first", () => {
+test("eight million keys fit within the size limit, and the oldest hour is evicted first", () => {
   const keys = new SentKeys(2_000_000);
   const count = 50_000;
   keys.add(minute(0, 0, count));
@@ -59,20 +59,20 @@ test("eight million keys have room, and the oldest hour goes first", () => {
   expect([keys.find(hashOf(0)), keys.find(hashOf(count)) !== undefined]).toEqual([undefined, true]);
 });
 
-test("keys have room to the last byte", () => {
-  const ages = [minute(0, 0, 10), minute(60 * MINUTE_MS, 10, 20)];
+test("an hour is kept at exactly the size limit and evicted one byte above it", () => {
+  const generations = [minute(0, 0, 10), minute(60 * MINUTE_MS, 10, 20)];
   const all = new SentKeys();
-  for (const age of ages) all.add(age);
+  for (const generation of generations) all.add(generation);
   const isKept = [0, -1].map((more) => {
     const keys = new SentKeys(all.bytes + more);
-    for (const age of ages) keys.add(age);
+    for (const generation of generations) keys.add(generation);
     keys.forget(61 * MINUTE_MS);
     return keys.find(hashOf(0)) !== undefined;
   });
   expect(isKept).toEqual([true, false]);
 });
 
-test("an hour is let go a day after its last key, and at once only when there is another", () => {
+test("an hour expires a day after its last key, and the size limit never evicts the only hour", () => {
   const keys = new SentKeys(0);
   // The last generation that starts in the hour contains keys that were sent after the hour ended.
   keys.add(minute(120 * MINUTE_MS - 1, 0, 1));
@@ -87,7 +87,7 @@ test("an hour is let go a day after its last key, and at once only when there is
   expect([0, 60, 120].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([false, true, true]);
 });
 
-test("an hour with more than its index can name has a second one", () => {
+test("an hour whose index is full gets a second index", () => {
   const keys = new SentKeys();
   const { chunks } = minute(0, 0, 1);
   const many = Array.from({ length: CHUNKS_MAX }, () => must(chunks[0], "a chunk"));
@@ -100,7 +100,7 @@ test("an hour with more than its index can name has a second one", () => {
   expect([...keys.ages()]).toHaveLength(3);
 });
 
-test("each key of a minute is known that has more of them than the hour's index has room for", () => {
+test("all keys are found when a generation spans two indexes", () => {
   const keys = new SentKeys();
   const [first, ...rest] = [0, 1, 2].map((n) => must(minute(0, n, n + 1).chunks[0], "a chunk"));
   const many = Array.from({ length: CHUNKS_MAX - 1 }, () => must(first, "a chunk"));

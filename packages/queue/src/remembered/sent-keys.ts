@@ -37,7 +37,7 @@ export class SentKeys {
 
   /** Yields the stored generations, oldest hour first. */
   *ages(): Iterable<RequestAge> {
-    for (const { ages } of this.#hours) yield* ages;
+    for (const { ages: generations } of this.#hours) yield* generations;
   }
 
   find(hash: Uint8Array): Uint8Array | undefined {
@@ -50,15 +50,17 @@ export class SentKeys {
 
   /** Whether the generation that started at this time is completely stored. */
   has(startedAt: number): boolean {
-    return this.#hours.some(({ ages }) => ages.some((age) => age.startedAt === startedAt));
+    return this.#hours.some(({ ages: generations }) =>
+      generations.some((generation) => generation.startedAt === startedAt),
+    );
   }
 
   /** Adds a generation, unless it is already present. Returns false if it is malformed. */
-  add(age: RequestAge): boolean {
-    const { startedAt, chunks } = age;
+  add(generation: RequestAge): boolean {
+    const { startedAt, chunks } = generation;
     if (this.has(startedAt)) return true;
     if (!chunks.every((chunk) => this.addChunk(startedAt, chunk))) return false;
-    this.end(age);
+    this.end(generation);
     return true;
   }
 
@@ -70,31 +72,31 @@ export class SentKeys {
   }
 
   /** Marks a generation as complete after all its chunks have been added. */
-  end(age: RequestAge): void {
-    (this.#lastOf(age.startedAt) ?? this.#open(age.startedAt)).ages.push(age);
+  end(generation: RequestAge): void {
+    (this.#lastOf(generation.startedAt) ?? this.#open(generation.startedAt)).ages.push(generation);
   }
 
   /** Evicts the oldest hour if it has expired or the size limit is exceeded. Call it periodically. */
   forget(now: number): void {
     const [oldest] = this.#hours;
     if (oldest === undefined) return;
-    const isOver = now - oldest.startedAt > HOUR_KEPT_MS;
-    if (isOver || (this.#hours.length > 1 && this.bytes > this.#bytesMax)) this.#hours.shift();
+    const isExpired = now - oldest.startedAt > HOUR_KEPT_MS;
+    if (isExpired || (this.#hours.length > 1 && this.bytes > this.#bytesMax)) this.#hours.shift();
   }
 
   #lastOf(startedAt: number): Hour | undefined {
-    const hourAt = beginOfHour(startedAt);
+    const hourAt = startOfHour(startedAt);
     return this.#hours.findLast((hour) => hour.startedAt === hourAt);
   }
 
   #open(startedAt: number): Hour {
-    const hour: Hour = { startedAt: beginOfHour(startedAt), records: new FoundRecords(), ages: [] };
+    const hour: Hour = { startedAt: startOfHour(startedAt), records: new FoundRecords(), ages: [] };
     this.#hours.push(hour);
     this.#hours.sort((a, b) => a.startedAt - b.startedAt);
     return hour;
   }
 }
 
-function beginOfHour(time: number): number {
+function startOfHour(time: number): number {
   return time - (time % HOUR_MS);
 }

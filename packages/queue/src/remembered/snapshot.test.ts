@@ -122,11 +122,11 @@ const LATER: readonly (readonly [number, readonly TestCommand[]])[] = [
   ],
 ];
 
-describe("a machine that was loaded", () => {
-  test("goes on as the one that its units are of, and tells them what is gone", () => {
+describe("a restored machine", () => {
+  test("a restored machine produces the same outcomes and checkpoints as the original", () => {
     const driver = busyDriver();
     const order = driver.machine.outbox(queueId(1), 9).map(({ sequence }) => sequence);
-    expect(order, "an order of its own").toEqual([3, 1, 2]);
+    expect(order, "the outbox is not in sequence order").toEqual([3, 1, 2]);
     const { copy, store } = copyOf(driver);
     expect(copy.machine.nextDue()).toBe(driver.machine.nextDue());
     for (const [timeMs, commands] of LATER) {
@@ -138,7 +138,7 @@ describe("a machine that was loaded", () => {
     }
   });
 
-  test("tells of what it loaded and let go untouched, and weighs no more than before", () => {
+  test("a restored machine checkpoints the removal of unchanged units, and uses no extra plane memory", () => {
     const { copy, store } = copyOf(busyDriver());
     copy.run([
       { op: "mark", queue: 1 },
@@ -156,7 +156,7 @@ describe("a machine that was loaded", () => {
     expect(planes).toEqual([16 * 24, 16 * 24]);
   });
 
-  test("has no session of a checkpoint that it forgot for a new one", () => {
+  test("an evicted session is removed by the next incremental checkpoint", () => {
     const driver = new Driver();
     driver.run(Array(SESSIONS_MAX).fill({ op: "openSession" }));
     const store = storeOf(driver);
@@ -165,7 +165,7 @@ describe("a machine that was loaded", () => {
     expect(restored(store).sessions).toBe(SESSIONS_MAX);
   });
 
-  test("is the same in whatever order its units came", () => {
+  test("the restored state does not depend on the order of the units", () => {
     const driver = busyDriver();
     driver.run([{ op: "send", queue: 1, messages: Array(600).fill({ size: 1 }), id: "b" }], 70_000);
     driver.run([{ op: "send", queue: 1, messages: [{ size: 1 }], id: "c" }]);
@@ -173,7 +173,7 @@ describe("a machine that was loaded", () => {
     expect(machine.stateHash()).toBe(driver.machine.stateHash());
   });
 
-  test("lets messages go whose retention is over, and shows those that were due before", () => {
+  test("a restored machine processes overdue deadlines and enforces retention", () => {
     const driver = new Driver();
     const late = Array(550).fill({ size: 1, delayMs: 10 });
     driver.run([
@@ -182,7 +182,7 @@ describe("a machine that was loaded", () => {
       { op: "send", queue: 1, messages: late },
     ]);
     driver.run([], 5_000);
-    expect(driver.machine.pending(), "more than one entry handles").toBe(true);
+    expect(driver.machine.pending(), "more deadlines than one entry processes").toBe(true);
     const { copy } = copyOf(driver);
     const available = (): number[] =>
       [driver, copy].map(({ machine }) => machine.available(queueId(1)));
@@ -193,7 +193,7 @@ describe("a machine that was loaded", () => {
     expect(again.machine.available(queueId(1))).toBe(0);
   });
 
-  test("knows what its header said", () => {
+  test("a restored machine has the secret, feature level and match vector of its header", () => {
     const none = copyOf(new Driver()).copy.machine;
     expect([none.secret, none.level, none.matchVector]).toEqual([undefined, 1, undefined]);
     const { machine } = copyOf(busyDriver()).copy;
@@ -206,43 +206,43 @@ type Change = (bytes: readonly number[]) => readonly number[] | undefined;
 function put(at: number, ...values: readonly number[]): Change {
   return (bytes) => [...bytes.slice(0, at), ...values, ...bytes.slice(at + values.length)];
 }
-const gone: Change = () => undefined;
-const cut: Change = (bytes) => bytes.slice(0, -1);
-const longer: Change = (bytes) => [...bytes, 0];
+const removeUnit: Change = () => undefined;
+const truncate: Change = (bytes) => bytes.slice(0, -1);
+const appendByte: Change = (bytes) => [...bytes, 0];
 
 /** Changes or removes one unit and returns the loader's error message, or "loaded" on success. */
-function verdict(store: UnitStore, key: number, change: Change): string {
+function loadResult(store: UnitStore, key: number, change: Change): string {
   const copy = new Map(store);
   const bytes = change([...must(store.get(key), "a unit")]);
   if (bytes === undefined) copy.delete(key);
   else copy.set(key, Uint8Array.from(bytes));
   const machine = restore(copy);
-  return typeof machine === "string" ? machine : "a state";
+  return typeof machine === "string" ? machine : "loaded";
 }
 
-function verdicts(
+function expectLoadResults(
   store: UnitStore,
   key: number,
   changes: readonly (readonly [Change, string])[],
 ): void {
-  const found = changes.map(([change]) => verdict(store, key, change));
+  const found = changes.map(([change]) => loadResult(store, key, change));
   expect(found).toEqual(changes.map(([, text]) => text));
 }
 
 function keyOf(store: UnitStore, kind: keyof typeof UNIT_KIND): number {
   return must(
     [...store.keys()].find((key) => key % 8 === UNIT_KIND[kind]),
-    `a unit of ${kind}`,
+    `a ${kind} unit`,
   );
 }
 
-describe("what is no state of a machine", () => {
+describe("invalid checkpoints", () => {
   const plain = stateOf([
     { op: "create", queue: 1, attributes: {} },
     { op: "send", queue: 1, messages: [{ size: 1 }, { size: 1 }] },
   ]);
 
-  test("is a header that no machine writes", () => {
+  test("a missing, malformed or out-of-range header is rejected", () => {
     const malformed = "the header unit is missing or malformed";
     const store = stateOf([
       { op: "init", secret: 1 },
@@ -261,49 +261,49 @@ describe("what is no state of a machine", () => {
         ...new Uint8Array(count * 6),
         ...bytes.slice(deleted + 8),
       ];
-    verdicts(store, HEADER, [
-      [gone, malformed],
-      [cut, malformed],
-      [longer, malformed],
+    expectLoadResults(store, HEADER, [
+      [removeUnit, malformed],
+      [truncate, malformed],
+      [appendByte, malformed],
       [put(0, 3), malformed],
       [put(1, 1), malformed],
       // The boundaries of the applied index and of cluster time.
-      [put(3, 0xfe, 0xff, 0xff, 0xff, 0xff), "a state"],
+      [put(3, 0xfe, 0xff, 0xff, 0xff, 0xff), "loaded"],
       [put(3, 0xff, 0xff, 0xff, 0xff, 0xff), malformed],
-      [put(11, 0xff, 0xff, 0xff, 0xff, 0xf7), "a state"],
+      [put(11, 0xff, 0xff, 0xff, 0xff, 0xf7), "loaded"],
       [put(11, 0, 0, 0, 0, 0xf8), malformed],
       [put(31, 0), malformed],
       [put(39, 0), malformed],
       [put(71, 0), malformed],
       // A truncated secret, whose remaining bytes would parse as empty fields.
       [(bytes) => [1, ...bytes.slice(1, 79), 1, 0, 0, 0], malformed],
-      [withDeleted(1_024), "a state"],
+      [withDeleted(1_024), "loaded"],
       [withDeleted(1_025), malformed],
       [(bytes) => [...bytes.slice(0, -1), 1], malformed],
       [(bytes) => [...bytes.slice(0, -1), 3], malformed],
     ]);
   });
 
-  test("is a page that no machine writes", () => {
+  test("a malformed page is rejected", () => {
     const key = keyOf(plain, "page");
     const malformed = `unit ${key} is malformed`;
     // The layout is: version, queue, first sequence, base, size, used, live, then a slot and its words per message.
     const [size, used, slot] = [19, 21, 25];
     const [flags, next, second] = [slot + 6, slot + 18, slot + 26];
-    verdicts(plain, key, [
-      [cut, malformed],
-      [longer, malformed],
+    expectLoadResults(plain, key, [
+      [truncate, malformed],
+      [appendByte, malformed],
       [(bytes) => bytes.slice(0, 5), malformed],
       [put(0, 4), malformed],
       [put(0, 3), malformed],
-      [put(1, 9), "a page of no queue"],
+      [put(1, 9), "a page belongs to a missing queue"],
       [put(7, 0), malformed],
-      [put(7, 2), "a message from the future"],
+      [put(7, 2), "a page includes unassigned sequence numbers"],
       [put(size, 8), malformed],
       [put(size, 24), malformed],
-      [put(size, 0, 2), "a state"],
+      [put(size, 0, 2), "loaded"],
       [put(size, 0, 4), malformed],
-      [put(used, 16), "a message from the future"],
+      [put(used, 16), "a page includes unassigned sequence numbers"],
       [put(used, 17), malformed],
       [put(second, 2), malformed],
       [put(second, 0), malformed],
@@ -313,12 +313,14 @@ describe("what is no state of a machine", () => {
     ]);
   });
 
-  test("is such a page that comes before its queue", () => {
+  test("a malformed page is rejected when it arrives before its queue", () => {
     const key = keyOf(plain, "page");
-    expect(verdict(new Map([...plain].reverse()), key, put(0, 4))).toBe("a malformed page");
+    expect(loadResult(new Map([...plain].reverse()), key, put(0, 4))).toBe(
+      "a page unit is malformed",
+    );
   });
 
-  test("is a page with a receive count in the place of large ones that is none", () => {
+  test("a page is rejected if it stores a receive count below 63 in the overflow field", () => {
     const store = stateOf([
       { op: "create", queue: 1, attributes: {} },
       { op: "send", queue: 1, messages: [{ size: 1 }] },
@@ -329,14 +331,14 @@ describe("what is no state of a machine", () => {
     const counted =
       (count: number): Change =>
       (bytes) => [...bytes.slice(0, -4), count, 0, 0, 0];
-    verdicts(store, key, [
+    expectLoadResults(store, key, [
       [counted(62), `unit ${key} is malformed`],
-      [counted(63), "a state"],
-      [counted(64), "a state"],
+      [counted(63), "loaded"],
+      [counted(64), "loaded"],
     ]);
   });
 
-  test("is a page whose failed message has no reason, or a longer one than there is", () => {
+  test("a page with an empty or oversized failure reason is rejected", () => {
     const store = stateOf(
       [
         { op: "create", queue: 1, attributes: {} },
@@ -355,16 +357,16 @@ describe("what is no state of a machine", () => {
         ...(length < 128 ? [length] : [(length & 127) | 128, length >>> 7]),
         ...new Uint8Array(length).fill(97),
       ];
-    verdicts(store, key, [
+    expectLoadResults(store, key, [
       [put(0, 2), malformed],
       [withReason(0), malformed],
-      [withReason(1), "a state"],
-      [withReason(256), "a state"],
+      [withReason(1), "loaded"],
+      [withReason(256), "loaded"],
       [withReason(257), malformed],
     ]);
   });
 
-  test("are pages that overlap, and queues without an end", () => {
+  test("overlapping pages are rejected", () => {
     const store = stateOf([
       { op: "create", queue: 1, attributes: {} },
       { op: "send", queue: 1, messages: Array(600).fill({ size: 1 }) },
@@ -373,10 +375,10 @@ describe("what is no state of a machine", () => {
       .filter((key) => key % 8 === UNIT_KIND.page)
       .sort((a, b) => a - b);
     const first = must(store.get(second), "a page")[7] ?? 0;
-    expect(verdict(store, second, put(7, first - 1))).toBe("pages that overlap");
+    expect(loadResult(store, second, put(7, first - 1))).toBe("two pages overlap");
   });
 
-  test("are messages whose group is not there", () => {
+  test("a missing or malformed message group is rejected", () => {
     const fifo = stateOf([
       { op: "create", queue: 1, attributes: { fifo: FIFO } },
       { op: "sendFifo", queue: 1, messages: [{ size: 1, group: "a", deduplicationId: "1" }] },
@@ -387,28 +389,31 @@ describe("what is no state of a machine", () => {
     ]);
     for (const store of [fifo, fair]) {
       // The unit starts with the version, the content type and the queue id.
-      verdicts(store, keyOf(store, "fifo"), [
-        [gone, "a message of no group"],
-        [put(0, 2), "a malformed group"],
-        [put(1, 4), "a malformed group"],
-        [put(2, 9), "a malformed group"],
-        [cut, "a malformed group"],
+      expectLoadResults(store, keyOf(store, "fifo"), [
+        [removeUnit, "a message belongs to a missing group"],
+        [put(0, 2), "a message group or FIFO unit is malformed"],
+        [put(1, 4), "a message group or FIFO unit is malformed"],
+        [put(2, 9), "a message group or FIFO unit is malformed"],
+        [truncate, "a message group or FIFO unit is malformed"],
       ]);
     }
-    const ofFair = [2, 3].map((content) => verdict(fair, keyOf(fair, "fifo"), put(1, content)));
-    expect(ofFair).toEqual(["a malformed group", "a malformed group"]);
+    const ofFair = [2, 3].map((content) => loadResult(fair, keyOf(fair, "fifo"), put(1, content)));
+    expect(ofFair).toEqual([
+      "a message group or FIFO unit is malformed",
+      "a message group or FIFO unit is malformed",
+    ]);
     const page = keyOf(fifo, "page");
-    expect(verdict(fifo, page, put(40, 0))).toBe(`unit ${page} is malformed`);
+    expect(loadResult(fifo, page, put(40, 0))).toBe(`unit ${page} is malformed`);
   });
 
-  test("are units of which each could be and all together can't", () => {
+  test("units that are valid on their own but inconsistent together are rejected", () => {
     // Set the applied index to before the entry that holds the messages.
-    expect(verdict(plain, HEADER, put(3, 0))).toBe(
-      "queue 1: message 1 (fresh) has a body from the future",
+    expect(loadResult(plain, HEADER, put(3, 0))).toBe(
+      "queue 1: message 1 (fresh) refers to a log entry that has not been applied",
     );
   });
 
-  test("is a unit with a number that was not given yet", () => {
+  test("units with unassigned numbers and malformed ledger units are rejected", () => {
     const named = stateOf([{ op: "openSession", id: "a" }]);
     const fifo = stateOf([
       { op: "create", queue: 1, attributes: { fifo: FIFO } },
@@ -417,19 +422,23 @@ describe("what is no state of a machine", () => {
     for (const store of [plain, named, fifo]) {
       const numbered = [...store.keys()].filter((key) => [3, 4, 7].includes(key % 8));
       const last = Math.max(...numbered);
-      const text = verdict(store, HEADER, put(31, Math.floor(last / 8)));
-      expect(text).toBe(`unit ${last} is from the future`);
+      const text = loadResult(store, HEADER, put(31, Math.floor(last / 8)));
+      expect(text).toBe(`unit ${last} has an unassigned number`);
     }
-    expect(verdict(named, keyOf(named, "requests"), put(0, 2))).toBe("malformed requests");
-    expect(verdict(named, keyOf(named, "session"), put(0, 2))).toBe("malformed session");
+    expect(loadResult(named, keyOf(named, "requests"), put(0, 2))).toBe(
+      "a request ledger unit is malformed",
+    );
+    expect(loadResult(named, keyOf(named, "session"), put(0, 2))).toBe(
+      "a session unit is malformed",
+    );
   });
 
-  test("are units without a name of their own", () => {
+  test("units with an invalid or duplicate key are rejected", () => {
     const store = storeOf(busyDriver());
     for (const [name, kind] of Object.entries(UNIT_KIND)) {
       const [key, bytes] = must(
         [...store].find(([each]) => each % 8 === kind),
-        `a unit of ${name}`,
+        `a ${name} unit`,
       );
       const numbers = kind === UNIT_KIND.header ? [1] : [0, ID_END];
       for (const number of numbers) {
@@ -440,12 +449,14 @@ describe("what is no state of a machine", () => {
       const machine = new QueueMachine({ group: groupId(0) });
       expect([machine.loadUnit(key, bytes), machine.loadUnit(key, bytes)]).toEqual([
         undefined,
-        `unit ${key} is there twice`,
+        `unit ${key} appears twice`,
       ]);
     }
     const machine = new QueueMachine({ group: groupId(0) });
     for (const key of [-8, 0.5]) {
-      expect(machine.loadUnit(key, new Uint8Array())).toBe("a unit's key is not a whole number");
+      expect(machine.loadUnit(key, new Uint8Array())).toBe(
+        "a unit key is not a non-negative integer",
+      );
     }
   });
 });

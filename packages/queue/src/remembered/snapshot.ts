@@ -106,16 +106,16 @@ export class Loader {
   }
 
   unit(key: number, bytes: Uint8Array): string | undefined {
-    if (!Number.isSafeInteger(key) || key < 0) return "a unit's key is not a whole number";
-    if (this.#keys.has(key)) return `unit ${key} is there twice`;
+    if (!Number.isSafeInteger(key) || key < 0) return "a unit key is not a non-negative integer";
+    if (this.#keys.has(key)) return `unit ${key} appears twice`;
     this.#keys.add(key);
     const kind = key % 8;
     const number = Math.floor(key / 8);
-    const ok = this.#take(kind, number, bytes);
+    const ok = this.#loadUnit(kind, number, bytes);
     return ok ? undefined : `unit ${key} is malformed`;
   }
 
-  #take(kind: number, number: number, bytes: Uint8Array): boolean {
+  #loadUnit(kind: number, number: number, bytes: Uint8Array): boolean {
     const numbered = number > 0 && number < ID_END;
     switch (kind) {
       case UNIT_KIND.header:
@@ -130,7 +130,7 @@ export class Loader {
       case UNIT_KIND.catalogue:
         return numbered && this.#core.catalogue.load(number as QueueId, new ByteReader(bytes));
       case UNIT_KIND.page:
-        return numbered && this.#takePage(number, bytes);
+        return numbered && this.#loadPage(number, bytes);
       case UNIT_KIND.requests:
         this.#requests.set(number, bytes.slice());
         return numbered;
@@ -148,15 +148,15 @@ export class Loader {
   }
 
   /** Pages that arrive before their queue are buffered as bytes. */
-  readonly #waiting = new Map<number, Uint8Array>();
+  readonly #bufferedPages = new Map<number, Uint8Array>();
 
-  #takePage(number: number, bytes: Uint8Array): boolean {
+  #loadPage(number: number, bytes: Uint8Array): boolean {
     const reader = new ByteReader(bytes);
     reader.skip(1);
     const queue = this.#queues.get(reader.u48());
     if (!reader.ok) return false;
     if (queue === undefined) {
-      this.#waiting.set(number, bytes.slice());
+      this.#bufferedPages.set(number, bytes.slice());
       return true;
     }
     return this.#decodePage(number, bytes, queue);
@@ -179,34 +179,37 @@ export class Loader {
     if (this.#header === undefined || !decodeHeader(core, this.#header)) {
       return "the header unit is missing or malformed";
     }
-    const early = this.#finishPages();
-    if (early !== undefined) return early;
+    const pageError = this.#finishPages();
+    if (pageError !== undefined) return pageError;
     for (const [number, bytes] of ascending(this.#requests)) {
-      if (!core.requests.loadChunk(number, bytes)) return "malformed requests";
+      if (!core.requests.loadChunk(number, bytes)) return "a request ledger unit is malformed";
     }
     for (const [number, bytes] of this.#sessions) {
-      if (!core.requests.loadSession(number as SessionId, bytes)) return "malformed session";
+      if (!core.requests.loadSession(number as SessionId, bytes))
+        return "a session unit is malformed";
     }
     for (const key of this.#keys) {
       const kind = key % 8;
       const counted =
         kind === UNIT_KIND.page || kind === UNIT_KIND.requests || kind === UNIT_KIND.fifo;
-      if (counted && Math.floor(key / 8) >= core.nextUnit) return `unit ${key} is from the future`;
+      if (counted && Math.floor(key / 8) >= core.nextUnit)
+        return `unit ${key} has an unassigned number`;
     }
     return findViolation(core);
   }
 
   #finishPages(): string | undefined {
     const core = this.#core;
-    for (const [number, bytes] of this.#waiting) {
+    for (const [number, bytes] of this.#bufferedPages) {
       const reader = new ByteReader(bytes, 1);
       const queue = this.#queues.get(reader.u48());
-      if (queue === undefined) return "a page of no queue";
-      if (!this.#decodePage(number, bytes, queue)) return "a malformed page";
+      if (queue === undefined) return "a page belongs to a missing queue";
+      if (!this.#decodePage(number, bytes, queue)) return "a page unit is malformed";
     }
     // Load the groups first, because the messages are linked to them.
     for (const [number, bytes] of ascending(this.#fifo)) {
-      if (!loadFifoUnit(core, this.#queues, number, bytes)) return "a malformed group";
+      if (!loadFifoUnit(core, this.#queues, number, bytes))
+        return "a message group or FIFO unit is malformed";
     }
     for (const [id, queue] of this.#queues) {
       queue.saved = true;
@@ -214,16 +217,16 @@ export class Loader {
       const pages = (this.#pages.get(id) ?? []).sort((a, b) => a.firstSequence - b.firstSequence);
       let end = 1;
       for (const page of pages) {
-        if (page.firstSequence < end) return "pages that overlap";
+        if (page.firstSequence < end) return "two pages overlap";
         end = page.firstSequence + page.used;
         const before = queue.pages.last();
         if (before?.full === false) core.pool.noteClosed(before);
         queue.pages.push(page);
         core.pool.packSparse();
       }
-      if (end > queue.nextSequence) return "a message from the future";
+      if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
     }
-    return this.#link() ? undefined : "a message of no group";
+    return this.#link() ? undefined : "a message belongs to a missing group";
   }
 
   /** Rebuilds the structures derived from the slots: ready sets, timing wheel, outbox order and retention bounds. */
@@ -249,8 +252,8 @@ export class Loader {
   }
 }
 
-function isTimed(place: number): boolean {
-  return place === PLACE.delayed || place === PLACE.leased;
+function isTimed(state: number): boolean {
+  return state === PLACE.delayed || state === PLACE.leased;
 }
 
 /** Adds a chunk of groups, deduplication records or attempt records to its queue. Returns false if it is malformed. */
@@ -284,21 +287,21 @@ function linkPage(
   const queue = page.queue;
   const { fifo } = queue;
   for (let slot = 0; slot < page.used; slot++) {
-    const place = page.place(slot);
-    if (place === PLACE.dead) continue;
+    const state = page.place(slot);
+    if (state === PLACE.dead) continue;
     const second = page.enqueuedSecond(slot);
     page.oldestSecond = Math.min(page.oldestSecond, second);
     if (fifo !== undefined) {
       const group = page.group(slot);
       if (!fifo.groups.has(group)) return false;
-      if (place === PLACE.outbox) fifo.groups.hold(group);
+      if (state === PLACE.outbox) fifo.groups.hold(group);
       else linkLast(core.pool, fifo, page, slot);
     } else if (!linkToTenant(page, slot)) return false;
-    if (isTimed(place)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
-    else if (place === PLACE.outbox) {
+    if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
+    else if (state === PLACE.outbox) {
       outbox.push({ number: page.token(slot), sequence: page.firstSequence + slot });
     } else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
-    else page.setReady(slot, place === PLACE.redelivered);
+    else page.setReady(slot, state === PLACE.redelivered);
   }
   if (page.live > 0) noteSecond(core, queue, page.oldestSecond);
   if (page.freshCount > 0) queue.pages.setReady(page, false, true);
@@ -340,7 +343,7 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   const vector = decodeMatchVector(reader);
   if (version === LEVELLED_HEADER_VERSION) core.level = reader.u8();
   core.matchVector = vector?.length === 0 ? undefined : vector;
-  const again = new HeaderUnit(core);
+  const reencoded = new HeaderUnit(core);
   return (
     reader.ok &&
     // At least one more entry must be possible.
@@ -349,7 +352,7 @@ function decodeHeader(core: Core, bytes: Uint8Array): boolean {
     core.nextUnit > 0 &&
     core.catalogue.nextQueueId > 0 &&
     core.level <= LEVEL_MAX &&
-    equalBytes(core.units.bytesOf(again), bytes)
+    equalBytes(core.units.bytesOf(reencoded), bytes)
   );
 }
 
@@ -401,21 +404,21 @@ function decodeSlot(
   const at = slot * BASE_WORDS;
   reader.u32s(page.base, at, BASE_WORDS);
   const flags = page.flags(slot);
-  const place = flags & PLACE_MASK;
-  const leaseNeeded = place === PLACE.leased || place === PLACE.outbox;
-  if (place < PLACE.delayed || place > PLACE.outbox) return false;
+  const state = flags & PLACE_MASK;
+  const leaseNeeded = state === PLACE.leased || state === PLACE.outbox;
+  if (state < PLACE.delayed || state > PLACE.outbox) return false;
   if (flags > FLAGS_ALL || page.next(slot) !== 0) return false;
   const isFifo = page.queue.fifo !== undefined;
   if (isFifo && page.group(slot) === 0) return false;
   if ((flags & FLAG_SHOWN_AGAIN) !== 0 && !isFifo) return false;
   if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
-  if (leaseNeeded || place === PLACE.delayed || (flags & FLAG_LEASE) !== 0)
+  if (leaseNeeded || state === PLACE.delayed || (flags & FLAG_LEASE) !== 0)
     core.pool.needLease(page);
   if ((flags & FLAG_LEASE) !== 0) {
     const lease = decodeLease(reader);
     if (lease === undefined) return false;
     page.setLease(slot, lease);
-    if (place === PLACE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
+    if (state === PLACE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
   }
   if ((flags & FLAG_ORIGIN) !== 0) {
     page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);

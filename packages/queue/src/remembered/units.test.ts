@@ -3,7 +3,7 @@ import { type ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { MARK, NotedUnit, UnitLedger } from "./units.ts";
 
-class Part extends NotedUnit {
+class TestUnit extends NotedUnit {
   readonly key: number;
   value = 0;
 
@@ -34,9 +34,9 @@ interface Expected {
 /** Randomly adds, changes and removes units during checkpoints, and keeps a model disk of their output. */
 class Simulation {
   readonly #random: Prng;
-  readonly #ledger = new UnitLedger();
-  readonly #header = new Part(0);
-  readonly #parts = new Map<number, Part>();
+  readonly #tracker = new UnitLedger();
+  readonly #header = new TestUnit(0);
+  readonly #parts = new Map<number, TestUnit>();
   #disk = new Map<number, number>();
   /** The keys that changed since the last successful checkpoint started. */
   readonly #changed = new Set<number>();
@@ -56,25 +56,25 @@ class Simulation {
     else if (draw < 5) this.#change();
     else if (draw < 6) this.#remove();
     else if (this.#running === undefined) this.#begin();
-    else this.#goOn(this.#running);
-    expect(this.#ledger.running).toBe(this.#running !== undefined);
+    else this.#continue(this.#running);
+    expect(this.#tracker.running).toBe(this.#running !== undefined);
   }
 
   #add(): void {
-    const part = new Part(this.#nextKey++);
+    const part = new TestUnit(this.#nextKey++);
     this.#parts.set(part.key, part);
     this.#changed.add(part.key);
-    this.#ledger.add(part);
+    this.#tracker.add(part);
   }
 
-  #any(): Part | undefined {
+  #any(): TestUnit | undefined {
     return this.#parts.size === 0 ? undefined : this.#random.pick([...this.#parts.values()]);
   }
 
   #change(): void {
     const part = this.#any();
     if (part === undefined) return;
-    this.#ledger.touch(part);
+    this.#tracker.touch(part);
     part.value += 1;
     this.#changed.add(part.key);
   }
@@ -82,7 +82,7 @@ class Simulation {
   #remove(): void {
     const part = this.#any();
     if (part === undefined) return;
-    this.#ledger.remove(part);
+    this.#tracker.remove(part);
     this.#parts.delete(part.key);
     this.#changed.delete(part.key);
   }
@@ -95,19 +95,19 @@ class Simulation {
     this.#running = { state, keys, isFull, given: new Map(), removed: new Set() };
     this.#changed.clear();
     for (const key of keys) this.#known.add(key);
-    this.#ledger.begin(isFull ? [...this.#parts.values()] : undefined, this.#header);
+    this.#tracker.begin(isFull ? [...this.#parts.values()] : undefined, this.#header);
   }
 
-  #goOn(running: Expected): void {
-    const part = this.#ledger.next(this.#random.between(1, 40));
+  #continue(running: Expected): void {
+    const part = this.#tracker.next(this.#random.between(1, 40));
     for (const key of part.removed) running.removed.add(key);
     for (const { key, bytes } of part.units) {
-      expect(running.given.has(key), "a unit is given once").toBe(false);
+      expect(running.given.has(key), "a unit is written only once").toBe(false);
       running.given.set(key, readValue(bytes));
     }
     const fails = this.#random.chance(1, 8);
     if (!part.done && !fails) return;
-    this.#ledger.end(!fails);
+    this.#tracker.end(!fails);
     this.#running = undefined;
     if (fails) {
       for (const key of running.keys) if (this.#parts.has(key)) this.#changed.add(key);
@@ -115,7 +115,7 @@ class Simulation {
     }
     expect(new Set(running.given.keys())).toEqual(running.keys);
     for (const key of running.removed) {
-      expect(this.#known.has(key), "a unit that is gone was known").toBe(true);
+      expect(this.#known.has(key), "a removed unit was in an earlier checkpoint").toBe(true);
       this.#disk.delete(key);
     }
     if (running.isFull) this.#disk = new Map();
@@ -124,62 +124,65 @@ class Simulation {
   }
 }
 
-describe("checkpoints", () => {
-  test("hold the state at their beginning, and no more than what changed", () => {
+describe("UnitTracker", () => {
+  test("a checkpoint captures the state at its start and contains only the changed units", () => {
     for (let seed = 1; seed <= 10; seed++) {
       const simulation = new Simulation(seed);
       for (let step = 0; step < 250; step++) simulation.step();
     }
   });
 
-  test("are given in slices of about the bytes that were asked for", () => {
-    const ledger = new UnitLedger();
-    const parts = [1, 2, 3, 4, 5, 6].map((key) => new Part(key));
-    for (const part of parts) ledger.add(part);
-    ledger.begin(undefined, new Part(0));
+  test("a checkpoint is returned in batches of about the requested size", () => {
+    const tracker = new UnitLedger();
+    const parts = [1, 2, 3, 4, 5, 6].map((key) => new TestUnit(key));
+    for (const part of parts) tracker.add(part);
+    tracker.begin(undefined, new TestUnit(0));
     must(parts[5], "a part").value = 1;
     const slice = (bytes: number): [number[], boolean] => {
-      const { units, done } = ledger.next(bytes);
+      const { units, done } = tracker.next(bytes);
       return [units.map(({ key }) => key), done];
     };
     // Each unit has four bytes, and the header comes first.
     expect(slice(8)).toEqual([[0, 1], false]);
     expect(slice(1)).toEqual([[2], false]);
     expect(slice(5)).toEqual([[3, 4], false]);
-    ledger.touch(must(parts[4], "a part"));
+    tracker.touch(must(parts[4], "a part"));
     expect(slice(4)).toEqual([[5], false]);
     expect(slice(100)).toEqual([[6], true]);
-    ledger.end(true);
+    tracker.end(true);
   });
 
-  test("tell once of what is gone, and again when they failed", () => {
-    const ledger = new UnitLedger();
-    const parts = [1, 2, 3].map((key) => new Part(key));
-    const [first = new Part(9)] = parts;
-    const begin = (): void => ledger.begin(undefined, new Part(0));
-    const removed = (): (readonly number[])[] => [1, 2, 3].map(() => ledger.next(1).removed);
-    for (const part of parts) ledger.add(part);
+  test("a removal is reported once per checkpoint, and again after a failed one", () => {
+    const tracker = new UnitLedger();
+    const parts = [1, 2, 3].map((key) => new TestUnit(key));
+    const [first = new TestUnit(9)] = parts;
+    const begin = (): void => tracker.begin(undefined, new TestUnit(0));
+    const removed = (): (readonly number[])[] => [1, 2, 3].map(() => tracker.next(1).removed);
+    for (const part of parts) tracker.add(part);
     begin();
-    ledger.next(100);
-    ledger.end(true);
-    ledger.remove(first);
-    for (const part of parts.slice(1)) ledger.touch(part);
-    for (const isGood of [false, true]) {
+    tracker.next(100);
+    tracker.end(true);
+    tracker.remove(first);
+    for (const part of parts.slice(1)) tracker.touch(part);
+    for (const succeeds of [false, true]) {
       begin();
       expect(removed()).toEqual([[1], [], []]);
-      ledger.end(isGood);
+      tracker.end(succeeds);
     }
   });
 
-  test.each([true, false])("leave what went meanwhile to be used again (good: %s)", (isGood) => {
-    const ledger = new UnitLedger();
-    const part = new Part(1);
-    ledger.add(part);
-    ledger.begin(undefined, new Part(0));
-    ledger.remove(part);
-    expect(part.mark).toBe(MARK.leaving);
-    if (isGood) ledger.next(100);
-    ledger.end(isGood);
-    expect(part.mark).toBe(MARK.gone);
-  });
+  test.each([true, false])(
+    "a unit removed during a checkpoint is released when the checkpoint ends (success: %s)",
+    (succeeds) => {
+      const tracker = new UnitLedger();
+      const part = new TestUnit(1);
+      tracker.add(part);
+      tracker.begin(undefined, new TestUnit(0));
+      tracker.remove(part);
+      expect(part.mark).toBe(MARK.leaving);
+      if (succeeds) tracker.next(100);
+      tracker.end(succeeds);
+      expect(part.mark).toBe(MARK.gone);
+    },
+  );
 });

@@ -70,7 +70,7 @@ export function unitKey(kind: number, number: number): number {
   return number * 8 + kind;
 }
 
-interface Running {
+interface RunningCheckpoint {
   /** The units to write, in order. Those touched since the start have already been copied and are skipped. */
   readonly pending: readonly Unit[];
   next: number;
@@ -86,7 +86,7 @@ interface Running {
 export class UnitLedger {
   #changed: Unit[] = [];
   #removed: number[] = [];
-  #running: Running | undefined;
+  #running: RunningCheckpoint | undefined;
   readonly #writer = new ByteWriter(64 * 1024);
 
   /** True between `begin` and `end`. */
@@ -99,7 +99,7 @@ export class UnitLedger {
     if (unit.mark === MARK.changed) return;
     assert(
       unit.mark === MARK.clean || unit.mark === MARK.pending,
-      "a unit that is gone was changed",
+      "a removed unit must not be changed",
     );
     if (unit.mark === MARK.pending) this.#copy(unit);
     this.add(unit);
@@ -121,7 +121,7 @@ export class UnitLedger {
 
   /** Starts a checkpoint of `all`, or of the changed units if it is undefined. The header is encoded immediately. */
   begin(all: Iterable<Unit> | undefined, header: Unit): void {
-    assert(this.#running === undefined, "a checkpoint is running");
+    assert(this.#running === undefined, "a checkpoint is already running");
     const pending = all === undefined ? this.#changed : [...all];
     for (const unit of pending) unit.mark = MARK.pending;
     this.#changed = [];
@@ -163,7 +163,7 @@ export class UnitLedger {
     const running = must(this.#running, "no checkpoint is running");
     this.#running = undefined;
     const complete = running.next === running.pending.length && running.copied.length === 0;
-    assert(!ok || complete, "an incomplete checkpoint can't be ok");
+    assert(!ok || complete, "an incomplete checkpoint cannot end successfully");
     for (const unit of running.pending) {
       if (unit.mark === MARK.leaving) unit.mark = MARK.gone;
       else if (unit.mark === MARK.pending) this.add(unit);

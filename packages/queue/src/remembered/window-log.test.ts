@@ -50,9 +50,9 @@ function recordBytes(at: number, content: readonly number[]): number[] {
   return [...writer.take()];
 }
 
-describe("what a FIFO queue remembers", () => {
+describe("WindowLog", () => {
   test.each([1, 2, 3])(
-    "is what was said last in five minutes, also when loaded (seed %i)",
+    "find returns a key's latest record for five minutes, also after a reload (seed %i)",
     (seed) => {
       const random = new Prng(seed);
       let log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
@@ -66,7 +66,7 @@ describe("what a FIFO queue remembers", () => {
         const content = new Uint8Array(random.pick([0, 6, 3_000])).fill(random.between(0, 255));
         log.record(keyOf(n), now, content);
         known.set(n, { at: now, text: `${content.length} ${content[0] ?? 0}` });
-        if (step === 200) log = must(loaded(unitsOf(log)), "a log that is loaded");
+        if (step === 200) log = must(loaded(unitsOf(log)), "a reloaded log");
         for (const [each, { at, text }] of known) {
           const reader = log.find(keyOf(each), now);
           const found = reader === undefined ? undefined : `${reader.remaining} ${reader.u8()}`;
@@ -81,7 +81,7 @@ describe("what a FIFO queue remembers", () => {
     },
   );
 
-  test("is in units of 60 KiB, which end with their last record", () => {
+  test("records are stored in chunks of 60 KiB, which are freed when their last record expires", () => {
     const host = new Host();
     const log = new WindowLog(host, FIFO_UNIT.attempts, QUEUE);
     // Each record has 1 KiB, including its header.
@@ -102,7 +102,7 @@ describe("what a FIFO queue remembers", () => {
     expect([log.units(), third?.mark]).toEqual([[], MARK.gone]);
   });
 
-  test("is in 65,535 units at most: the oldest goes for another", () => {
+  test("the log holds at most 65,535 chunks and evicts the oldest for a new one", () => {
     const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
     const spread = (n: number): Key => Uint32Array.of(Math.imul(n, 0x9e37_79b1), n, 0, 0);
     const load = (n: number): boolean => {
@@ -130,7 +130,7 @@ describe("what a FIFO queue remembers", () => {
     expect(load(80_000)).toBe(false);
   });
 
-  test("changes its last unit, which the next checkpoint has again", () => {
+  test("appending a record puts the last chunk into the next checkpoint again", () => {
     const host = new Host();
     const log = new WindowLog(host, FIFO_UNIT.attempts, QUEUE);
     const header: Unit = { key: 0, mark: MARK.clean, position: 0, saved: false, encode: () => {} };
@@ -147,7 +147,7 @@ describe("what a FIFO queue remembers", () => {
     ]);
   });
 
-  test("is refused when its bytes are no records, or go back in time", () => {
+  test("a chunk is rejected if it is malformed or its times go backwards", () => {
     const good = [...recordBytes(7, [1]), ...recordBytes(7, [2])];
     const cases: [number[], boolean][] = [
       [good, true],
@@ -167,7 +167,7 @@ describe("what a FIFO queue remembers", () => {
     expect(log.load(2, new ByteReader(Uint8Array.from(recordBytes(6, []))))).toBe(false);
   });
 
-  test("is checked record by record", () => {
+  test("check visits every record and reports the first problem", () => {
     const log = new WindowLog(new Host(), FIFO_UNIT.attempts, QUEUE);
     for (let n = 1; n <= 3; n++) log.record(keyOf(n), n, Uint8Array.of(n, n));
     const seen: (string | undefined)[] = [];
@@ -175,13 +175,13 @@ describe("what a FIFO queue remembers", () => {
       seen.push(textOf(reader));
     };
     expect([log.check(3, see), seen]).toEqual([undefined, ["1,1", "2,2", "3,3"]]);
-    expect(log.check(2, see)).toBe("remembers something of the future");
-    expect(log.check(3, (reader) => (reader.u8() === 2 ? "has a two" : undefined))).toBe(
-      "has a two",
+    expect(log.check(2, see)).toBe("a deduplication or attempt record is from the future");
+    expect(log.check(3, (reader) => (reader.u8() === 2 ? "contains a 2" : undefined))).toBe(
+      "contains a 2",
     );
   });
 
-  test("has units of three contents, and of one version", () => {
+  test("decodeFifoUnit accepts only the three content types and version 1", () => {
     const head = (version: number, content: number): Uint8Array =>
       Uint8Array.of(version, content, 9, 0, 0, 0, 0, 1);
     const read = (bytes: Uint8Array): number | undefined =>

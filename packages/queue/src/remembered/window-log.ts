@@ -102,9 +102,9 @@ export class WindowLog implements KeyOwner {
 
   /** Returns a reader for the content of the key's latest record, or undefined if there is none or it has expired. */
   find(key: Key, now: number): ByteReader | undefined {
-    const place = this.#index.find(key);
-    if (place < 0) return undefined;
-    const { bytes, at } = this.#at(place);
+    const position = this.#index.find(key);
+    if (position < 0) return undefined;
+    const { bytes, at } = this.#at(position);
     const reader = new ByteReader(bytes, at + KEY_BYTES);
     if (reader.u48() + FIFO_WINDOW_MS <= now) return undefined;
     const length = reader.u16();
@@ -130,7 +130,7 @@ export class WindowLog implements KeyOwner {
     chunk.records.raw(content);
     chunk.lastAt = now;
     this.#bytes += length;
-    this.#index.set(key, this.#place(this.#chunks.length - 1, offset));
+    this.#index.set(key, this.#position(this.#chunks.length - 1, offset));
   }
 
   /** Frees the chunks whose records have all expired, and further chunks while the size exceeds `bytesMax`. */
@@ -153,8 +153,8 @@ export class WindowLog implements KeyOwner {
     return this.#chunks;
   }
 
-  holdsKey(place: number, key: Key): boolean {
-    const { bytes, at } = this.#at(place);
+  holdsKey(position: number, key: Key): boolean {
+    const { bytes, at } = this.#at(position);
     readKey(bytes, at, this.#key);
     return sameKey(this.#key, key);
   }
@@ -179,7 +179,7 @@ export class WindowLog implements KeyOwner {
       if (!walk.ok || at < chunk.lastAt) return false;
       chunk.lastAt = at;
       readKey(records, offset, key);
-      this.#index.set(key, this.#place(this.#chunks.length - 1, offset));
+      this.#index.set(key, this.#position(this.#chunks.length - 1, offset));
     }
     this.#bytes += records.length;
     return this.#chunks.length <= CHUNKS_MAX;
@@ -188,7 +188,7 @@ export class WindowLog implements KeyOwner {
   /** Validates every record with `check`. Returns a description of the first problem, or undefined. */
   check(now: number, check: (reader: ByteReader) => string | undefined): string | undefined {
     for (const chunk of this.#chunks) {
-      if (chunk.lastAt > now) return "remembers something of the future";
+      if (chunk.lastAt > now) return "a deduplication or attempt record is from the future";
       const reader = new ByteReader(chunk.records.view());
       while (reader.remaining > 0) {
         reader.skip(KEY_BYTES + 6);
@@ -203,7 +203,7 @@ export class WindowLog implements KeyOwner {
   }
 
   #dropFirst(): void {
-    const chunk = must(this.#chunks.shift(), "a log with chunks");
+    const chunk = must(this.#chunks.shift(), "a chunk to drop");
     const bytes = chunk.records.view();
     const base = (this.#first & 0xffff) * 0x1_0000;
     const reader = new ByteReader(bytes);
@@ -219,13 +219,13 @@ export class WindowLog implements KeyOwner {
     this.#host.units.remove(chunk);
   }
 
-  #place(chunk: number, offset: number): number {
+  #position(chunk: number, offset: number): number {
     return ((this.#first + chunk) & 0xffff) * 0x1_0000 + offset;
   }
 
-  #at(place: number): { readonly bytes: Uint8Array; readonly at: number } {
-    const chunk = (Math.floor(place / 0x1_0000) - this.#first) & 0xffff;
+  #at(position: number): { readonly bytes: Uint8Array; readonly at: number } {
+    const chunk = (Math.floor(position / 0x1_0000) - this.#first) & 0xffff;
     const bytes = must(this.#chunks[chunk], "the chunk of a record").records.view();
-    return { bytes, at: place % 0x1_0000 };
+    return { bytes, at: position % 0x1_0000 };
   }
 }
