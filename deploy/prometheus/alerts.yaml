@@ -29,7 +29,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.condition }}"
-          description: docs/operate/failure-modes.md says what each condition is and what to do about it.
+          description: docs/operate/troubleshooting.md says what each condition is and what to do about it.
       - alert: KQueueyDiskFillsUp
         expr: kqueuey_disk_free_bytes < 2e9 or predict_linear(kqueuey_disk_free_bytes[1h], 4 * 3600) < 0
         for: 5m

@@ -27,7 +27,7 @@ interface Advice {
 
 const MORE_FILES = "let the process have more files: ulimit -n, LimitNOFILE of systemd";
 
-/** Of the conditions that nodes tell; docs/operate/failure-modes.md has more on each. */
+/** Of the conditions that nodes tell; docs/operate/troubleshooting.md has more on each. */
 const CONDITIONS: Readonly<Record<string, Advice>> = {
   "accept.failed": { level: "act", what: "connections can't be accepted", next: MORE_FILES },
   "auth.open": {
@@ -96,6 +96,6 @@ const CONDITIONS: Readonly<Record<string, Advice>> = {
 export function findingOf(condition: string, where: string): Finding {
   const advice = CONDITIONS[condition];
   if (advice !== undefined) return { where, ...advice };
-  const next = "docs/operate/failure-modes.md says what to do about it";
+  const next = "docs/operate/troubleshooting.md says what to do about it";
   return { level: "look", where, what: `it reports ${condition}`, next };
 }

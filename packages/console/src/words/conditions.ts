@@ -1,4 +1,4 @@
-/** What is wrong with a node that goes on, and what to do first. docs/operate/failure-modes.md says more of each. */
+/** What is wrong with a node that goes on, and what to do first. docs/operate/troubleshooting.md says more of each. */
 
 export type Level = "bad" | "warn" | "note";
 

@@ -75,7 +75,7 @@ test("a reminder says how it is now, and not how it began", () => {
 
 test("the page for operators says what to do about each", () => {
   const page = readFileSync(
-    new URL("../../../../docs/operate/failure-modes.md", import.meta.url),
+    new URL("../../../../docs/operate/troubleshooting.md", import.meta.url),
     "utf8",
   );
   for (const name of [LOG_BLOCKED, ...CONDITION_NAMES]) expect(page).toContain(`| \`${name}\` |`);

@@ -1,7 +1,7 @@
 /**
  * What is wrong with a node that goes on all the same: a full disk, clients that are turned away. Each is one line in
  * the log when it begins and one when it is over, however often it is met meanwhile, and a name that `/readyz` and
- * `kqueuey cluster status` show as long as it lasts. docs/operate/failure-modes.md says what to do about each.
+ * `kqueuey cluster status` show as long as it lasts. docs/operate/troubleshooting.md says what to do about each.
  */
 import type { LogFields, Logger } from "./log.ts";
 

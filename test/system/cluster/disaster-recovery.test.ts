@@ -1,4 +1,4 @@
-/** Two of three nodes are lost with their disks: docs/operate/majority-lost.md, by the command line alone. */
+/** Two of three nodes are lost with their disks: docs/operate/disaster-recovery.md, by the command line alone. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
