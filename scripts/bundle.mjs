@@ -1,6 +1,6 @@
 /**
- * `node scripts/bundle.mjs`: joins what tsc made of the program `kqueuey`, and all that it uses, to a few files. A node
- * that loads one file for each module of each library takes twice as long to start. The console goes with them.
+ * `node scripts/bundle.mjs`: bundles the compiled `kqueuey` program and its dependencies into a few files, and copies
+ * the console next to them. A node that loads every module from its own file takes twice as long to start.
  */
 import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,13 +11,13 @@ import { noticesOf } from "./notices.mjs";
 
 const FOLDER = join(ROOT, "packages", "cli", "bundle");
 
-/** Some libraries are CommonJS and ask for Node's own modules at run time. */
+/** Defines `require` in the ES module bundle, for CommonJS libraries that load Node's built-in modules. */
 const REQUIRE =
   'import { createRequire as __createRequire } from "node:module";\n' +
   "const require = __createRequire(import.meta.url);";
 
-if (!isPresent()) {
-  // Its chunks are named by their content: those of before would pile up.
+if (!isUpToDate()) {
+  // Chunk names contain content hashes, so old chunks would accumulate.
   rmSync(FOLDER, { recursive: true, force: true });
   const { metafile } = await build({
     absWorkingDir: ROOT,
@@ -29,7 +29,7 @@ if (!isPresent()) {
     platform: "node",
     target: "node20",
     banner: { js: REQUIRE },
-    // Compiled parts of ws that it does without.
+    // Optional native add-ons of ws.
     external: ["bufferutil", "utf-8-validate"],
     logLevel: "warning",
     metafile: true,
@@ -38,14 +38,14 @@ if (!isPresent()) {
 }
 
 const site = join(FOLDER, "console");
-await buildConsole();
+await buildConsole(noticesOf);
 if (changedMs(join(site, CONSOLE_PAGE)) < changedMs(join(CONSOLE_SITE, CONSOLE_PAGE))) {
   rmSync(site, { recursive: true, force: true });
   cpSync(CONSOLE_SITE, site, { recursive: true });
 }
 
-/** Whether nothing that goes into it is newer: tsc leaves a note beside each package that it built. */
-function isPresent() {
+/** Whether the bundle is newer than all its inputs. tsc updates a package's tsbuildinfo file when it rebuilds it. */
+function isUpToDate() {
   const madeMs = changedMs(join(FOLDER, "main.js"));
   const packages = readdirSync(join(ROOT, "packages"));
   const sources = [
@@ -56,7 +56,7 @@ function isPresent() {
   return madeMs > 0 && sources.every((path) => changedMs(path) <= madeMs);
 }
 
-/** 0 when there is no such file. */
+/** Returns a file's modification time, or 0 if it does not exist. */
 function changedMs(path) {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }

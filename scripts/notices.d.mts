@@ -1,4 +1,5 @@
+/** Type declarations for notices.mjs. */
 import type { Metafile } from "esbuild";
 
-/** The licences of the libraries that a bundle contains, as one text. */
+/** Returns one text with the licence of every library among the inputs of an esbuild metafile. */
 export function noticesOf(metafile: Metafile): string;

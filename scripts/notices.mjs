@@ -1,9 +1,9 @@
-/** The licences of the libraries that a bundle contains: they ask to travel with it. */
+/** Collects the licences of bundled libraries, which must be distributed with the bundle. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./bootstrap.mjs";
 
-/** One text for all of them, from what esbuild says it read. */
+/** Returns one text with the licence of every library among the inputs of an esbuild metafile. */
 export function noticesOf(metafile) {
   const folders = new Set();
   for (const path of Object.keys(metafile.inputs)) {
@@ -22,7 +22,7 @@ function readJson(path) {
   return JSON.parse(readFileSync(path, "utf8"));
 }
 
-/** Some say Apache-2.0 and leave the text out; TypeScript has it. */
+/** The fallback for packages that declare Apache-2.0 without including its text. TypeScript ships that text. */
 const APACHE = join(ROOT, "node_modules", "typescript", "LICENSE.txt");
 
 function licenceIn(folder) {

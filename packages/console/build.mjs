@@ -1,10 +1,11 @@
 /** Builds the console into site/ and precompresses the files, which nodes serve as they are. */
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import { brotliCompressSync, constants, gzipSync } from "node:zlib";
-import { ROOT } from "../../scripts/bootstrap.mjs";
 
-const HERE = join(ROOT, "packages", "console");
+const HERE = fileURLToPath(new URL(".", import.meta.url));
+const ROOT = join(HERE, "..", "..");
 
 /** The output directory. */
 export const CONSOLE_SITE = join(HERE, "site");
@@ -12,17 +13,38 @@ export const CONSOLE_SITE = join(HERE, "site");
 /** The file that is written last. Its presence marks a complete build. */
 export const CONSOLE_PAGE = "index.html.gz";
 
-/** Builds, unless what is there is newer than all that goes into it. */
-export async function buildConsole() {
+/**
+ * Builds the console unless the output is newer than all its inputs. `noticesOf` returns the licence text for the
+ * bundled libraries, given `{ inputs }` keyed by paths relative to the repository root.
+ */
+export async function buildConsole(noticesOf) {
   if (isUpToDate()) return;
   rmSync(CONSOLE_SITE, { recursive: true, force: true });
   const { build } = await import("vite");
-  await build({ configFile: join(HERE, "vite.config.mjs"), logLevel: "warn" });
+  const plugins = [licencesPlugin(noticesOf)];
+  await build({ configFile: join(HERE, "vite.config.mjs"), logLevel: "warn", plugins });
   const isPage = (path) => path.endsWith("index.html");
   const paths = filesIn(CONSOLE_SITE);
   for (const path of [...paths.filter((path) => !isPage(path)), ...paths.filter(isPage)]) {
     compress(path);
   }
+}
+
+/** A Vite plugin that emits licenses.txt, because the licences of bundled libraries must be distributed with them. */
+function licencesPlugin(noticesOf) {
+  return {
+    name: "licences",
+    generateBundle(_options, bundle) {
+      const ids = Object.values(bundle).flatMap((part) =>
+        part.type === "chunk" ? part.moduleIds : [],
+      );
+      const paths = ids.filter((id) => id.startsWith(ROOT)).map((id) => relative(ROOT, id));
+      // The font is referenced from a style sheet, so it is not among the modules.
+      paths.push("node_modules/@fontsource-variable/geist/package.json");
+      const inputs = Object.fromEntries(paths.map((path) => [path, {}]));
+      this.emitFile({ type: "asset", fileName: "licenses.txt", source: noticesOf({ inputs }) });
+    },
+  };
 }
 
 function isUpToDate() {

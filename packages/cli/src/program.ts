@@ -139,7 +139,7 @@ function buildProgram(
         "kqueuey dev",
         "kqueuey queue create orders",
         'kqueuey send orders "hello"',
-        "kqueuey poll orders --ack",
+        "kqueuey receive orders --ack",
       ])}\n\n${EXIT_CODE_HELP}`,
     );
   for (const add of serverCommands ?? []) add(program, context);

@@ -23,7 +23,7 @@ interface AccessRequest {
    * For requests that create a secret: the advice to print if the response is lost. Such a request is not retried,
    * because the retry would find authentication enabled or the key already there, and report a misleading rejection.
    */
-  readonly ifLost?: string;
+  readonly lostResponseAdvice?: string;
 }
 
 /**
@@ -39,7 +39,7 @@ export async function callAccessApi(
   const headers = { "content-type": "application/json", ...authHeadersFor(context, options) };
   const timeout = AbortSignal.timeout(options.timeout ?? TIMEOUT_MS);
   const signal = AbortSignal.any([context.signal, timeout]);
-  const { method, path, body, ifLost } = request;
+  const { method, path, body, lostResponseAdvice } = request;
   const init = { method, headers, signal, ...(body && { body: JSON.stringify(body) }) };
   let lastError: unknown;
   for (;;) {
@@ -52,9 +52,9 @@ export async function callAccessApi(
         return await sendRequest(url, init);
       } catch (error) {
         if (KQueueyError.is(error) && !error.retryable) throw error;
-        if (ifLost !== undefined && mayHaveHappened(error)) {
+        if (lostResponseAdvice !== undefined && mayHaveHappened(error)) {
           const text = error instanceof Error ? error.message : String(error);
-          const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${ifLost}`);
+          const lost = new KQueueyError("OUTCOME_UNKNOWN", `${text}; ${lostResponseAdvice}`);
           if (!context.signal.aborted) throw lost;
           context.err(options.json === true ? renderJson(errorToJson(lost)) : renderError(lost));
           throw new CommandExit(EXIT_CODE.interrupted);

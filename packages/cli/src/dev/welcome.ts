@@ -38,7 +38,7 @@ with the command line:
 
   npx kqueuey queue create hello${flag}
   npx kqueuey send hello "hi"${flag}
-  npx kqueuey poll hello --ack${flag}
+  npx kqueuey receive hello --ack${flag}
 
 with the AWS SDK (npm install @aws-sdk/client-sqs):
 

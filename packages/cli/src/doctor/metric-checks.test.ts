@@ -16,19 +16,19 @@ function memory(limit: number, { held = 100, budget = 768, heap = 500 } = {}) {
 
 test("the memory limit is compared with the node's budget, the heap limit and the resident size", () => {
   expect(memory(1_024)).toEqual({
-    level: "fine",
+    severity: "ok",
     where: "node 1",
     what: "uses 100 MiB of its 1,024 MiB memory limit",
   });
   expect(memory(512)).toMatchObject({
-    level: "look",
+    severity: "warning",
     next: "raise the limit to 960 MiB, or lower recentBodiesBytesMax and proposedBytesMax",
   });
   expect(memory(1_024, { heap: 4_096 })).toMatchObject({
-    level: "look",
+    severity: "warning",
     next: "remove --max-old-space-size from NODE_OPTIONS, or set it to 512",
   });
-  expect(memory(1_024, { held: 1_000 })?.level).toBe("act");
+  expect(memory(1_024, { held: 1_000 })?.severity).toBe("critical");
   expect(checkMemory(parseMetrics("process_resident_memory_bytes 5"), "node 1")).toBeUndefined();
 });
 
@@ -36,11 +36,11 @@ test("the round-trip check considers the nearest quorum, not the farthest node",
   const roundTrips = (...ms: number[]) =>
     ms.map((each, at) => `kqueuey_peer_round_trip_seconds{peer="${at + 2}"} ${each / 1_000}`);
   expect(checkRoundTrips(roundTrips(80, 0.5).join("\n"), "node 1")).toEqual({
-    level: "fine",
+    severity: "ok",
     where: "node 1",
     what: "round-trip times: node 3 0.5 ms, node 2 80.0 ms",
   });
-  expect(checkRoundTrips(roundTrips(80, 35).join("\n"), "node 1")?.level).toBe("look");
-  expect(checkRoundTrips(roundTrips(0.5, 80, 80, 0.5).join("\n"), "node 1")?.level).toBe("fine");
+  expect(checkRoundTrips(roundTrips(80, 35).join("\n"), "node 1")?.severity).toBe("warning");
+  expect(checkRoundTrips(roundTrips(0.5, 80, 80, 0.5).join("\n"), "node 1")?.severity).toBe("ok");
   expect(checkRoundTrips("", "node 1")).toBeUndefined();
 });

@@ -26,19 +26,19 @@ export function checkMemory(value: MetricLookup, where: string): Finding | undef
   if (resident > 0.9 * limit) {
     const what = `uses ${mib(resident)} of memory and will be killed above its limit of ${mib(limit)}`;
     const next = "raise its memory limit or drain queues: every stored message uses memory";
-    return { level: "act", where, what, next };
+    return { severity: "critical", where, what, next };
   }
   if (heap > limit) {
     const what = `the Node.js heap may grow to ${mib(heap)}, but the process is killed above ${mib(limit)}`;
     const next = `remove --max-old-space-size from NODE_OPTIONS, or set it to ${Math.floor(limit / 2 / MIB)}`;
-    return { level: "look", where, what, next };
+    return { severity: "warning", where, what, next };
   }
   if (budget > limit) {
     const what = `its memory limit is ${mib(limit)}, but it may use up to ${mib(budget)} under load`;
     const next = `raise the limit to ${mib(budget * 1.25)}, or lower recentBodiesBytesMax and proposedBytesMax`;
-    return { level: "look", where, what, next };
+    return { severity: "warning", where, what, next };
   }
-  return { level: "fine", where, what: `uses ${mib(resident)} of its ${mib(limit)} memory limit` };
+  return { severity: "ok", where, what: `uses ${mib(resident)} of its ${mib(limit)} memory limit` };
 }
 
 /** Checks the round-trip times to the followers. Only the leader reports them; other nodes yield undefined. */
@@ -51,9 +51,10 @@ export function checkRoundTrips(text: string, where: string): Finding | undefine
   const what = `round-trip times: ${list}`;
   // A commit waits only for the nearest followers that form a quorum together with the leader.
   const needed = roundTrips[Math.ceil(roundTrips.length / 2) - 1];
-  if (needed === undefined || needed.ms <= ROUND_TRIP_MAX_MS) return { level: "fine", where, what };
+  if (needed === undefined || needed.ms <= ROUND_TRIP_MAX_MS)
+    return { severity: "ok", where, what };
   const next = "every send waits for this round trip: run the nodes in nearby zones of one region";
-  return { level: "look", where, what, next };
+  return { severity: "warning", where, what, next };
 }
 
 function mib(bytes: number): string {

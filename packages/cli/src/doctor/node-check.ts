@@ -35,9 +35,9 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
     const latencyText = `responds in ${tookMs.toFixed(0)} ms`;
     const speed: Finding =
       tookMs <= SLOW_RESPONSE_MS
-        ? { level: "fine", where, what: latencyText }
+        ? { severity: "ok", where, what: latencyText }
         : {
-            level: "look",
+            severity: "warning",
             where,
             what: latencyText,
             next: "check whether it is overloaded or far from this machine",
@@ -48,7 +48,7 @@ export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
     const why = error instanceof Error ? error.message : String(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const next = "check that the node is running and that no firewall blocks it";
-    const finding: Finding = { level: "act", where, what, next };
+    const finding: Finding = { severity: "critical", where, what, next };
     return {
       findings: [...conditionFindings, finding],
       clockOffsetMs: undefined,
@@ -86,7 +86,7 @@ async function readMetrics(
   if (!response.ok) {
     const what = `its metrics cannot be read (HTTP ${response.status}): disk and memory were not checked`;
     const next = "use an access key that has the watch right";
-    return { findings: [{ level: "look", where, what, next }], version: undefined };
+    return { findings: [{ severity: "warning", where, what, next }], version: undefined };
   }
   const value = parseMetrics(text);
   const findings = [
@@ -104,9 +104,9 @@ function checkDiskSpace(value: MetricLookup, where: string): Finding | undefined
   const free = value("kqueuey_disk_free_bytes");
   if (free === undefined) return undefined;
   const what = `${(free / GIB).toFixed(1)} GiB of free disk space`;
-  if (free >= 2 * GIB) return { level: "fine", where, what };
+  if (free >= 2 * GIB) return { severity: "ok", where, what };
   return {
-    level: "look",
+    severity: "warning",
     where,
     what,
     next: "free disk space or drain queues before the disk is full",
@@ -119,9 +119,9 @@ function checkFsyncLatency(value: MetricLookup, where: string): Finding | undefi
   if (count === 0 || seconds === undefined) return undefined;
   const ms = (seconds * 1_000) / count;
   const what = `average fsync latency is ${ms.toFixed(1)} ms`;
-  if (ms <= SLOW_SYNC_MS) return { level: "fine", where, what };
+  if (ms <= SLOW_SYNC_MS) return { severity: "ok", where, what };
   const next = "every send waits for an fsync: give the node a dedicated SSD or NVMe disk";
-  return { level: "look", where, what, next };
+  return { severity: "warning", where, what, next };
 }
 
 function checkEventLoop(value: MetricLookup, where: string): Finding | undefined {
@@ -129,5 +129,5 @@ function checkEventLoop(value: MetricLookup, where: string): Finding | undefined
   if (ms <= SLOW_ITERATION_MS) return undefined;
   const what = `its event loop stalled for ${formatShortDuration(ms)} within the last two minutes`;
   const next = "give it more CPU and memory, and move competing workloads off its machine";
-  return { level: "look", where, what, next };
+  return { severity: "warning", where, what, next };
 }

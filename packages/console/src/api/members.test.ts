@@ -22,10 +22,10 @@ test("a rejected membership request reports the reason", async () => {
 
 test("a membership request whose response was lost has an unknown outcome", async () => {
   const late = { code: "OUTCOME_UNKNOWN", message: "the change is not decided yet" };
-  await expect(rejection(503, late)).rejects.toMatchObject({ isUndecided: true });
-  await expect(rejection(409, late)).rejects.toMatchObject({ isUndecided: false });
+  await expect(rejection(503, late)).rejects.toMatchObject({ isOutcomeUnknown: true });
+  await expect(rejection(409, late)).rejects.toMatchObject({ isOutcomeUnknown: false });
   vi.stubGlobal("fetch", () => Promise.reject(new DOMException("signal timed out")));
-  const lost = { isUndecided: true, message: "The node did not respond." };
+  const lost = { isOutcomeUnknown: true, message: "The node did not respond." };
   await expect(changeMember({ action: "remove", node: 2 })).rejects.toMatchObject(lost);
-  await expect(planRemoval(2)).rejects.toMatchObject({ isUndecided: false });
+  await expect(planRemoval(2)).rejects.toMatchObject({ isOutcomeUnknown: false });
 });

@@ -12,8 +12,8 @@ export function Notices({ findings }: { readonly findings: readonly Finding[] })
   if (findings.length === 0) return null;
   return (
     <ul className="notices" aria-label="What needs attention">
-      {findings.map(({ level, title, advice, route }) => (
-        <li key={title} className={`notice notice--${level}`}>
+      {findings.map(({ severity, title, advice, route }) => (
+        <li key={title} className={`notice notice--${severity}`}>
           <span className="notice__mark" aria-hidden="true" />
           <div>
             <p className="notice__title">
@@ -44,13 +44,13 @@ export function Empty({ title, children }: EmptyProps): ReactNode {
 
 interface LoadingProps {
   /** The text to show while loading. */
-  readonly asking: string;
+  readonly text: string;
   readonly problem: Problem | undefined;
 }
 
 /** A placeholder for content that has not loaded: the loading text, or the error. */
-export function Loading({ asking, problem }: LoadingProps): ReactNode {
-  return problem === undefined ? <Empty title={asking} /> : <LoadError problem={problem} />;
+export function Loading({ text, problem }: LoadingProps): ReactNode {
+  return problem === undefined ? <Empty title={text} /> : <LoadError problem={problem} />;
 }
 
 /** Shows why content could not be loaded. */

@@ -19,25 +19,25 @@ const DEPTHS: readonly Line[] = [
 
 interface StatsPanelProps {
   readonly label: string;
-  readonly figures: QueueFigures | undefined;
+  readonly stats: QueueFigures | undefined;
   readonly points: readonly Point[];
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
 }
 
 /** Shows the current message counts, and charts of their history since the page was opened. */
-export function StatsPanel({ label, figures, points, queueCount }: StatsPanelProps): ReactNode {
+export function StatsPanel({ label, stats, points, queueCount }: StatsPanelProps): ReactNode {
   const oldest =
-    figures === undefined || figures.oldestMs === 0n ? "none" : duration(Number(figures.oldestMs));
+    stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
   return (
     <section className="panel" aria-label={label}>
       <dl className="figures">
         {queueCount !== undefined && <Stat name="Queues" value={count(queueCount)} />}
-        <Stat name="Available" value={numberIn(figures?.available)} />
-        <Stat name="In flight" value={numberIn(figures?.inFlight)} />
-        <Stat name="Delayed" value={numberIn(figures?.delayed)} />
-        <Stat name="Oldest message" value={figures === undefined ? "–" : oldest} />
-        <Stat name="Waiting receives" value={numberIn(figures?.receivesWaiting)} />
+        <Stat name="Available" value={numberIn(stats?.available)} />
+        <Stat name="In flight" value={numberIn(stats?.inFlight)} />
+        <Stat name="Delayed" value={numberIn(stats?.delayed)} />
+        <Stat name="Oldest message" value={stats === undefined ? "–" : oldest} />
+        <Stat name="Waiting receives" value={numberIn(stats?.receivesWaiting)} />
       </dl>
       <div className="charts">
         <TimeChart title="Messages per second" points={points} lines={RATES} format={rate} />

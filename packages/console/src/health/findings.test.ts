@@ -12,7 +12,7 @@ function titles(leader: number | undefined, nodes: readonly Node[]): readonly st
     ...(leader === undefined ? {} : { leader }),
     nodes: all,
   });
-  return clusterFindings(status).map(({ level, title }) => `${level}: ${title}`);
+  return clusterFindings(status).map(({ severity, title }) => `${severity}: ${title}`);
 }
 
 describe("clusterFindings", () => {
@@ -54,8 +54,8 @@ describe("clusterFindings", () => {
   test("findings are sorted by severity, and an unknown condition is reported by name", () => {
     expect(titles(1, [{ conditions: ["clock.set", "disk.full", "moon.full"] }, {}, {}])).toEqual([
       "critical: Node 1 has a full disk",
-      "warning: Node 1 reports moon.full",
       "warning: Node 1 detected a jump of its wall clock",
+      "warning: Node 1 reports moon.full",
     ]);
   });
 });

@@ -1,12 +1,20 @@
 /** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
-import type { NodeStatus, QueueFigures, StatusResponse } from "@kqueuey/contract";
+import {
+  type ConditionSeverity,
+  describeCondition,
+  type NodeStatus,
+  type QueueFigures,
+  type StatusResponse,
+} from "@kqueuey/contract";
 import type { QueueTab, Route } from "../routes.ts";
-import { count, duration, plural } from "../text/format.ts";
-import { type Level, wordsFor } from "../words/conditions.ts";
+import { duration, plural, sentence } from "../text/format.ts";
+
+/** The severity of a problem, or `info` for a note that needs no action. */
+type Severity = ConditionSeverity | "info";
 
 /** A problem or an informational note. */
 export interface Finding {
-  readonly level: Level;
+  readonly severity: Severity;
   readonly title: string;
   readonly advice: string;
   /** The page with the details. */
@@ -15,7 +23,7 @@ export interface Finding {
 
 const CLUSTER: Route = { page: "cluster" };
 
-const ORDER: readonly Level[] = ["bad", "warn", "note"];
+const ORDER: readonly Severity[] = ["critical", "warning", "info"];
 
 /** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
@@ -63,7 +71,7 @@ export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined
         ? `Start ${plural(missing, "more node")}. Acknowledged writes are safe, and clients retry automatically.`
         : "Too many nodes lost their data. kqueuey recover exports the data of the remaining ones.";
     return {
-      level: "bad",
+      severity: "critical",
       title: `Quorum lost, queues unavailable: only ${able} of ${voters.length} nodes ${can}`,
       advice: next,
       route: CLUSTER,
@@ -71,7 +79,7 @@ export function outageOf({ leader, nodes }: StatusResponse): Finding | undefined
   }
   if (leader !== undefined) return undefined;
   return {
-    level: "warn",
+    severity: "warning",
     title: "Leader election in progress",
     advice: "This takes about a second. No data is lost, and clients retry automatically.",
     route: CLUSTER,
@@ -88,13 +96,13 @@ function unreachableFinding({ id }: NodeStatus, spare: number): Finding {
     spare < 0
       ? "Restart the node: it catches up automatically."
       : `${others} Restart the node: it catches up automatically.`;
-  return { level: "warn", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
+  return { severity: "warning", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
 }
 
 function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
   return conditions.map((condition) => {
-    const { level, what, advice } = wordsFor(condition);
-    return { level, title: `Node ${id} ${what}`, advice, place: CLUSTER };
+    const { severity, summary, advice } = describeCondition(condition);
+    return { severity, title: `Node ${id} ${summary}`, advice: sentence(advice), route: CLUSTER };
   });
 }
 
@@ -120,7 +128,7 @@ export function queueFindings(
     const { queue, available, isPaused } = stats;
     const waiting = `${plural(available, "message")} ${available === 1 ? "is waiting" : "are waiting"}`;
     const found = (title: string, advice: string, tab: QueueTab = "now"): Finding[] => [
-      { level: "note", title, advice, route: { page: "queue", queue, tab } },
+      { severity: "info", title, advice, route: { page: "queue", queue, tab } },
     ];
     if (isPaused && available > 0) {
       const advice = `${waiting}. Resume the queue to continue delivery.`;
@@ -137,5 +145,5 @@ export function queueFindings(
 }
 
 function sorted(findings: readonly Finding[]): readonly Finding[] {
-  return findings.toSorted((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level));
+  return findings.toSorted((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
 }

@@ -34,6 +34,7 @@ interface Options extends ClusterOptions, RepositoryOptions {
   readonly retain?: KeepRule;
 }
 
+/** Registers `kqueuey backup`. */
 export function addBackup(program: Command, context: CliContext): void {
   const command = program
     .command("backup")

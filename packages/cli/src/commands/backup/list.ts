@@ -12,6 +12,7 @@ import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 
+/** Registers `kqueuey backups`. */
 export function addBackups(program: Command, context: CliContext): void {
   const command = program
     .command("backups")

@@ -15,6 +15,7 @@ interface Options {
   readonly to?: string;
 }
 
+/** Registers `kqueuey recover`. */
 export function addRecover(program: Command, context: CliContext): void {
   program
     .command("recover")

@@ -24,6 +24,7 @@ interface RestoreOptions extends RepositoryOptions {
   readonly storageDirectory?: string;
 }
 
+/** Registers `kqueuey restore`. */
 export function addRestore(program: Command, context: CliContext): void {
   const command = program
     .command("restore")

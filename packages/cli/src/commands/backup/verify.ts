@@ -19,6 +19,7 @@ interface Options extends RepositoryOptions {
   readonly json: boolean | undefined;
 }
 
+/** Registers `kqueuey verify`. */
 export function addVerify(program: Command, context: CliContext): void {
   const command = program
     .command("verify")

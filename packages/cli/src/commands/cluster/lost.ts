@@ -28,6 +28,7 @@ interface LostMessage {
 /** The default of `--timeout`. */
 const TIMEOUT_MS = 10_000;
 
+/** Registers `kqueuey cluster lost`. */
 export function addClusterLost(parent: Command, context: CliContext): void {
   const command = parent
     .command("lost")

@@ -23,6 +23,7 @@ const POLL_INTERVAL_MS = 500;
 /** Grace period after an invitation expires, so that a node that joined at the last moment is still seen. */
 const JOIN_GRACE_MS = 10_000;
 
+/** Registers `kqueuey cluster invite`. */
 export function addClusterInvite(parent: Command, context: CliContext): void {
   const command = parent
     .command("invite")
@@ -39,6 +40,7 @@ export function addClusterInvite(parent: Command, context: CliContext): void {
   ]).action((options: InviteOptions) => invite(context, options, undefined));
 }
 
+/** Registers `kqueuey cluster replace`. */
 export function addClusterReplace(parent: Command, context: CliContext): void {
   const command = parent
     .command("replace")
@@ -55,6 +57,7 @@ export function addClusterReplace(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey cluster remove`. */
 export function addClusterRemove(parent: Command, context: CliContext): void {
   const command = parent
     .command("remove")
@@ -73,6 +76,7 @@ export function addClusterRemove(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey cluster drain`. */
 export function addClusterDrain(parent: Command, context: CliContext): void {
   const command = parent
     .command("drain")
@@ -96,6 +100,7 @@ export function addClusterDrain(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey cluster transfer`. */
 export function addClusterTransfer(parent: Command, context: CliContext): void {
   const command = parent
     .command("transfer")
@@ -112,6 +117,7 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey cluster upgrade`. */
 export function addClusterUpgrade(parent: Command, context: CliContext): void {
   const command = parent
     .command("upgrade")

@@ -5,6 +5,7 @@ import { type ClusterNode, listNodes } from "../../cluster/members-api.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatCount, renderTable } from "../../render/table.ts";
 
+/** Registers `kqueuey cluster nodes`. */
 export function addClusterNodes(parent: Command, context: CliContext): void {
   const command = parent
     .command("nodes")

@@ -11,6 +11,7 @@ interface Options extends ClusterOptions {
   readonly key: string;
 }
 
+/** Registers `kqueuey cluster secure`. */
 export function addClusterSecure(parent: Command, context: CliContext): void {
   const command = parent
     .command("secure")
@@ -29,8 +30,8 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     // the operator would be locked out.
     const secret = randomBytes(SECRET_BYTES).toString("base64url");
     const body = { id: options.key, secret };
-    const ifLost = lostResponseAdvice(options.key, secret);
-    const request = { method: "POST", path: "secure", body, ifLost } as const;
+    const lostResponseAdvice = recoveryAdvice(options.key, secret);
+    const request = { method: "POST", path: "secure", body, lostResponseAdvice } as const;
     const key = await callAccessApi(context, options, request);
     const isPlaintext = targetOf(context, options).endpoints.some((url) => !/^https:/.test(url));
     const text = `Authentication is now required on every node.\n\n${renderNewKey(key)}\n${NEXT_STEP}${isPlaintext ? PLAINTEXT_WARNING : ""}`;
@@ -40,7 +41,7 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
 
 const SECRET_BYTES = 30;
 
-function lostResponseAdvice(id: string, secret: string): string {
+function recoveryAdvice(id: string, secret: string): string {
   return (
     "if authentication is now enabled, the administrator's access key is " +
     `KQUEUEY_ACCESS_KEY=${id}:${secret}. If that key is rejected, the node is older than this ` +

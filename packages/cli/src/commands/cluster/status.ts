@@ -18,6 +18,7 @@ interface Options extends ClusterOptions {
   readonly check?: boolean;
 }
 
+/** Registers `kqueuey cluster status`. */
 export function addClusterStatus(parent: Command, context: CliContext): void {
   const command = parent
     .command("status")

@@ -22,6 +22,7 @@ type QueueRow = QueueFiguresPage["queues"][number];
 const PAGE_SIZE = 1_000;
 const REASON_LENGTH = 60;
 
+/** Registers `kqueuey dlq list`. */
 export function addDlqList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")

@@ -7,6 +7,7 @@ import type { CliContext } from "../../environment.ts";
 import { addMoveOptions, type RedriveOptions, redrive } from "../queue/redrive.ts";
 import { listAllQueueStats } from "./list.ts";
 
+/** Registers `kqueuey dlq redrive`. */
 export function addDlqRedrive(parent: Command, context: CliContext): void {
   const command = parent
     .command("redrive")

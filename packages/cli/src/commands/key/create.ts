@@ -14,6 +14,7 @@ interface Options extends ClusterOptions {
   readonly queues?: number;
 }
 
+/** Registers `kqueuey key create`. */
 export function addKeyCreate(parent: Command, context: CliContext): void {
   const command = parent
     .command("create")
@@ -52,8 +53,8 @@ export function addKeyCreate(parent: Command, context: CliContext): void {
       ([, limit]) => limit !== undefined,
     );
     const body = { id, allow, ...(given.length > 0 ? { limits: Object.fromEntries(given) } : {}) };
-    const ifLost = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
-    const request = { method: "POST", path: "keys", body, ifLost } as const;
+    const lostResponseAdvice = `if \`kqueuey key show ${id}\` finds the key, run \`kqueuey key rotate ${id}\` to get a new secret`;
+    const request = { method: "POST", path: "keys", body, lostResponseAdvice } as const;
     const key = await callAccessApi(context, options, request);
     print(context, options, { json: key, text: renderNewKey(key) });
   });

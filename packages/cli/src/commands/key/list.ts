@@ -6,6 +6,7 @@ import type { CliContext } from "../../environment.ts";
 import { renderTable } from "../../render/table.ts";
 import { limitsOf, rightsOf } from "./format.ts";
 
+/** Registers `kqueuey key list`. */
 export function addKeyList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")
@@ -23,6 +24,7 @@ export function addKeyList(parent: Command, context: CliContext): void {
   });
 }
 
+/** Registers `kqueuey key show`. */
 export function addKeyShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")

@@ -10,6 +10,7 @@ interface RotateOptions extends ClusterOptions {
   readonly keepOld: number;
 }
 
+/** Registers `kqueuey key rotate`. */
 export function addKeyRotate(parent: Command, context: CliContext): void {
   const command = parent
     .command("rotate")
@@ -31,17 +32,23 @@ export function addKeyRotate(parent: Command, context: CliContext): void {
   ]).action(async (id: string, options: RotateOptions) => {
     const path = `keys/${encodeURIComponent(id)}/rotate`;
     const body = { keepOldMs: options.keepOld };
-    const ifLost =
+    const lostResponseAdvice =
       "rotate the key again within a minute: the secret that clients use then stays valid, and the " +
       `lost one is dropped. After that minute, if \`kqueuey key show ${id}\` shows a new secret, ` +
       "rotating again revokes the clients' secret: move them to another access key first";
-    const key = await callAccessApi(context, options, { method: "POST", path, body, ifLost });
+    const key = await callAccessApi(context, options, {
+      method: "POST",
+      path,
+      body,
+      lostResponseAdvice,
+    });
     print(context, options, { json: key, text: renderNewKey(key) });
   });
 }
 
 const DAY_MS = 86_400_000;
 
+/** Registers `kqueuey key revoke`. */
 export function addKeyRevoke(parent: Command, context: CliContext): void {
   const command = parent
     .command("revoke")
@@ -57,6 +64,7 @@ export function addKeyRevoke(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey key reseal`. */
 export function addKeyReseal(parent: Command, context: CliContext): void {
   const command = parent
     .command("reseal")

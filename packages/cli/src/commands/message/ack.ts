@@ -8,6 +8,7 @@ import {
 import type { CliContext } from "../../environment.ts";
 import { printOutcomes } from "./receipts.ts";
 
+/** Registers `kqueuey ack`. */
 export function addAck(parent: Command, context: CliContext): void {
   const command = parent
     .command("ack")
@@ -15,11 +16,11 @@ export function addAck(parent: Command, context: CliContext): void {
     .description(
       "Acknowledges messages by the receipts that `receive` printed. They are deleted permanently.",
     )
-    .argument("<queue>", "the queue")
-    .argument("<receipts...>", "receipts");
+    .argument("<queue>", "queue name")
+    .argument("<receipts...>", "receipts, as printed by receive");
   addClusterOptions(command, [
     "kqueuey ack orders RECEIPT",
-    "kqueuey poll orders --max 10 --json | jq -r .receiptHandle | xargs kqueuey ack orders",
+    "kqueuey receive orders --max 10 --json | jq -r .receiptHandle | xargs kqueuey ack orders",
   ]).action(async (queue: string, receipts: readonly string[], options: ClusterOptions) => {
     const { signal } = context;
     const outcomes = await withClient(context, options, (client) =>

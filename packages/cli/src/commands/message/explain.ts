@@ -9,6 +9,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 
+/** Registers `kqueuey message explain`. */
 export function addMessageExplain(parent: Command, context: CliContext): void {
   const command = parent
     .command("explain")

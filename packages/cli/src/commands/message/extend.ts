@@ -13,13 +13,14 @@ interface Options extends ClusterOptions {
   readonly for: number;
 }
 
+/** Registers `kqueuey extend`. */
 export function addExtend(parent: Command, context: CliContext): void {
   const command = parent
     .command("extend")
     .summary("extend the leases of received messages")
     .description("Sets the visibility timeout of received messages to the given time from now.")
-    .argument("<queue>", "the queue")
-    .argument("<receipts...>", "receipts")
+    .argument("<queue>", "queue name")
+    .argument("<receipts...>", "receipts, as printed by receive")
     .requiredOption("--for <time>", "new lease duration from now: 0 to 12h", parseDuration);
   addClusterOptions(command, ["kqueuey extend orders RECEIPT --for 10m"]).action(
     async (queue: string, receipts: readonly string[], options: Options) => {

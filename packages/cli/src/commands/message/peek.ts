@@ -34,6 +34,7 @@ const PAGE_MAX = 100;
 /** How many characters of a body the table shows. */
 const SHOWN_LENGTH = 60;
 
+/** Registers `kqueuey message peek`. */
 export function addMessagePeek(parent: Command, context: CliContext): void {
   const command = parent
     .command("peek")
@@ -43,7 +44,7 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
         "leased and no receive count changes. With --json, attributes and bodies of up to --bytes are " +
         "included.",
     )
-    .argument("<queue>", "the queue")
+    .argument("<queue>", "queue name")
     .addOption(
       new Option("--state <state>", "which messages to list; dead lists the queue's dead letters")
         .choices(Object.keys(STATES))

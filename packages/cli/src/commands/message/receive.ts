@@ -26,6 +26,7 @@ interface Options extends ClusterOptions {
 /** The default wait time of `--follow`, which is the longest that a long poll allows. */
 const FOLLOW_WAIT_MS = 20_000;
 
+/** Registers `kqueuey receive`. */
 export function addReceive(parent: Command, context: CliContext): void {
   const command = parent
     .command("receive")
@@ -36,7 +37,7 @@ export function addReceive(parent: Command, context: CliContext): void {
         "visibility timeout expires; --ack acknowledges them once they are printed. With --json, each " +
         "message is one object on one line.",
     )
-    .argument("<queue>", "the queue")
+    .argument("<queue>", "queue name")
     .option("-m, --max <count>", "maximum number of messages: 1 to 1000", countParser(1, 1_000), 1)
     .option("-w, --wait <time>", "how long to wait for the first message: 0 to 20s", parseDuration)
     .option(
@@ -48,10 +49,10 @@ export function addReceive(parent: Command, context: CliContext): void {
     .option("--follow", "keep receiving until Ctrl-C")
     .option("--fail-if-empty", `exit with ${EXIT_CODE.empty} if no message was received`);
   addClusterOptions(command, [
-    "kqueuey poll orders",
-    "kqueuey poll orders --max 10 --wait 20s --ack",
-    "kqueuey poll orders --follow --ack --json | jq -r .body",
-    "while kqueuey poll orders --ack --fail-if-empty; do :; done",
+    "kqueuey receive orders",
+    "kqueuey receive orders --max 10 --wait 20s --ack",
+    "kqueuey receive orders --follow --ack --json | jq -r .body",
+    "while kqueuey receive orders --ack --fail-if-empty; do :; done",
   ]).action((queue: string, options: Options) => receiveAndPrint(context, queue, options));
 }
 

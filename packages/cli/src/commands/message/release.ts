@@ -13,13 +13,14 @@ interface Options extends ClusterOptions {
   readonly delay?: number;
 }
 
+/** Registers `kqueuey release`. */
 export function addRelease(parent: Command, context: CliContext): void {
   const command = parent
     .command("release")
     .summary("release received messages for redelivery")
     .description("Ends the leases of received messages early, so that they are redelivered.")
-    .argument("<queue>", "the queue")
-    .argument("<receipts...>", "receipts")
+    .argument("<queue>", "queue name")
+    .argument("<receipts...>", "receipts, as printed by receive")
     .option("--delay <time>", "delay before redelivery: 0 to 15m", parseDuration);
   addClusterOptions(command, [
     "kqueuey release orders RECEIPT",

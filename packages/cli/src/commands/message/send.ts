@@ -29,6 +29,7 @@ const STANDARD_INPUT = "-";
 /** The largest message size that any configuration allows. */
 const BODY_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
+/** Registers `kqueuey send`. */
 export function addSend(parent: Command, context: CliContext): void {
   const command = parent
     .command("send")
@@ -38,7 +39,7 @@ export function addSend(parent: Command, context: CliContext): void {
         "skipped, and bytes that are not UTF-8 are sent unchanged. When the command returns, a quorum " +
         "has written the messages to disk.",
     )
-    .argument("<queue>", "the queue")
+    .argument("<queue>", "queue name")
     .argument("[message]", "the message body; - reads one message per line from standard input")
     .option("-f, --file <path>", "send a file as one message; - reads standard input")
     .option("--jsonl", "each line is a JSON message, as printed by `receive --json`")
@@ -59,7 +60,7 @@ export function addSend(parent: Command, context: CliContext): void {
     'kqueuey send orders.fifo "hello" --group customer-7 --dedup-id order-12',
     "kqueuey send orders --file order.json --attribute type=order",
     "seq 100000 | kqueuey send orders",
-    "kqueuey poll late --max 1000 --ack --json | kqueuey send orders --jsonl",
+    "kqueuey receive late --max 1000 --ack --json | kqueuey send orders --jsonl",
   ]).action((queue: string, message: string | undefined, options: Options) =>
     send(context, { queue, message, options }),
   );

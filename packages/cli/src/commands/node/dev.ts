@@ -18,6 +18,7 @@ interface Options extends DevOptions {
 const PORT_MIN = 1;
 const PORT_MAX = 65_000;
 
+/** Registers `kqueuey dev`. */
 export function addDev(parent: Command, context: CliContext): void {
   const port = countParser(PORT_MIN, PORT_MAX);
   parent

@@ -18,6 +18,7 @@ import { EXIT_CODE } from "../../errors/exit-code.ts";
 import { renderJson } from "../../render/json.ts";
 import { packageVersion } from "../../version.ts";
 
+/** Registers `kqueuey serve`. */
 export function addServe(parent: Command, context: CliContext): void {
   const command = parent
     .command("serve")

@@ -21,6 +21,7 @@ interface Options extends ClusterOptions, AttributeOptions {
 
 const SCOPES: readonly FifoAttributes["deduplicationScope"][] = ["queue", "messageGroup"];
 
+/** Registers `kqueuey queue create`. */
 export function addQueueCreate(parent: Command, context: CliContext): void {
   const command = parent
     .command("create")

@@ -4,12 +4,13 @@ import { addClusterOptions, print, withClient } from "../../cluster/cluster-comm
 import type { CliContext } from "../../environment.ts";
 import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
 
+/** Registers `kqueuey queue delete`. */
 export function addQueueDelete(parent: Command, context: CliContext): void {
   const command = parent
     .command("delete")
     .summary("delete a queue and its messages")
     .description("Deletes a queue and all its messages, immediately and permanently.")
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addClusterOptions(addYesOption(command), [
     "kqueuey queue delete orders",
     "kqueuey queue delete orders --yes",

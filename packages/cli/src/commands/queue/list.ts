@@ -20,6 +20,7 @@ interface Options extends ClusterOptions {
 /** How many queues are described concurrently. */
 const DESCRIPTIONS_IN_FLIGHT = 32;
 
+/** Registers `kqueuey queue list`. */
 export function addQueueList(parent: Command, context: CliContext): void {
   const command = parent
     .command("list")

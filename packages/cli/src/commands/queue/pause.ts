@@ -8,6 +8,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 
+/** Registers `kqueuey queue pause`. */
 export function addQueuePause(parent: Command, context: CliContext): void {
   const command = parent
     .command("pause")
@@ -16,7 +17,7 @@ export function addQueuePause(parent: Command, context: CliContext): void {
       "Pauses delivery: receives return nothing until the queue is resumed. Sends are still " +
         "accepted, and workers can finish the messages that are in flight.",
     )
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addClusterOptions(command, ["kqueuey queue pause orders"]).action(
     async (queue: string, options: ClusterOptions) => {
       const { changed } = await withClient(context, options, (client) =>
@@ -29,12 +30,13 @@ export function addQueuePause(parent: Command, context: CliContext): void {
   );
 }
 
+/** Registers `kqueuey queue resume`. */
 export function addQueueResume(parent: Command, context: CliContext): void {
   const command = parent
     .command("resume")
     .summary("resume delivery from a paused queue")
     .description("Resumes delivery. Waiting workers receive messages immediately.")
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addClusterOptions(command, ["kqueuey queue resume orders"]).action(
     async (queue: string, options: ClusterOptions) => {
       const { changed } = await withClient(context, options, (client) =>

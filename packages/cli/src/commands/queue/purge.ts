@@ -4,12 +4,13 @@ import { addClusterOptions, print, withClient } from "../../cluster/cluster-comm
 import type { CliContext } from "../../environment.ts";
 import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
 
+/** Registers `kqueuey queue purge`. */
 export function addQueuePurge(parent: Command, context: CliContext): void {
   const command = parent
     .command("purge")
     .summary("delete a queue's messages")
     .description("Deletes every message that is in the queue now, including those in flight.")
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addClusterOptions(addYesOption(command), [
     "kqueuey queue purge orders",
     "kqueuey queue purge orders --yes",

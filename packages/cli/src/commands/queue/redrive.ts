@@ -25,6 +25,7 @@ export interface RedriveOptions extends ClusterOptions {
   readonly follow?: boolean;
 }
 
+/** Registers `kqueuey queue redrive`. */
 export function addQueueRedrive(parent: Command, context: CliContext): void {
   const command = parent
     .command("redrive")

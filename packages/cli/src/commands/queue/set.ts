@@ -15,12 +15,13 @@ interface Options extends ClusterOptions, AttributeOptions {
   readonly removeDeadLetter?: boolean;
 }
 
+/** Registers `kqueuey queue set`. */
 export function addQueueSet(parent: Command, context: CliContext): void {
   const command = parent
     .command("set")
     .summary("change a queue's attributes")
     .description("Changes the given attributes and leaves the others unchanged.")
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addAttributeOptions(command).option("--remove-dead-letter", "remove the dead-letter policy");
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",

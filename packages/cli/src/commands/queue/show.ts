@@ -11,12 +11,13 @@ import type { CliContext } from "../../environment.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
+/** Registers `kqueuey queue show`. */
 export function addQueueShow(parent: Command, context: CliContext): void {
   const command = parent
     .command("show")
     .summary("show a queue's attributes and depth")
     .description("Shows a queue's message counts, attributes and tags.")
-    .argument("<queue>", "the queue");
+    .argument("<queue>", "queue name");
   addClusterOptions(command, [
     "kqueuey queue show orders",
     "kqueuey queue show orders --json",

@@ -32,6 +32,7 @@ const DEFAULT_QUEUE = "kqueuey-bench";
 const WAIT_MS = 2_000;
 const EMPTY_RECEIVES_MAX = 15;
 
+/** Registers `kqueuey bench`. */
 export function addBench(parent: Command, context: CliContext): void {
   const command = parent
     .command("bench")

@@ -19,6 +19,7 @@ const NO_PAIR =
   "ca.crt and ca.key are not a matching pair from `kqueuey certs`: restore the original files, " +
   "or choose an empty directory with --out";
 
+/** Registers `kqueuey certs`. */
 export function addCerts(program: Command, context: CliContext): void {
   program
     .command("certs")

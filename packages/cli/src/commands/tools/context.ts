@@ -15,6 +15,7 @@ interface JsonOption {
   readonly json: boolean | undefined;
 }
 
+/** Registers `kqueuey context`. */
 export function addContext(program: Command, context: CliContext): void {
   const parent = program
     .command("context")

@@ -9,7 +9,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { type Finding, worstOf } from "../../doctor/finding.ts";
+import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
@@ -20,6 +20,7 @@ const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCK_SKEW_MAX_MS = 2_500;
 
+/** Registers `kqueuey doctor`. */
 export function addDoctor(parent: Command, context: CliContext): void {
   const command = parent
     .command("doctor")
@@ -31,7 +32,7 @@ export function addDoctor(parent: Command, context: CliContext): void {
     );
   addClusterOptions(command, [
     "kqueuey doctor",
-    "kqueuey doctor --json | jq '.findings[] | select(.level != \"fine\")'",
+    "kqueuey doctor --json | jq '.findings[] | select(.severity != \"ok\")'",
   ]).action((options: ClusterOptions) => examine(context, options));
 }
 
@@ -54,9 +55,9 @@ async function examine(context: CliContext, options: ClusterOptions): Promise<vo
   context.signal.throwIfAborted();
   const findings = [...checkCluster(status, checks), ...checks.flatMap((check) => check.findings)];
   const worst = worstOf(findings);
-  print(context, options, { json: { worst, findings }, text: renderFindings(findings) });
-  if (worst === "act") throw new CommandExit(EXIT_CODE.unavailable);
-  if (worst === "look") throw new CommandExit(EXIT_CODE.refused);
+  print(context, options, { json: findingsToJson(findings), text: renderFindings(findings) });
+  if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
+  if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
 }
 
 function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
@@ -66,12 +67,12 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   const findings: Finding[] = [];
   if (leader === undefined) {
     const next = "start the nodes that are down: a quorum needs more than half of them";
-    findings.push({ level: "act", where, what: "no leader: writes are rejected", next });
-  } else findings.push({ level: "fine", where, what: `node ${leader} is the leader` });
+    findings.push({ severity: "critical", where, what: "no leader: writes are rejected", next });
+  } else findings.push({ severity: "ok", where, what: `node ${leader} is the leader` });
   if (down.length > 0) {
     const what = `${down.length === 1 ? "node" : "nodes"} ${down.join(", ")} ${down.length === 1 ? "is" : "are"} unreachable`;
     const next = "start it, or see `kqueuey cluster replace --help` if its disk is gone";
-    findings.push({ level: "act", where, what, next });
+    findings.push({ severity: "critical", where, what, next });
   }
   const clocks = checks.flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []);
   const skewMs = clocks.length === 0 ? 0 : Math.max(...clocks) - Math.min(...clocks);
@@ -79,13 +80,13 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
     const what = `the nodes' clocks are ${Math.round(skewMs / 1_000)} s apart`;
     const next =
       "synchronise them with NTP (chrony, systemd-timesyncd): request signatures and timestamps depend on it";
-    findings.push({ level: "look", where, what, next });
+    findings.push({ severity: "warning", where, what, next });
   }
   const versions = [...new Set(checks.flatMap(({ version }) => version ?? []))].sort();
   if (versions.length > 1) {
     const what = `nodes run different versions: ${versions.join(", ")}`;
     findings.push({
-      level: "look",
+      severity: "warning",
       where,
       what,
       next: "finish the rolling upgrade, one node at a time",
@@ -94,26 +95,26 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   if (pausedQueues.length > 0) {
     const what = `paused queues deliver no messages: ${pausedQueues.join(", ")}`;
     const next = `kqueuey queue resume ${pausedQueues[0] ?? ""}`;
-    findings.push({ level: "look", where, what, next });
+    findings.push({ severity: "warning", where, what, next });
   }
   return findings;
 }
 
-const MARKS = { fine: "ok  ", look: "LOOK", act: "ACT " } as const;
+const MARKS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
 
 /** Renders the findings, most severe first, followed by a summary line. */
 function renderFindings(findings: readonly Finding[]): string {
-  const sorted = (["act", "look", "fine"] as const).flatMap((level) =>
-    findings.filter((finding) => finding.level === level),
+  const sorted = SEVERITIES.flatMap((severity) =>
+    findings.filter((finding) => finding.severity === severity),
   );
   const width = Math.max(...sorted.map(({ where }) => where.length));
-  const lines = sorted.map(({ level, where, what, next }) => {
-    const line = `${MARKS[level]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
+  const lines = sorted.map(({ severity, where, what, next }) => {
+    const line = `${MARKS[severity]}  ${where.padEnd(width)}  ${escapeControls(what)}\n`;
     return next === undefined
       ? line
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
   });
-  const problems = findings.filter(({ level }) => level !== "fine").length;
+  const problems = findings.filter(({ severity }) => severity !== "ok").length;
   const end =
     problems === 0
       ? "no problems found"

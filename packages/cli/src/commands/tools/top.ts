@@ -36,6 +36,7 @@ const ESCAPE = "\u001b";
 /** Splits input into key presses. A slow terminal delivers several at once, and special keys are escape sequences. */
 const KEY_PRESS = new RegExp(`${ESCAPE}(?:[[O][\\d;]*)?[A-Za-z~]?|[^${ESCAPE}]`, "g");
 
+/** Registers `kqueuey top`. */
 export function addTop(parent: Command, context: CliContext): void {
   const names = Object.values(SORT_KEYS).map((name) => name.replace("_", "-"));
   const command = parent

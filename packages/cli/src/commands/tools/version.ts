@@ -4,6 +4,7 @@ import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { packageVersion } from "../../version.ts";
 
+/** Registers `kqueuey version`. */
 export function addVersion(parent: Command, context: CliContext): void {
   parent
     .command("version")

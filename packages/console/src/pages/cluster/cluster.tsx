@@ -23,7 +23,7 @@ export function Cluster(): ReactNode {
   if (status === undefined) {
     return (
       <Page title="Cluster">
-        <Loading asking="Loading cluster status …" problem={problem} />
+        <Loading text="Loading cluster status …" problem={problem} />
       </Page>
     );
   }

@@ -1,9 +1,8 @@
 /** The details on a member's card. */
-import type { NodeStatus } from "@kqueuey/contract";
+import { describeCondition, type NodeStatus } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";
 import { bytes, duration } from "../../text/format.ts";
-import { wordsFor } from "../../words/conditions.ts";
 import { hostOf, stateOf } from "../overview/cluster-diagram.tsx";
 
 interface NodeFactsProps {
@@ -19,8 +18,11 @@ export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
       <Fact name="State">
         {stateOf(node, leading)}
         {conditions.map((condition) => (
-          <span key={condition} className={`member__condition level--${wordsFor(condition).level}`}>
-            {wordsFor(condition).what}
+          <span
+            key={condition}
+            className={`member__condition severity--${describeCondition(condition).severity}`}
+          >
+            {describeCondition(condition).summary}
           </span>
         ))}
       </Fact>

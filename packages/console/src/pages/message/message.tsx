@@ -29,7 +29,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   if (value === undefined) {
     return (
       <Page title="Message" breadcrumbs={above}>
-        <Loading asking="Loading message …" problem={problem} />
+        <Loading text="Loading message …" problem={problem} />
       </Page>
     );
   }

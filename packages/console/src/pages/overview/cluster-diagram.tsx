@@ -1,8 +1,7 @@
 /** The cluster diagram of the overview page, and the node descriptions that it shares with the cluster page. */
-import type { NodeStatus, StatusResponse } from "@kqueuey/contract";
+import { describeCondition, type NodeStatus, type StatusResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { bytes, count } from "../../text/format.ts";
-import { wordsFor } from "../../words/conditions.ts";
 
 /** Draws the leader with a line to each follower. */
 export function ClusterDiagram({ status }: { readonly status: StatusResponse }): ReactNode {
@@ -27,7 +26,7 @@ export function ClusterDiagram({ status }: { readonly status: StatusResponse }):
   );
 }
 
-/** The lines from the leader to its followers. The line to an unreachable node is dashed. */
+/** The lines from the leader to its followers. The line to an unreachable node is greyed out. */
 function Wires({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode {
   return (
     <svg
@@ -70,8 +69,11 @@ function NodeCard({ node, leading }: NodeCardProps): ReactNode {
         {healthy && diskFreeBytes !== undefined && <span>{bytes(Number(diskFreeBytes))} free</span>}
       </p>
       {conditions.map((condition) => (
-        <p key={condition} className={`node__condition level--${wordsFor(condition).level}`}>
-          {wordsFor(condition).what}
+        <p
+          key={condition}
+          className={`node__condition severity--${describeCondition(condition).severity}`}
+        >
+          {describeCondition(condition).summary}
         </p>
       ))}
     </li>

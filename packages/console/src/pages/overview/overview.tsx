@@ -29,7 +29,7 @@ export function Overview(): ReactNode {
   if (status === undefined) {
     return (
       <Page title="Overview">
-        <Loading asking="Loading cluster status …" problem={problem} />
+        <Loading text="Loading cluster status …" problem={problem} />
       </Page>
     );
   }
@@ -44,7 +44,7 @@ export function Overview(): ReactNode {
       </section>
       <StatsPanel
         label="Totals of all queues"
-        figures={stats?.total}
+        stats={stats?.total}
         points={historyOf(ALL_QUEUES)}
         queueCount={stats?.queueCount}
       />

@@ -26,7 +26,7 @@ export function DeadLetters({
   const peeking = usePeek(queue, target === undefined ? "all" : "dead_letters");
   const { peek, problem } = peeking;
   const tasks = useMoveTasks(target ?? queue, peeking.again);
-  if (peek === undefined) return <Loading asking="Loading messages …" problem={problem} />;
+  if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
   const letters =
     target === undefined
       ? peek.messages.filter((one) => sourceOf(one) !== undefined)

@@ -48,7 +48,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   if (value === undefined) {
     return (
       <Page title={queue} breadcrumbs={above}>
-        <Loading asking="Loading queue …" problem={problem} />
+        <Loading text="Loading queue …" problem={problem} />
       </Page>
     );
   }
@@ -91,8 +91,8 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   );
 }
 
-async function loadQueue(queue: string, figures: readonly QueueFigures[], signal: AbortSignal) {
+async function loadQueue(queue: string, stats: readonly QueueFigures[], signal: AbortSignal) {
   const description = await queueApi.describeQueue({ queue }, { signal });
-  for (const found of figures) recordSample(found, Date.now());
-  return { description, figures, deadLetterQueues: await deadLetterQueuesOf(figures, signal) };
+  for (const found of stats) recordSample(found, Date.now());
+  return { description, stats, deadLetterQueues: await deadLetterQueuesOf(stats, signal) };
 }

@@ -10,17 +10,17 @@ import { plural } from "../../text/format.ts";
 interface StatsTabProps {
   readonly description: DescribeQueueResponse;
   /** This queue's statistics as a list of one, or empty if the node did not list it. */
-  readonly figures: readonly QueueFigures[];
+  readonly stats: readonly QueueFigures[];
   readonly deadLetterQueues: ReadonlySet<string>;
 }
 
 /** Shows a queue's findings, statistics and noisy groups. */
-export function StatsTab({ description, figures, deadLetterQueues }: StatsTabProps): ReactNode {
+export function StatsTab({ description, stats, deadLetterQueues }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet } = description;
   return (
     <>
-      <Notices findings={queueFindings(figures, deadLetterQueues)} />
-      <StatsPanel label="Statistics" figures={figures[0]} points={historyOf(queue)} />
+      <Notices findings={queueFindings(stats, deadLetterQueues)} />
+      <StatsPanel label="Statistics" stats={stats[0]} points={historyOf(queue)} />
       {noisyGroups > 0 && (
         <p className="quiet">
           {plural(noisyGroups, "message group")} {noisyGroups === 1 ? "holds" : "hold"} more than a

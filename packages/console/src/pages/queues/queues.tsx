@@ -35,7 +35,7 @@ export function Queues(): ReactNode {
       </div>
       <div ref={body}>
         {list === undefined ? (
-          <Loading asking="Loading queues …" problem={problem} />
+          <Loading text="Loading queues …" problem={problem} />
         ) : list.found === 0 ? (
           <NoQueues isSearch={shown.search !== ""} create={create} />
         ) : (
