@@ -70,8 +70,8 @@ function apply(data: Uint8Array, want: boolean): Outcome | undefined {
     },
   };
   machine.apply(logIndex(index), data, want ? sink : undefined);
-  machine.drainBodyBirths(() => {});
-  machine.drainBodyDeaths(() => {});
+  machine.drainAddedBodies(() => {});
+  machine.drainReleasedBodies(() => {});
   machine.drainWoken();
   return last;
 }

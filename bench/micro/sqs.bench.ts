@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
-import { paceRuntime } from "../../packages/server/src/host/runtime-pace.ts";
+import { tuneV8 } from "../../packages/server/src/host/runtime-pace.ts";
 import { OneNode } from "./one-node.ts";
 
 const CALLERS = 64;
@@ -14,7 +14,7 @@ const CALLS = 3_000;
 const WARM_UP_SLICES = 8;
 const slices = Number(process.argv[2] ?? 40);
 
-paceRuntime();
+tuneV8();
 const node = await OneNode.start();
 const api = createSqsApi({ broker: node.broker, digests: nodeDigests, newRequestId: randomUUID });
 const headers: Readonly<Record<string, string>> = {

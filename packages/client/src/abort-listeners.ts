@@ -1,10 +1,10 @@
 /**
  * Shares one abort listener among all calls that use a signal, because Node warns of a leak at the eleventh listener.
  */
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 
 interface SharedListener {
-  readonly runs: Set<() => void>;
+  readonly callbacks: Set<() => void>;
   readonly listener: () => void;
 }
 
@@ -12,11 +12,11 @@ const SHARED = new WeakMap<AbortSignal, SharedListener>();
 
 /** Calls `run` when the signal is aborted. Returns a function that unsubscribes it. */
 export function whenAborted(signal: AbortSignal | undefined, run: () => void): () => void {
-  if (signal === undefined) return nothing;
+  if (signal === undefined) return noop;
   const shared = SHARED.get(signal) ?? share(signal);
-  shared.runs.add(run);
+  shared.callbacks.add(run);
   return () => {
-    if (!shared.runs.delete(run) || shared.runs.size > 0) return;
+    if (!shared.callbacks.delete(run) || shared.callbacks.size > 0) return;
     if (SHARED.get(signal) !== shared) return;
     SHARED.delete(signal);
     signal.removeEventListener("abort", shared.listener);

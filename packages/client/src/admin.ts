@@ -37,7 +37,7 @@ import {
   StatusResponseSchema,
 } from "@kqueuey/contract";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
-import type { Caller } from "./caller.ts";
+import type { RpcClient } from "./caller.ts";
 import type {
   ClusterStatus,
   CreateQueueOptions,
@@ -53,7 +53,7 @@ import type { RequestIds } from "./request-ids.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Describes a call by its protobuf request and response types. */
-export interface Exchange<Q extends DescMessage, A extends DescMessage> {
+export interface ProtobufCall<Q extends DescMessage, A extends DescMessage> {
   readonly method: MethodName;
   readonly queue: string;
   readonly mutates: boolean;
@@ -63,10 +63,10 @@ export interface Exchange<Q extends DescMessage, A extends DescMessage> {
 
 /** Implements the client's calls that manage queues, move tasks and the cluster. */
 export class Admin {
-  readonly #rpc: Caller;
+  readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
 
-  constructor(rpc: Caller, ids: RequestIds) {
+  constructor(rpc: RpcClient, ids: RequestIds) {
     this.#rpc = rpc;
     this.#ids = ids;
   }
@@ -298,7 +298,7 @@ export class Admin {
 
   /** Executes one call with the generated protobuf codec. */
   exchange<Q extends DescMessage, A extends DescMessage>(
-    exchange: Exchange<Q, A>,
+    exchange: ProtobufCall<Q, A>,
     options: CallOptions,
   ): Promise<MessageShape<A>> {
     const { method, queue, mutates, request, response } = exchange;
@@ -308,7 +308,7 @@ export class Admin {
         method: METHOD[method],
         queue,
         mutates,
-        waits: false,
+        isLongPoll: false,
         write: (writer) => writer.raw(payload),
         read: (bytes, start) => fromBinary(response, bytes.subarray(start)),
       },

@@ -5,7 +5,7 @@
 import { type ErrorCode, KQueueyError, parseQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
 import { isPromiseLike } from "./promise-like.ts";
 import type { CallOptions } from "./types.ts";
-import { tellUnknown } from "./unknown-options.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
 /** Returns undefined if `value` is valid, and otherwise a description of what is expected. */
 export type Rule = (value: unknown) => string | undefined;
@@ -20,7 +20,7 @@ const SHOWN_LENGTH_MAX = 60;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
 /** Formats a value briefly for an error message. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (typeof value === "string") {
     const isLong = value.length > SHOWN_LENGTH_MAX;
     return JSON.stringify(isLong ? `${value.slice(0, SHOWN_LENGTH_MAX)}…` : value);
@@ -34,13 +34,13 @@ export function shown(value: unknown): string {
 }
 
 /** Creates the error "NAME is VALUE; it must be EXPECTED". */
-export function wrong(
+export function invalidValue(
   name: string,
   value: unknown,
   expected: string,
   code: ErrorCode = "INVALID_ARGUMENT",
 ): KQueueyError {
-  return new KQueueyError(code, `${name} is ${shown(value)}; it must be ${expected}`);
+  return new KQueueyError(code, `${name} is ${describeValue(value)}; it must be ${expected}`);
 }
 
 /** Whether the value is an object other than null or an array. */
@@ -58,31 +58,35 @@ export function checkValues(
   options: {
     readonly prefix?: string;
     readonly code?: ErrorCode;
-    readonly needed?: boolean;
+    readonly required?: boolean;
   } = {},
 ): void {
-  const { prefix = "", code, needed: required = false } = options;
+  const { prefix = "", code, required = false } = options;
   for (const [name, rule] of Object.entries(rules)) {
     const value = values[name];
     const expected = value === undefined && !required ? undefined : rule(value);
-    if (expected !== undefined) throw wrong(`${prefix}${name}`, value, expected, code);
+    if (expected !== undefined) throw invalidValue(`${prefix}${name}`, value, expected, code);
   }
 }
 
 /** Throws unless `options` is an object that satisfies the rules. Warns about options that have no rule. */
 export function checkOptions(call: string, options: unknown, rules: Rules): void {
   if (!isRecord(options)) {
-    throw wrong(`the last argument of ${call}`, options, "an options object, or omitted");
+    throw invalidValue(`the last argument of ${call}`, options, "an options object, or omitted");
   }
   checkValues(options, rules);
-  tellUnknown(call, options, rules);
+  warnUnknownOptions(call, options, rules);
 }
 
 /**
  * Throws if `options` has an option that belongs elsewhere. Ignoring it silently would hide the mistake until
  * production.
  */
-export function checkPlaces(options: object, names: readonly string[], advice: string): void {
+export function rejectMisplacedOptions(
+  options: object,
+  names: readonly string[],
+  advice: string,
+): void {
   const misplaced = names.find(
     (name) => name in options && Reflect.get(options, name) !== undefined,
   );
@@ -101,7 +105,7 @@ function numberInRange(min: number, max: number): Rule {
 }
 
 /** Accepts an integer in a range. */
-export function whole({ min, max }: { readonly min: number; readonly max: number }): Rule {
+export function integerInRange({ min, max }: { readonly min: number; readonly max: number }): Rule {
   return (value) =>
     Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max
       ? undefined
@@ -115,7 +119,7 @@ export function oneOf(...values: readonly (string | boolean)[]): Rule {
 }
 
 /** Accepts a string. */
-export const isText: Rule = (value) => (typeof value === "string" ? undefined : "a string");
+export const isString: Rule = (value) => (typeof value === "string" ? undefined : "a string");
 /** Accepts a function. */
 export const isFunction: Rule = (value) => (typeof value === "function" ? undefined : "a function");
 
@@ -140,7 +144,7 @@ const isTimeout: Rule = (value) =>
   typeof value === "number" && value > 0 ? undefined : "a number above 0";
 
 /** The rules for the options that every call accepts. */
-export const CALL: RulesOf<CallOptions> = {
+export const CALL_RULES: RulesOf<CallOptions> = {
   signal: isSignal,
   timeoutMs: isTimeout,
 };
@@ -151,8 +155,8 @@ export const isLease: Rule = numberInRange(visibilityTimeoutMs.min, visibilityTi
 /** Accepts the wait time of a long poll. */
 export const isWait: Rule = numberInRange(receiveWaitMs.min, receiveWaitMs.max);
 /** The rules for the options of `release`. */
-export const RELEASE: RulesOf<CallOptions & { delayMs: number }> = {
-  ...CALL,
+export const RELEASE_RULES: RulesOf<CallOptions & { delayMs: number }> = {
+  ...CALL_RULES,
   delayMs: numberInRange(delayMs.min, delayMs.max),
 };
 
@@ -160,24 +164,25 @@ export const RELEASE: RulesOf<CallOptions & { delayMs: number }> = {
  * Validates the argument of `sendBatch`. A string or byte array is iterable, but is rejected because it is meant as one
  * message.
  */
-export function checkMany(messages: unknown): void {
+export function checkMessageCollection(messages: unknown): void {
   const isIterable =
     isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
   if (Array.isArray(messages) || (isIterable && !(messages instanceof Uint8Array))) return;
   const expected = "an array or iterable of messages; use send for a single message";
-  throw wrong("the argument of sendBatch", messages, expected);
+  throw invalidValue("the argument of sendBatch", messages, expected);
 }
 
 /** Validates the new visibility timeout of `extend`. */
 export function checkLease(visibilityTimeoutMs: unknown): void {
   const expected = isLease(visibilityTimeoutMs);
-  if (expected !== undefined) throw wrong("visibilityTimeoutMs", visibilityTimeoutMs, expected);
+  if (expected !== undefined)
+    throw invalidValue("visibilityTimeoutMs", visibilityTimeoutMs, expected);
 }
 
 /** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */
 export function checkQueueName(name: unknown): string {
   if (typeof name !== "string") {
-    throw wrong("the queue name", name, 'a string, such as "orders"', "INVALID_QUEUE_NAME");
+    throw invalidValue("the queue name", name, 'a string, such as "orders"', "INVALID_QUEUE_NAME");
   }
   const parsed = parseQueueName(name);
   if (parsed.ok) return parsed.value;
@@ -185,7 +190,7 @@ export function checkQueueName(name: unknown): string {
 }
 
 /** Validates and returns a numeric option. Throws INVALID_ARGUMENT with the option's name. */
-export function check(name: string, value: unknown, min: number, max: number): number {
+export function checkRange(name: string, value: unknown, min: number, max: number): number {
   if (typeof value === "number" && value >= min && value <= max) return value;
-  throw wrong(name, value, `${min} to ${max}`);
+  throw invalidValue(name, value, `${min} to ${max}`);
 }

@@ -11,7 +11,14 @@ import {
   QueueAttributesSchema,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import { checkValues, isRecord, oneOf, type Rules, whole, wrong } from "./arguments.ts";
+import {
+  checkValues,
+  integerInRange,
+  invalidValue,
+  isRecord,
+  oneOf,
+  type Rules,
+} from "./arguments.ts";
 import type {
   Fairness,
   FifoAttributes,
@@ -22,24 +29,24 @@ import type {
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
 
 const NUMBERS: Rules = {
-  visibilityTimeoutMs: whole(RELAXED_LIMITS.visibilityTimeoutMs),
-  delayMs: whole(RELAXED_LIMITS.delayMs),
-  retentionMs: whole(RELAXED_LIMITS.retentionMs),
-  maximumMessageBytes: whole(RELAXED_LIMITS.maximumMessageBytes),
-  receiveWaitMs: whole(RELAXED_LIMITS.receiveWaitMs),
+  visibilityTimeoutMs: integerInRange(RELAXED_LIMITS.visibilityTimeoutMs),
+  delayMs: integerInRange(RELAXED_LIMITS.delayMs),
+  retentionMs: integerInRange(RELAXED_LIMITS.retentionMs),
+  maximumMessageBytes: integerInRange(RELAXED_LIMITS.maximumMessageBytes),
+  receiveWaitMs: integerInRange(RELAXED_LIMITS.receiveWaitMs),
 };
 const FIFO: Rules = {
   deduplicationScope: oneOf("queue", "messageGroup"),
   contentBasedDeduplication: oneOf(true, false),
 };
 const FAIRNESS: Rules = {
-  inFlightMin: whole(RELAXED_LIMITS.fairInFlightMin),
-  inFlightPercent: whole(RELAXED_LIMITS.fairPercent),
+  inFlightMin: integerInRange(RELAXED_LIMITS.fairInFlightMin),
+  inFlightPercent: integerInRange(RELAXED_LIMITS.fairPercent),
 };
 const DEAD_LETTER: Rules = {
   queue: (name) =>
     typeof name === "string" && parseQueueName(name).ok ? undefined : "the name of a queue",
-  maximumReceives: whole(RELAXED_LIMITS.maximumReceives),
+  maximumReceives: integerInRange(RELAXED_LIMITS.maximumReceives),
 };
 /** The attributes whose values are objects, each with an example for error messages. */
 const OBJECTS: Readonly<Record<string, string>> = {
@@ -62,7 +69,7 @@ const FIFO_DEFAULTS: FifoAttributes = {
 export function checkAttributes(queue: string, attributes: unknown): void {
   if (!isRecord(attributes)) {
     const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
-    throw wrong("attributes", attributes, expected, CODE.code);
+    throw invalidValue("attributes", attributes, expected, CODE.code);
   }
   const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
   if (unknown !== undefined) {
@@ -73,7 +80,8 @@ export function checkAttributes(queue: string, attributes: unknown): void {
   for (const [name, example] of Object.entries(OBJECTS)) {
     const value = attributes[name];
     if (value === undefined || (value === null && name === "deadLetter")) continue;
-    if (!isRecord(value)) throw wrong(name, value, `an object, such as ${example}`, CODE.code);
+    if (!isRecord(value))
+      throw invalidValue(name, value, `an object, such as ${example}`, CODE.code);
     checkObject(name, value);
   }
   if (attributes["fifo"] === undefined || isFifoQueueName(queue)) return;
@@ -84,8 +92,8 @@ export function checkAttributes(queue: string, attributes: unknown): void {
 function checkObject(name: string, value: Readonly<Record<string, unknown>>): void {
   const options = { prefix: `${name}.`, ...CODE };
   if (name === "fifo") checkValues(value, FIFO, options);
-  else if (name === "fairness") checkValues(value, FAIRNESS, { needed: true, ...options });
-  else checkValues(value, DEAD_LETTER, { needed: true, ...options });
+  else if (name === "fairness") checkValues(value, FAIRNESS, { required: true, ...options });
+  else checkValues(value, DEAD_LETTER, { required: true, ...options });
 }
 
 /** Converts new or changed attributes to their protobuf message. */

@@ -66,7 +66,7 @@ test("who comes alone waits for nobody, and many who come together share batches
 });
 
 test("patient entries wait for others for a while, unless somebody is in a hurry", async () => {
-  const { batches, time, made, sent } = batcher({ patienceMs: 10 });
+  const { batches, time, made, sent } = batcher({ deferMs: 10 });
   const add = (entry: string, isPatient = true): void => void made.add(entry, 1, isPatient);
   add("a");
   await turn();
@@ -85,7 +85,7 @@ test("patient entries wait for others for a while, unless somebody is in a hurry
   await turn();
   expect(sent()).toEqual(["a", "bc", "de"]);
   add("f");
-  made.hurry();
+  made.flush();
   expect(sent()).toEqual(["a", "bc", "de", "f"]);
   for (const entry of "0123456789") add(entry);
   batches[2]?.done();

@@ -9,7 +9,7 @@
  * Entries that no caller awaits may be marked as deferrable. They wait a little longer, so that a stream of them costs
  * the cluster a few WAL writes instead of one each, which keeps the disks free for calls that are awaited.
  */
-import { Spacing } from "./spacing.ts";
+import { ArrivalRate } from "./spacing.ts";
 import type { Timers } from "./transport.ts";
 
 /** The size and concurrency limits of a batcher. */
@@ -23,7 +23,7 @@ export interface BatcherConfig {
   /** The maximum number of bytes that may wait to be sent. */
   readonly maxPendingBytes: number;
   /** How long after the start of the previous batch a batch of only deferrable entries may start. Default: 0. */
-  readonly patienceMs?: number;
+  readonly deferMs?: number;
 }
 
 /**
@@ -42,7 +42,7 @@ export class Batcher<E> {
   #entries: E[] = [];
   #sizes: number[] = [];
   #bytes = 0;
-  readonly #arrivals = new Spacing();
+  readonly #arrivals = new ArrivalRate();
   #inFlight = 0;
   #isFlushScheduled = false;
   #lastStartMs = Number.NEGATIVE_INFINITY;
@@ -73,7 +73,7 @@ export class Batcher<E> {
     this.#entries.push(entry);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
-    const { lingerMs, patienceMs: deferMs = 0 } = this.#config;
+    const { lingerMs, deferMs = 0 } = this.#config;
     if (isDeferrable && deferMs > 0 && !this.#isUrgent && this.#entries.length < DEFERRED_MAX) {
       this.#linger(deferMs);
       return true;
@@ -87,7 +87,7 @@ export class Batcher<E> {
 
   /** Flushes, and resolves when no entry is waiting or in flight. */
   idle(): Promise<void> {
-    this.hurry();
+    this.flush();
     if (this.#inFlight === 0 && this.#entries.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
@@ -98,7 +98,7 @@ export class Batcher<E> {
 
   #isLoneEntry(): boolean {
     if (this.#config.alwaysLingers === true) return false;
-    return this.#lastCount === 1 && this.#entries.length === 1 && this.#arrivals.isWide;
+    return this.#lastCount === 1 && this.#entries.length === 1 && this.#arrivals.isSparse;
   }
 
   #flushOnNextTick(): void {
@@ -107,7 +107,7 @@ export class Batcher<E> {
     // Flush after pending promises have run, so that the callers of a batch that just completed can join the next one.
     process.nextTick(() => {
       this.#isFlushScheduled = false;
-      this.hurry();
+      this.flush();
     });
   }
 
@@ -126,7 +126,7 @@ export class Batcher<E> {
     this.#lingerEndsMs = endsMs;
     this.#cancelLinger = this.#timers.schedule(delayMs, () => {
       this.#cancelLinger = undefined;
-      this.hurry();
+      this.flush();
     });
   }
 
@@ -137,7 +137,7 @@ export class Batcher<E> {
   /**
    * Sends the waiting entries, including deferrable ones, up to `maxInFlight`. The rest is sent as batches complete.
    */
-  hurry(): void {
+  flush(): void {
     this.#isUrgent = this.#entries.length > 0;
     while (this.#entries.length > 0 && this.#inFlight < this.#config.maxInFlight) this.#startOne();
   }
@@ -157,7 +157,7 @@ export class Batcher<E> {
     this.#bytes -= bytes;
     this.#inFlight += 1;
     this.#lastStartMs = this.#timers.nowMs();
-    this.#arrivals.note(count, this.#lastStartMs);
+    this.#arrivals.record(count, this.#lastStartMs);
     this.#lastCount = count;
     if (this.#entries.length === 0) {
       this.#isUrgent = false;

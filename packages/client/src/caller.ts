@@ -14,10 +14,10 @@ import {
   type WireWriter,
 } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
-import type { AnswerSink, Connection } from "./connection.ts";
-import { Limiter } from "./limiter.ts";
-import { nothing } from "./nothing.ts";
-import { type Poll, PollTurns } from "./poll-turns.ts";
+import type { Connection, ResponseSink } from "./connection.ts";
+import { Semaphore } from "./limiter.ts";
+import { noop } from "./nothing.ts";
+import { type LongPoll, LongPollScheduler } from "./poll-turns.ts";
 import { type Pool, unreachableCluster } from "./pool.ts";
 import { type StuckCall, StuckCalls } from "./stuck-calls.ts";
 import type { Timers, Transport } from "./transport.ts";
@@ -47,16 +47,16 @@ export interface Call<A> {
   /** Whether executing the call twice would have an additional effect. Such a call carries a request id. */
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
-  readonly waits: boolean;
+  readonly isLongPoll: boolean;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
-  readonly turnTimeoutMs?: number | undefined;
+  readonly permitTimeoutMs?: number | undefined;
   /** Called each time the call gets a permit. The next `write` must encode a new request. */
   begin?(): void;
   /** Whether the call may yield its permit to other calls now and start again later. */
-  mayLeaveTurn?(): boolean;
+  mayYieldPermit?(): boolean;
   write(writer: WireWriter): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
-  read(bytes: Uint8Array, start: number, timing: AnswerFacts): A;
+  read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
   /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
   abandoned?(): void;
   /** Receives the response to a cancelled request, or undefined if none will arrive. */
@@ -64,7 +64,7 @@ export interface Call<A> {
 }
 
 /** Timing information about a response. */
-export interface AnswerFacts {
+export interface ResponseTiming {
   /** The monotonic time at which the first attempt was sent. The node cannot have acted before it. */
   readonly firstSentMs: number;
   /** An estimate of how long ago the node sent the response, in milliseconds. */
@@ -72,13 +72,13 @@ export interface AnswerFacts {
 }
 
 /** Executes the calls of one client over its connection pool. */
-export class Caller {
+export class RpcClient {
   readonly #pool: Pool;
   readonly #transport: Transport;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
-  readonly #permits: Limiter;
-  readonly #longPolls: PollTurns;
+  readonly #permits: Semaphore;
+  readonly #longPolls: LongPollScheduler;
   readonly #running = new Set<{ fail(error: KQueueyError): void }>();
   readonly #stuck: StuckCalls | undefined;
   #closed = false;
@@ -95,8 +95,8 @@ export class Caller {
     this.#pool = pool;
     this.#transport = transport;
     this.timeoutMs = limits.timeoutMs;
-    this.#permits = new Limiter(limits.maxCallsInFlight);
-    this.#longPolls = new PollTurns(transport.timers);
+    this.#permits = new Semaphore(limits.maxCallsInFlight);
+    this.#longPolls = new LongPollScheduler(transport.timers);
   }
 
   get closed(): boolean {
@@ -112,15 +112,15 @@ export class Caller {
     return new Promise<A>((resolve, reject) => {
       if (this.#closed) throw new KQueueyError("CANCELLED", "the client is closed");
       if (options.signal?.aborted === true) throw cancelled(options.signal);
-      const timeoutMs = options.timeoutMs ?? call.turnTimeoutMs ?? this.timeoutMs;
+      const timeoutMs = options.timeoutMs ?? call.permitTimeoutMs ?? this.timeoutMs;
       if (!(timeoutMs > 0)) {
         throw new KQueueyError("INVALID_ARGUMENT", `timeoutMs is ${timeoutMs}; it must be above 0`);
       }
       const running = new RunningCall<A>(call, this.#pool, this.#transport, {
         timeoutMs,
-        isTimedByTurn: options.timeoutMs === undefined && call.turnTimeoutMs !== undefined,
+        isTimedPerPermit: options.timeoutMs === undefined && call.permitTimeoutMs !== undefined,
         signal: options.signal,
-        turns: call.waits ? this.#longPolls : this.#permits,
+        permits: call.isLongPoll ? this.#longPolls : this.#permits,
         stuck: this.#stuck,
         resolve,
         reject,
@@ -142,16 +142,16 @@ export class Caller {
 
 /** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
 interface PermitSource {
-  acquire(run: () => void, call: Poll): () => void;
-  release(call: Poll): void;
+  acquire(run: () => void, call: LongPoll): () => void;
+  release(call: LongPoll): void;
 }
 
 interface RunningOptions<A> {
   readonly timeoutMs: number;
   /** Whether the timeout runs per permit instead of for the whole call. */
-  readonly isTimedByTurn: boolean;
+  readonly isTimedPerPermit: boolean;
   readonly signal: AbortSignal | undefined;
-  readonly turns: PermitSource;
+  readonly permits: PermitSource;
   readonly stuck: StuckCalls | undefined;
   readonly resolve: (response: A) => void;
   readonly reject: (error: KQueueyError) => void;
@@ -163,25 +163,25 @@ const NO_CALL: Call<never> = {
   method: METHOD.send,
   queue: "",
   mutates: false,
-  waits: false,
-  write: nothing,
+  isLongPoll: false,
+  write: noop,
   read: () => {
     throw new KQueueyError("INTERNAL", "the call has ended");
   },
 };
 const NO_OPTIONS: RunningOptions<unknown> = {
   timeoutMs: 0,
-  isTimedByTurn: false,
+  isTimedPerPermit: false,
   signal: undefined,
-  turns: { acquire: () => nothing, release: nothing },
+  permits: { acquire: () => noop, release: noop },
   stuck: undefined,
-  resolve: nothing,
-  reject: nothing,
-  onEnd: nothing,
+  resolve: noop,
+  reject: noop,
+  onEnd: noop,
 };
 
 /** The state of one call across its attempts. */
-class RunningCall<A> implements AnswerSink, StuckCall, Poll {
+class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #call: Call<A>;
   readonly #pool: Pool;
   readonly #transport: Transport;
@@ -196,9 +196,9 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   #connection: Connection | undefined;
   #id: number | undefined;
   /** Cancels what the call is currently waiting for: a permit, a connection or a backoff timer. */
-  #cancelWait: () => void = nothing;
-  #cancelDeadline: () => void = nothing;
-  #endAbort: () => void = nothing;
+  #cancelWait: () => void = noop;
+  #cancelDeadline: () => void = noop;
+  #endAbort: () => void = noop;
 
   constructor(call: Call<A>, pool: Pool, transport: Transport, options: RunningOptions<A>) {
     this.#call = call;
@@ -208,24 +208,24 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   }
 
   start(): void {
-    const { signal, isTimedByTurn: isTimedPerPermit } = this.#options;
+    const { signal, isTimedPerPermit } = this.#options;
     if (!isTimedPerPermit) this.#startTimeout();
     this.#endAbort = whenAborted(signal, this.#onAbort);
     this.#awaitPermit();
   }
 
-  leaveTurn(): boolean {
+  yieldPermit(): boolean {
     // If a response may have been lost, the call must keep retrying the same request until it gets one.
     if (this.#id === undefined || this.#mayHaveHappened) return false;
-    if (this.#call.mayLeaveTurn?.() !== true) return false;
+    if (this.#call.mayYieldPermit?.() !== true) return false;
     this.#abandon();
     this.#firstSentMs = undefined;
     this.#attempts = 0;
     this.#immediateRetries = 0;
     this.#lastError = undefined;
-    if (this.#options.isTimedByTurn) this.#cancelDeadline();
+    if (this.#options.isTimedPerPermit) this.#cancelDeadline();
     this.#hasPermit = false;
-    this.#options.turns.release(this);
+    this.#options.permits.release(this);
     this.#awaitPermit();
     return true;
   }
@@ -236,7 +236,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
   }
 
   #awaitPermit(): void {
-    const { isTimedByTurn: isTimedPerPermit, turns: permits } = this.#options;
+    const { isTimedPerPermit, permits } = this.#options;
     try {
       const endWait = permits.acquire(() => {
         this.#hasPermit = true;
@@ -251,7 +251,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     }
   }
 
-  why(): KQueueyError {
+  waitReason(): KQueueyError {
     return this.#lastError ?? unreachableCluster(this.#pool);
   }
 
@@ -319,7 +319,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     const { queue, method } = this.#call;
     const connection = this.#pool.pick(queue, avoid);
     if (connection === undefined) {
-      const rejection = this.#pool.refusal();
+      const rejection = this.#pool.authenticationError();
       if (rejection !== undefined) {
         this.fail(rejection);
         return;
@@ -328,7 +328,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
       this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
       return;
     }
-    this.#cancelWait = nothing;
+    this.#cancelWait = noop;
     this.#connection = connection;
     let id: number | undefined;
     try {
@@ -346,7 +346,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     this.#attempts += 1;
     this.#firstSentMs ??= this.#transport.timers.nowMs();
     // A long poll that has been sent is waiting for a message, not for the cluster.
-    if (this.#call.waits) this.#options.stuck?.delete(this);
+    if (this.#call.isLongPoll) this.#options.stuck?.delete(this);
   }
 
   #backoff(atLeastMs: number): number {
@@ -362,11 +362,11 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     return this.#transport.timers.nowMs() - this.#firstSentMs > RETRY_WINDOW_MS;
   }
 
-  #timing(connection: Connection | undefined): AnswerFacts {
+  #timing(connection: Connection | undefined): ResponseTiming {
     const nowMs = this.#transport.timers.nowMs();
     const firstSentMs = this.#firstSentMs ?? nowMs;
     // A response cannot be older than its request.
-    const roundTripMs = Math.min(connection?.answerAgeMs ?? 0, nowMs - firstSentMs);
+    const roundTripMs = Math.min(connection?.responseAgeMs ?? 0, nowMs - firstSentMs);
     return { firstSentMs, roundTripMs };
   }
 
@@ -415,7 +415,7 @@ class RunningCall<A> implements AnswerSink, StuckCall, Poll {
     this.#endAbort();
     if (this.#hasPermit) {
       this.#hasPermit = false;
-      options.turns.release(this);
+      options.permits.release(this);
     }
     options.stuck?.delete(this);
     options.onEnd();

@@ -7,27 +7,27 @@ import { KQueueyError } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
 import type { BatcherConfig } from "./batcher.ts";
 import { cancelled } from "./caller.ts";
-import type { UnfitMessage } from "./data.ts";
+import type { InvalidMessage } from "./data.ts";
 import type { NewMessage } from "./new-message.ts";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 import type { OutgoingMessage } from "./outgoing.ts";
 import type { Timers } from "./transport.ts";
 
 /** The callbacks that encode and send the messages of a `ChunkedSender`. */
-export interface ChunksOutside {
+export interface ChunkedSenderDeps {
   /** Converts one element of the input. Throws if the message is invalid. */
-  read(input: NewMessage | UnfitMessage): OutgoingMessage;
+  read(input: NewMessage | InvalidMessage): OutgoingMessage;
   /** Sends one chunk. `first` is the index of its first message in the input. */
   send(messages: readonly OutgoingMessage[], first: number): Promise<void>;
   /** Records an invalid message. Without this callback, an invalid message ends the run. */
-  readonly refuse?: (index: number, error: KQueueyError) => void;
+  readonly onInvalid?: (index: number, error: KQueueyError) => void;
 }
 
 /** Sends one collection of messages in a single pass. */
-export class Chunks {
+export class ChunkedSender {
   readonly #timers: Timers;
   readonly #config: BatcherConfig;
-  readonly #deps: ChunksOutside;
+  readonly #deps: ChunkedSenderDeps;
   #chunk: OutgoingMessage[] = [];
   #chunkBytes = 0;
   #count = 0;
@@ -35,7 +35,7 @@ export class Chunks {
   #error: unknown;
   #wake: (() => void) | undefined;
 
-  constructor(timers: Timers, config: BatcherConfig, deps: ChunksOutside) {
+  constructor(timers: Timers, config: BatcherConfig, deps: ChunkedSenderDeps) {
     this.#timers = timers;
     this.#config = config;
     this.#deps = deps;
@@ -51,7 +51,7 @@ export class Chunks {
    * then throws the first error, which may come from `send`, the signal, the source or an invalid message.
    */
   async run(
-    source: Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>,
+    source: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     signal: AbortSignal | undefined,
   ): Promise<number> {
     if (signal?.aborted === true) throw cancelled(signal);
@@ -76,7 +76,7 @@ export class Chunks {
   }
 
   async #readAsync(
-    source: AsyncIterable<NewMessage | UnfitMessage>,
+    source: AsyncIterable<NewMessage | InvalidMessage>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const iterator = source[Symbol.asyncIterator]();
@@ -94,19 +94,19 @@ export class Chunks {
       }
     } finally {
       // A blocked source would also block `return`, so do not await it after a cancellation.
-      if (!ended && signal?.aborted === true) iterator.return?.().catch(nothing);
+      if (!ended && signal?.aborted === true) iterator.return?.().catch(noop);
       else if (!ended) await iterator.return?.();
     }
   }
 
   /** Awaits the source's next message, and flushes the partial chunk if that takes longer than the linger time. */
   async #nextOf(
-    iterator: AsyncIterator<NewMessage | UnfitMessage>,
+    iterator: AsyncIterator<NewMessage | InvalidMessage>,
     signal: AbortSignal | undefined,
-  ): Promise<IteratorResult<NewMessage | UnfitMessage>> {
+  ): Promise<IteratorResult<NewMessage | InvalidMessage>> {
     const cancelLinger =
       this.#chunk.length === 0
-        ? nothing
+        ? noop
         : this.#timers.schedule(this.#config.lingerMs, () => this.#flush());
     try {
       return await untilAborted(iterator.next(), signal);
@@ -115,13 +115,13 @@ export class Chunks {
     }
   }
 
-  #add(input: NewMessage | UnfitMessage): void {
+  #add(input: NewMessage | InvalidMessage): void {
     let message: OutgoingMessage;
     try {
       message = this.#deps.read(input);
     } catch (error) {
       const invalid = KQueueyError.from(error);
-      const { refuse: onInvalid } = this.#deps;
+      const { onInvalid } = this.#deps;
       if (onInvalid !== undefined) {
         // The messages of a chunk must have consecutive indexes.
         this.#flush();

@@ -12,23 +12,23 @@ import {
 } from "@kqueuey/contract";
 import { Admin } from "./admin.ts";
 import {
-  CALL,
-  check,
+  CALL_RULES,
   checkedLater,
   checkOptions,
-  checkPlaces,
   checkQueueName,
+  checkRange,
   checkValues,
+  integerInRange,
+  invalidValue,
   isFunction,
   isRecord,
-  isText,
+  isString,
   oneOf,
   type RulesOf,
-  whole,
-  wrong,
+  rejectMisplacedOptions,
 } from "./arguments.ts";
 import { ATTRIBUTE_NAMES, checkAttributes } from "./attributes.ts";
-import { Caller } from "./caller.ts";
+import { RpcClient } from "./caller.ts";
 import type {
   Client,
   ClientOptions,
@@ -46,7 +46,7 @@ import type {
 import { DataSchema } from "./data.ts";
 import { checkEndpoints, streamUrls } from "./endpoint.ts";
 import { ensureQueue } from "./ensure-queue.ts";
-import { LeaseGuard } from "./lease-guard.ts";
+import { RenewalThread } from "./lease-guard.ts";
 import type {
   Explanation,
   ListQueueFiguresOptions,
@@ -54,24 +54,24 @@ import type {
   PeekOptions,
   QueueFiguresPage,
 } from "./look-types.ts";
-import { Looks } from "./looks.ts";
+import { Inspector } from "./looks.ts";
 import { Pool } from "./pool.ts";
-import { ClientQueue, type QueueParts } from "./queue.ts";
+import { ClientQueue, type QueueDeps } from "./queue.ts";
 import { RequestIds } from "./request-ids.ts";
 import { senderConfig } from "./sender.ts";
 import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
 import { Tracing } from "./tracing.ts";
 import { TypedQueue } from "./typed-queue.ts";
 import type { CallOptions, Queue } from "./types.ts";
-import { tellUnknown } from "./unknown-options.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 import { webSocketTransport } from "./websocket-transport.ts";
 
 const CLIENT: RulesOf<ClientOptions> = {
   endpoints: checkedLater,
   timeoutMs: checkedLater,
-  clusterId: isText,
+  clusterId: isString,
   accessKey: checkedLater,
-  name: isText,
+  name: isString,
   discover: oneOf(true, false),
   batch: checkedLater,
   maxCallsInFlight: checkedLater,
@@ -80,20 +80,20 @@ const CLIENT: RulesOf<ClientOptions> = {
   transport: checkedLater,
 };
 const LIST_QUEUES: RulesOf<ListQueuesOptions> = {
-  ...CALL,
-  prefix: isText,
-  after: isText,
-  limit: whole({ min: 0, max: RELAXED_LIMITS.listLimit.max }),
+  ...CALL_RULES,
+  prefix: isString,
+  after: isString,
+  limit: integerInRange({ min: 0, max: RELAXED_LIMITS.listLimit.max }),
 };
 const CREATION: RulesOf<CreateQueueOptions> = {
-  ...CALL,
+  ...CALL_RULES,
   attributes: checkedLater,
   tags: checkedLater,
 };
 const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
-  ...CALL,
-  destination: isText,
-  messagesPerSecond: whole(RELAXED_LIMITS.moveMessagesPerSecond),
+  ...CALL_RULES,
+  destination: isString,
+  messagesPerSecond: integerInRange(RELAXED_LIMITS.moveMessagesPerSecond),
 };
 
 /** The maximum number of cached queue handles. Beyond it, each request for a handle creates a new one. */
@@ -125,19 +125,19 @@ export function createClient(options: ClientOptions): Client {
 
 class ClusterClient implements Client {
   readonly #pool: Pool;
-  readonly #rpc: Caller;
+  readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #admin: Admin;
-  readonly #inspector: Looks;
-  readonly #renewalThread: LeaseGuard | undefined;
-  readonly #queueDeps: QueueParts;
+  readonly #inspector: Inspector;
+  readonly #renewalThread: RenewalThread | undefined;
+  readonly #queueDeps: QueueDeps;
   readonly #queues = new Map<string, ClientQueue>();
   #closing: Promise<void> | undefined;
 
   constructor(options: ClientOptions) {
     checkValues({ ...options }, CLIENT);
     // Tests may pass a whole test cluster as the options, so its extra properties must not cause warnings.
-    if (options.transport === undefined) tellUnknown("createClient", options, CLIENT);
+    if (options.transport === undefined) warnUnknownOptions("createClient", options, CLIENT);
     checkAccessKey(options.accessKey);
     const authorization = options.accessKey && authorizationOf(options.accessKey);
     const transport = options.transport ?? webSocketTransport;
@@ -153,23 +153,23 @@ class ClusterClient implements Client {
     );
     // The renewal thread uses HTTP, which may not reach the cluster behind a custom transport.
     if (options.transport === undefined) {
-      this.#renewalThread = new LeaseGuard(
+      this.#renewalThread = new RenewalThread(
         transport.timers,
         () => this.#pool.urls(),
         authorization,
       );
     }
     const limits = {
-      timeoutMs: check("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),
-      maxCallsInFlight: check("maxCallsInFlight", options.maxCallsInFlight ?? 256, 1, 1_024),
+      timeoutMs: checkRange("timeoutMs", options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1),
+      maxCallsInFlight: checkRange("maxCallsInFlight", options.maxCallsInFlight ?? 256, 1, 1_024),
     };
-    this.#rpc = new Caller(this.#pool, transport, limits, options.onWaiting);
+    this.#rpc = new RpcClient(this.#pool, transport, limits, options.onWaiting);
     this.#ids = new RequestIds(transport);
     this.#admin = new Admin(this.#rpc, this.#ids);
-    this.#inspector = new Looks(this.#admin);
+    this.#inspector = new Inspector(this.#admin);
     this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
-      guard: this.#renewalThread,
+      renewalThread: this.#renewalThread,
       random: () => transport.random(),
       tracing: tracingOf(options.openTelemetry),
       workers: new Set(),
@@ -216,7 +216,7 @@ class ClusterClient implements Client {
   }
 
   async describeQueue(name: string, options: CallOptions = {}): Promise<QueueDescription> {
-    checkOptions("describeQueue", options, CALL);
+    checkOptions("describeQueue", options, CALL_RULES);
     return this.#admin.describeQueue(checkQueueName(name), options);
   }
 
@@ -230,28 +230,28 @@ class ClusterClient implements Client {
     changes: QueueAttributeChanges,
     options: CallOptions = {},
   ): Promise<void> {
-    checkOptions("setQueueAttributes", options, CALL);
+    checkOptions("setQueueAttributes", options, CALL_RULES);
     checkAttributes(checkQueueName(name), changes);
     await this.#admin.setQueueAttributes(checkQueueName(name), changes, options);
   }
 
   async deleteQueue(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("deleteQueue", options, CALL);
+    checkOptions("deleteQueue", options, CALL_RULES);
     await this.#admin.deleteQueue(checkQueueName(name), options);
   }
 
   async purgeQueue(name: string, options: CallOptions = {}): Promise<void> {
-    checkOptions("purgeQueue", options, CALL);
+    checkOptions("purgeQueue", options, CALL_RULES);
     await this.#admin.purgeQueue(checkQueueName(name), options);
   }
 
   async pauseQueue(name: string, options: CallOptions = {}): Promise<{ changed: boolean }> {
-    checkOptions("pauseQueue", options, CALL);
+    checkOptions("pauseQueue", options, CALL_RULES);
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), true, options) };
   }
 
   async resumeQueue(name: string, options: CallOptions = {}): Promise<{ changed: boolean }> {
-    checkOptions("resumeQueue", options, CALL);
+    checkOptions("resumeQueue", options, CALL_RULES);
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), false, options) };
   }
 
@@ -276,7 +276,7 @@ class ClusterClient implements Client {
   }
 
   async listMoveTasks(name: string, options: CallOptions = {}): Promise<readonly MoveTask[]> {
-    checkOptions("listMoveTasks", options, CALL);
+    checkOptions("listMoveTasks", options, CALL_RULES);
     return this.#admin.listMoveTasks(checkQueueName(name), options);
   }
 
@@ -285,14 +285,14 @@ class ClusterClient implements Client {
     taskId: string,
     options: CallOptions = {},
   ): Promise<{ readonly moved: number }> {
-    checkOptions("cancelMoveTask", options, CALL);
+    checkOptions("cancelMoveTask", options, CALL_RULES);
     if (typeof taskId !== "string")
-      throw wrong("taskId", taskId, "a string: the id that startMoveTask returned");
+      throw invalidValue("taskId", taskId, "a string: the id that startMoveTask returned");
     return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
   }
 
   async clusterStatus(options: CallOptions = {}): Promise<ClusterStatus> {
-    checkOptions("clusterStatus", options, CALL);
+    checkOptions("clusterStatus", options, CALL_RULES);
     return this.#admin.clusterStatus(options);
   }
 
@@ -323,7 +323,7 @@ function tracingOf(api: ClientOptions["openTelemetry"]): Tracing | undefined {
     return new Tracing(api);
   }
   const expected = 'the module: import * as openTelemetry from "@opentelemetry/api"';
-  throw wrong("openTelemetry", api, expected);
+  throw invalidValue("openTelemetry", api, expected);
 }
 
 /** Validates the access key. The error never shows the value, which may be a secret. */
@@ -343,14 +343,14 @@ function checkCreation(
 ): void {
   const queue = checkQueueName(name);
   if (isRecord(options)) {
-    checkPlaces(options, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
+    rejectMisplacedOptions(options, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
   }
   checkOptions(call, options, CREATION);
   if (options.attributes !== undefined) checkAttributes(queue, options.attributes);
   if (!("tags" in options) || options.tags === undefined) return;
   if (!isRecord(options.tags))
-    throw wrong("tags", options.tags, 'an object, such as { team: "shop" }');
+    throw invalidValue("tags", options.tags, 'an object, such as { team: "shop" }');
   for (const [tag, text] of Object.entries(options.tags)) {
-    if (typeof text !== "string") throw wrong(`tags.${tag}`, text, "a string");
+    if (typeof text !== "string") throw invalidValue(`tags.${tag}`, text, "a string");
   }
 }

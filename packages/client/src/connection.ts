@@ -39,7 +39,7 @@ const ABANDONED_MAX = 1_024;
 const UNSENT_BYTES_MAX = 16_777_216;
 
 /** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
-export interface AnswerSink {
+export interface ResponseSink {
   /** The payload is `bytes` from `start` on. `leaderUrl` is set if the node forwarded the call to the leader. */
   response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void;
   /** `mayHaveHappened` is true if the call may have taken effect despite the error. */
@@ -47,7 +47,7 @@ export interface AnswerSink {
 }
 
 /** Receives the response to a cancelled call, or undefined once it is certain that none will arrive. */
-export type LateAnswer = (bytes: Uint8Array | undefined, start: number) => void;
+export type LateResponseCallback = (bytes: Uint8Array | undefined, start: number) => void;
 
 /** The events that a connection reports to its pool. */
 export interface ConnectionEvents {
@@ -78,8 +78,8 @@ export class Connection {
   readonly #events: ConnectionEvents;
   readonly #socket: StreamSocket;
   readonly #writer = new WireWriter();
-  readonly #calls = new Map<number, AnswerSink>();
-  readonly #abandoned = new Map<number, LateAnswer | undefined>();
+  readonly #calls = new Map<number, ResponseSink>();
+  readonly #abandoned = new Map<number, LateResponseCallback | undefined>();
   #state: "connecting" | "ready" | "closed" = "connecting";
   /** When the node announced its shutdown. */
   #drainingSinceMs: number | undefined;
@@ -136,7 +136,7 @@ export class Connection {
   }
 
   /** Estimates the age of a response that arrives now: the last ping's round trip, or the length of a recent stall. */
-  get answerAgeMs(): number {
+  get responseAgeMs(): number {
     const nowMs = this.#transport.timers.nowMs();
     const sinceMs = this.#stalledSinceMs ?? this.#lastCheckMs;
     const silentMs = nowMs - sinceMs;
@@ -149,7 +149,7 @@ export class Connection {
   request(
     method: Method,
     write: (writer: WireWriter) => void,
-    sink: AnswerSink,
+    sink: ResponseSink,
   ): number | undefined {
     if (!this.usable || this.#calls.size >= this.#maxInFlight) return undefined;
     if (this.#socket.bufferedBytes() > UNSENT_BYTES_MAX) return undefined;
@@ -168,7 +168,7 @@ export class Connection {
   }
 
   /** Cancels a call. `late` is called once, with the response if one still arrives. */
-  cancel(id: number, late: LateAnswer | undefined): void {
+  cancel(id: number, late: LateResponseCallback | undefined): void {
     if (!this.#calls.delete(id) || this.#state === "closed") return;
     this.#abandoned.set(id, late);
     if (this.#abandoned.size > ABANDONED_MAX) {
@@ -262,7 +262,7 @@ export class Connection {
     this.#take(frame.requestId)?.response(frame.bytes, frame.payloadStart, frame.leaderUrl);
   }
 
-  #take(id: number): AnswerSink | undefined {
+  #take(id: number): ResponseSink | undefined {
     const sink = this.#calls.get(id);
     if (sink === undefined) this.#abandoned.delete(id);
     else this.#calls.delete(id);

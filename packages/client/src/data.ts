@@ -4,7 +4,7 @@
  * a string.
  */
 import { KQueueyError } from "@kqueuey/contract";
-import { wrong } from "./arguments.ts";
+import { invalidValue } from "./arguments.ts";
 import { isPromiseLike } from "./promise-like.ts";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard-schema.ts";
 
@@ -31,10 +31,10 @@ export class InvalidDataError extends KQueueyError {
 }
 
 /** The parsed data of a body, or the error that prevented parsing or validating it. */
-export type ReadData = { readonly value: unknown } | { readonly dataError: KQueueyError };
+export type ParsedData = { readonly value: unknown } | { readonly dataError: KQueueyError };
 
 /** A placeholder for a message that failed validation, which keeps the indexes of the other messages in a batch. */
-export class UnfitMessage {
+export class InvalidMessage {
   readonly error: unknown;
 
   constructor(error: unknown) {
@@ -54,7 +54,7 @@ export function jsonOf(data: unknown): string {
     });
   }
   if (text !== undefined) return text;
-  throw wrong("data", data, "a JSON-serialisable value", "INVALID_MESSAGE");
+  throw invalidValue("data", data, "a JSON-serialisable value", "INVALID_MESSAGE");
 }
 
 /** Applies a Standard Schema to the messages of one queue. */
@@ -67,7 +67,7 @@ export class DataSchema {
     if (!isSchema(schema)) {
       const expected =
         "a Standard Schema, such as one from Zod 3.24, Valibot 1, ArkType 2 or later";
-      throw wrong("schema", schema, expected);
+      throw invalidValue("schema", schema, expected);
     }
     this.#queue = queue;
     this.#schema = schema;
@@ -86,7 +86,7 @@ export class DataSchema {
   }
 
   /** Parses and validates the body of a received message. Errors are returned, never thrown. */
-  async read(message: { readonly id: string; json(): unknown }): Promise<ReadData> {
+  async read(message: { readonly id: string; json(): unknown }): Promise<ParsedData> {
     try {
       const result = await this.#schema["~standard"].validate(message.json());
       if (result.issues === undefined) return { value: result.value };

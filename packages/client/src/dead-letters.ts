@@ -7,7 +7,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy, QueueDescription } from "./client-types.ts";
-import { shortened } from "./failure-text.ts";
+import { truncateFailure } from "./failure-text.ts";
 import type { DeliveredMessage } from "./message.ts";
 import type { AttributeValue, NewMessage } from "./new-message.ts";
 import type { Timers } from "./transport.ts";
@@ -45,7 +45,7 @@ export class DeadLetter extends Error {
 }
 
 /** The client operations that dead-lettering needs. */
-export interface DeadLettersPorts {
+export interface DeadLettersDeps {
   readonly timers: Timers;
   /** Returns the feature level that all nodes of the cluster support. */
   featureLevel(): number;
@@ -59,12 +59,12 @@ type DeadLetterMethod = "final" | "copied";
 /** Caches one queue's dead-letter policy and prepares its messages for dead-lettering. */
 export class DeadLetters {
   readonly #queue: string;
-  readonly #deps: DeadLettersPorts;
+  readonly #deps: DeadLettersDeps;
   #policy: DeadLetterPolicy | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   #fetch: Promise<void> = Promise.resolve();
 
-  constructor(queue: string, deps: DeadLettersPorts) {
+  constructor(queue: string, deps: DeadLettersDeps) {
     this.#queue = queue;
     this.#deps = deps;
   }
@@ -73,7 +73,7 @@ export class DeadLetters {
    * Whether the message will be dead-lettered if this attempt fails. It returns false until the policy is known. The
    * policy is fetched when a message is redelivered.
    */
-  isLastTry({ receiveCount }: DeliveredMessage): boolean {
+  isLastAttempt({ receiveCount }: DeliveredMessage): boolean {
     // This check is only a precaution, so a stale policy is acceptable.
     if (receiveCount > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
     return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;
@@ -131,7 +131,7 @@ export class DeadLetters {
 
 /** Returns a reason in the form in which the cluster stores it. */
 export function finalReason(reason: string): string {
-  return shortened(reason) || NO_REASON;
+  return truncateFailure(reason) || NO_REASON;
 }
 
 function copyOf(message: DeliveredMessage, reason: string): NewMessage {

@@ -3,20 +3,20 @@
  * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
  */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import { wrong } from "./arguments.ts";
-import { shortened } from "./failure-text.ts";
+import { invalidValue } from "./arguments.ts";
+import { truncateFailure } from "./failure-text.ts";
 import type { DeliveredMessage } from "./message.ts";
-import { usualRetryDelay } from "./retry-delays.ts";
+import { defaultRetryDelay } from "./retry-delays.ts";
 import type { Message } from "./types.ts";
-import type { Settings } from "./worker-settings.ts";
+import type { WorkerSettings } from "./worker-settings.ts";
 
 /** Applies one worker's `retryDelayMs` and `errorText` options. */
-export class FailedWork {
-  readonly #settings: Pick<Settings, "errorText" | "retryDelayMs">;
+export class FailurePolicy {
+  readonly #settings: Pick<WorkerSettings, "errorText" | "retryDelayMs">;
   readonly #report: (error: unknown, message: Message) => void;
 
   constructor(
-    settings: Pick<Settings, "errorText" | "retryDelayMs">,
+    settings: Pick<WorkerSettings, "errorText" | "retryDelayMs">,
     report: (error: unknown, message: Message) => void,
   ) {
     this.#settings = settings;
@@ -35,8 +35,12 @@ export class FailedWork {
     try {
       const text: unknown = this.#settings.errorText(error);
       if (text === undefined) return undefined;
-      if (typeof text === "string") return shortened(text);
-      throw wrong("the result of errorText", text, "a string, or undefined to store nothing");
+      if (typeof text === "string") return truncateFailure(text);
+      throw invalidValue(
+        "the result of errorText",
+        text,
+        "a string, or undefined to store nothing",
+      );
     } catch (thrown) {
       this.#report(thrown, message);
       return undefined;
@@ -48,12 +52,12 @@ export class FailedWork {
     try {
       const requested: unknown = this.#settings.retryDelayMs(message, error);
       if (typeof requested !== "number" || Number.isNaN(requested)) {
-        throw wrong("the result of retryDelayMs", requested, "a number of milliseconds");
+        throw invalidValue("the result of retryDelayMs", requested, "a number of milliseconds");
       }
       return Math.min(max, Math.max(0, Math.ceil(requested)));
     } catch (thrown) {
       this.#report(thrown, message);
-      return usualRetryDelay(message);
+      return defaultRetryDelay(message);
     }
   }
 }

@@ -24,11 +24,11 @@ export function failureText(error: unknown): string {
   const causeText = cause instanceof Error && cause.message !== "" ? `: ${cause.message}` : "";
   let text = `${String(error)}${causeText}`.slice(0, SCANNED_MAX);
   for (const [secret, replacement] of SECRETS) text = text.replace(secret, replacement);
-  return shortened(text);
+  return truncateFailure(text);
 }
 
 /** Collapses the text to one line and truncates it to the stored length. */
-export function shortened(text: string): string {
+export function truncateFailure(text: string): string {
   const line = text.replace(/[\p{Cc}\s]+/gu, " ").trim();
   const bytes = Buffer.from(line);
   if (bytes.length <= FAILURE_BYTES_MAX) return line;

@@ -10,7 +10,7 @@ const PREFETCH_MAX = 1_000;
 export const SURPLUS_MS = 500;
 
 /** Derives one worker's prefetch count from the throughput of its handlers. */
-export class FetchAhead {
+export class PrefetchTuner {
   readonly #minimum: number;
   readonly #isFixed: boolean;
   #count: number;
@@ -30,7 +30,7 @@ export class FetchAhead {
   }
 
   /** Updates the count. `done` is the total number of handlers that have finished since the worker started. */
-  look(done: number, nowMs: number): void {
+  update(done: number, nowMs: number): void {
     const passedMs = nowMs - this.#sinceMs;
     if (this.#isFixed || passedMs < 1) return;
     const wanted = Math.ceil(((done - this.#done) * PREFETCH_WINDOW_MS) / passedMs);

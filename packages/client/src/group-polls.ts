@@ -24,29 +24,29 @@ const SLOW_MS = 100;
 const SMOOTHING = 1 / 8;
 
 /** The current load of a worker. */
-export interface Hand {
+export interface WorkerLoad {
   readonly concurrency: number;
   /** The number of messages that may wait for a handler. */
-  readonly ahead: number;
+  readonly prefetch: number;
   /** Whether the user set `prefetch`. If so, it also limits the messages that wait behind their group's head. */
-  readonly isTold: boolean;
+  readonly isPrefetchFixed: boolean;
   /** The number of group heads, which are running or waiting for a handler. */
   readonly heads: number;
   /** The number of messages that wait behind their group's head. */
-  readonly behind: number;
+  readonly blocked: number;
   /** The number of polls in flight, and the total number of messages that they requested. */
   readonly polls: number;
-  readonly asked: number;
+  readonly requested: number;
 }
 
 /** Estimates group depth and handler duration, and derives the size of the next poll from them. */
-export class GroupPolls {
+export class GroupPrefetch {
   /** The estimated number of messages per group in a response. */
   #depth = 1;
   #meanMs = 0;
 
   /** Records the duration of one handler. */
-  took(ms: number): void {
+  recordDuration(ms: number): void {
     this.#meanMs += (ms - this.#meanMs) * SMOOTHING;
   }
 
@@ -56,7 +56,7 @@ export class GroupPolls {
   }
 
   /** Records the numbers of messages and groups in the response to a poll that requested `requested` messages. */
-  note(messages: number, groups: number, requested: number): void {
+  recordResponse(messages: number, groups: number, requested: number): void {
     if (groups === 0) return;
     // A full response from a single group suggests that the group has more messages.
     const isTruncated = groups === 1 && messages === requested;
@@ -65,15 +65,15 @@ export class GroupPolls {
   }
 
   /** Returns how many messages the next poll should request, or 0 if no poll is needed now. */
-  wanted({
+  nextPollSize({
     concurrency,
-    ahead: prefetch,
-    isTold: isPrefetchFixed,
+    prefetch,
+    isPrefetchFixed,
     heads,
-    behind: blocked,
+    blocked,
     polls,
-    asked: requested,
-  }: Hand): number {
+    requested,
+  }: WorkerLoad): number {
     if (this.isSlow) return heads + polls < concurrency + prefetch ? 1 : 0;
     const freePolls = Math.max(1, GROUP_POLLS_MAX - polls);
     const expected = heads + Math.max(polls, requested / this.#depth);

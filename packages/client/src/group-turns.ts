@@ -13,62 +13,62 @@ interface Group {
   /** The group's messages in order. The slot of a deleted message is undefined. */
   readonly messages: (DeliveredMessage | undefined)[];
   /** The index of the head. */
-  turn: number;
+  head: number;
 }
 
 interface Position {
-  readonly line: Group;
+  readonly group: Group;
   readonly at: number;
 }
 
 /** The ordered messages of each group that one worker holds. */
-export class GroupTurns {
+export class GroupSequencer {
   readonly #groups = new Map<string, Group>();
   readonly #positions = new Map<Leased, Position>();
 
   /** The number of messages that wait behind their group's head. */
-  get behind(): number {
+  get blocked(): number {
     return this.#positions.size - this.#groups.size;
   }
 
   /** Appends a message to its group. Returns true if it is the head. */
-  join(message: DeliveredMessage): boolean {
+  append(message: DeliveredMessage): boolean {
     const { groupId = "" } = message;
     let group = this.#groups.get(groupId);
     if (group === undefined) {
-      group = { groupId, messages: [], turn: 0 };
+      group = { groupId, messages: [], head: 0 };
       this.#groups.set(groupId, group);
     }
     const at = group.messages.push(message) - 1;
-    this.#positions.set(message, { line: group, at });
-    return at === group.turn;
+    this.#positions.set(message, { group, at });
+    return at === group.head;
   }
 
   /** Records that the head was deleted, and returns the new head, if any. */
-  passed(message: DeliveredMessage): DeliveredMessage | undefined {
-    const { line: group, at } = this.#positions.get(message) ?? {};
-    if (group === undefined || at !== group.turn) return undefined;
+  advanceGroup(message: DeliveredMessage): DeliveredMessage | undefined {
+    const { group, at } = this.#positions.get(message) ?? {};
+    if (group === undefined || at !== group.head) return undefined;
     this.#positions.delete(message);
     group.messages[at] = undefined;
-    group.turn += 1;
-    const next = group.messages[group.turn];
+    group.head += 1;
+    const next = group.messages[group.head];
     if (next === undefined) this.#groups.delete(group.groupId);
     return next;
   }
 
   /** Removes a message and all messages behind it, and returns the latter. Returns none for an untracked message. */
-  leave(message: Leased): readonly DeliveredMessage[] {
+  remove(message: Leased): readonly DeliveredMessage[] {
     const position = this.#positions.get(message);
     if (position === undefined) return [];
-    const { line: group, at } = position;
-    if (at === group.turn) this.#groups.delete(group.groupId);
+    const { group, at } = position;
+    if (at === group.head) this.#groups.delete(group.groupId);
     return this.#truncate(group, at).slice(1);
   }
 
   /** Removes and returns all messages that are not heads. */
-  leaveBehind(): readonly DeliveredMessage[] {
-    if (this.behind === 0) return [];
-    return [...this.#groups.values()].flatMap((group) => this.#truncate(group, group.turn + 1));
+  removeBlocked(): readonly DeliveredMessage[] {
+    if (this.blocked === 0) return [];
+    return [...this.#groups.values()].flatMap((group) => this.#truncate(group, group.head + 1));
   }
 
   #truncate({ messages }: Group, from: number): DeliveredMessage[] {

@@ -2,13 +2,13 @@
  * Tracks the leases of one receive as a group. A message that is finished before its first renewal then costs only one
  * array slot.
  */
-import type { ReceiptName } from "./receipts.ts";
+import type { ReceiptRef } from "./receipts.ts";
 
 /** The view of a received message that lease tracking needs. */
 export interface Leased {
   readonly id: string;
   readonly queue: string;
-  readonly receipt: ReceiptName;
+  readonly receipt: ReceiptRef;
   readonly receiptHandle: string;
   readonly receiveCount: number;
   /** The earliest monotonic time at which the lease may expire. */
@@ -16,19 +16,19 @@ export interface Leased {
   /** The batch that tracks the lease, or undefined if it is not tracked. */
   batch: LeaseBatch | undefined;
   /** The message's index in its batch. */
-  place: number;
+  batchIndex: number;
   /** Whether the application has started to process the message. */
-  isBegun: boolean;
+  isStarted: boolean;
   /** The message's index in `ActiveHandlers` while its handler runs. */
-  runsAt: number;
+  handlerIndex: number;
   /** Whether a tombstone or release has been requested. Its response then determines the outcome of the lease. */
   readonly settled: boolean;
 }
 
 /** When the leases of a batch are renewed, and the callbacks for their changes. */
-export interface LeaseTerms {
+export interface LeasePolicy {
   /** The fraction of a lease that elapses before it is renewed. */
-  readonly used: number;
+  readonly renewAfterFraction: number;
   /** A lease is considered lost this long before it expires. */
   readonly marginMs: number;
   /** A node reported that the lease has ended. */
@@ -41,7 +41,7 @@ export interface LeaseTerms {
 
 /** A group of leases that are renewed together. */
 export class LeaseBatch {
-  readonly terms: LeaseTerms;
+  readonly policy: LeasePolicy;
   /** The messages by index. A slot is undefined once its lease is no longer tracked. */
   readonly messages: (Leased | undefined)[];
   /** The number of leases that are still tracked. */
@@ -52,76 +52,78 @@ export class LeaseBatch {
   untilMs: number;
   renewAtMs: number;
   /** When the leases should be shortened, or infinity if that is not pending. */
-  cutAtMs: number = Number.POSITIVE_INFINITY;
+  shortenAtMs: number = Number.POSITIVE_INFINITY;
   /** The number of renewals in flight. */
   renewing = 0;
   /** The batch's id in the renewal thread, or 0 if the thread does not track it. */
-  guardId = 0;
+  threadBatchId = 0;
   /** The number of leases that the renewal thread believes are still held. */
-  guarded: number;
+  threadCount: number;
 
-  constructor(messages: readonly Leased[], leaseMs: number, policy: LeaseTerms) {
-    this.terms = policy;
+  constructor(messages: readonly Leased[], leaseMs: number, policy: LeasePolicy) {
+    this.policy = policy;
     this.messages = [...messages];
     this.count = messages.length;
-    this.guarded = messages.length;
+    this.threadCount = messages.length;
     this.leaseMs = leaseMs;
     this.untilMs = Number.POSITIVE_INFINITY;
     for (let batchIndex = 0; batchIndex < messages.length; batchIndex++) {
       const message = messages[batchIndex];
       if (message === undefined) continue;
       message.batch = this;
-      message.place = batchIndex;
+      message.batchIndex = batchIndex;
       if (message.deadlineMs < this.untilMs) this.untilMs = message.deadlineMs;
     }
-    this.renewAtMs = this.untilMs - leaseMs * (1 - policy.used);
+    this.renewAtMs = this.untilMs - leaseMs * (1 - policy.renewAfterFraction);
   }
 
   /** When the earliest lease is considered lost. */
   get lostMs(): number {
-    return this.untilMs - this.terms.marginMs;
+    return this.untilMs - this.policy.marginMs;
   }
 
   get dueMs(): number {
-    return this.renewing > 0 ? this.lostMs : Math.min(this.renewAtMs, this.cutAtMs, this.lostMs);
+    return this.renewing > 0
+      ? this.lostMs
+      : Math.min(this.renewAtMs, this.shortenAtMs, this.lostMs);
   }
 
   /** Returns the messages whose leases are within the safety margin of expiring. */
   lostAt(nowMs: number): readonly Leased[] {
     if (nowMs < this.lostMs) return [];
-    const { marginMs } = this.terms;
-    return this.living().filter(({ deadlineMs }) => nowMs >= deadlineMs - marginMs);
+    const { marginMs } = this.policy;
+    return this.held().filter(({ deadlineMs }) => nowMs >= deadlineMs - marginMs);
   }
 
-  living(): Leased[] {
+  held(): Leased[] {
     return this.messages.filter((message) => message !== undefined);
   }
 
   drop(message: Leased): void {
-    this.messages[message.place] = undefined;
+    this.messages[message.batchIndex] = undefined;
     this.count -= 1;
     message.batch = undefined;
   }
 
   /** Recomputes the expiry and renewal times after deadlines changed or the earliest lease was dropped. */
-  look(): void {
+  recomputeDeadlines(): void {
     this.untilMs = Number.POSITIVE_INFINITY;
-    for (const { deadlineMs } of this.living()) this.untilMs = Math.min(this.untilMs, deadlineMs);
-    this.renewAtMs = this.untilMs - this.leaseMs * (1 - this.terms.used);
+    for (const { deadlineMs } of this.held()) this.untilMs = Math.min(this.untilMs, deadlineMs);
+    this.renewAtMs = this.untilMs - this.leaseMs * (1 - this.policy.renewAfterFraction);
   }
 
   /**
    * Shortens the leases locally before a node has confirmed it, so that the renewal thread already uses the shorter
    * deadline if the process stalls in between.
    */
-  cut(leaseMs: number, nowMs: number): void {
-    this.cutAtMs = Number.POSITIVE_INFINITY;
+  shorten(leaseMs: number, nowMs: number): void {
+    this.shortenAtMs = Number.POSITIVE_INFINITY;
     this.leaseMs = leaseMs;
-    for (const message of this.living()) {
+    for (const message of this.held()) {
       // A lease that expires sooner keeps its deadline until the renewal is confirmed.
       message.deadlineMs = Math.min(message.deadlineMs, nowMs + leaseMs);
     }
-    this.look();
+    this.recomputeDeadlines();
     this.renewAtMs = nowMs;
   }
 }

@@ -1,6 +1,6 @@
 /** The ring on which the thread of leases reads: whatever comes is read whole and in order, or refused. */
 import { expect, test } from "vitest";
-import { BATCH_ID_MAX, batchIdAfter, LeaseBoard } from "./lease-board.ts";
+import { BATCH_ID_MAX, batchIdAfter, SharedRing } from "./lease-board.ts";
 
 const TIMES = { untilMs: 1_234.5, leaseMs: 30_000, blockedMaxMs: 600_000 };
 
@@ -9,7 +9,7 @@ class Reader {
   readonly #ends: Int32Array;
   readonly #ring: Buffer;
 
-  constructor({ memory }: LeaseBoard) {
+  constructor({ memory }: SharedRing) {
     this.#ends = new Int32Array(memory, 0, 2);
     this.#ring = Buffer.from(memory, 8);
   }
@@ -36,7 +36,7 @@ function runOf(id: number): Readonly<Record<"head" | "parts" | "tail", Uint8Arra
 }
 
 test("what is written is read in order, round after round, and nothing is written over", () => {
-  const board = new LeaseBoard();
+  const board = new SharedRing();
   const reader = new Reader(board);
   const expected: string[] = [];
   let refused = 0;
@@ -59,7 +59,7 @@ test("what is written is read in order, round after round, and nothing is writte
 });
 
 test("a batch is read under its own id, however many there were before", () => {
-  const board = new LeaseBoard();
+  const board = new SharedRing();
   const reader = new Reader(board);
   for (let id = BATCH_ID_MAX - 1, i = 0; i < 4; i++, id = batchIdAfter(id)) {
     expect(board.write(id, "orders", runOf(1), TIMES)).toBe(true);

@@ -27,7 +27,7 @@ export function batchIdAfter(id: number): number {
 }
 
 /** The writing side of the ring buffer. */
-export class LeaseBoard {
+export class SharedRing {
   readonly memory: SharedArrayBuffer = new SharedArrayBuffer(HEADER_BYTES + RING_BYTES);
   readonly #offsets = new Int32Array(this.memory, 0, 2);
   readonly #numbers = new Int32Array(this.memory, HEADER_BYTES);

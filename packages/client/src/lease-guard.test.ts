@@ -3,10 +3,10 @@ import type { AddressInfo } from "node:net";
 import { STREAM_PATH } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LeaseBatch, type Leased } from "./lease-batch.ts";
-import { LeaseGuard } from "./lease-guard.ts";
+import { RenewalThread } from "./lease-guard.ts";
 import type { Timers } from "./transport.ts";
 
-function hold(guard: LeaseGuard, nowMs: number): Leased {
+function hold(guard: RenewalThread, nowMs: number): Leased {
   const lease: Leased = {
     id: "",
     queue: "jobs",
@@ -16,14 +16,14 @@ function hold(guard: LeaseGuard, nowMs: number): Leased {
     // Soon enough that the thread renews it, late enough that a busy machine gets to that.
     deadlineMs: nowMs + 10_000,
     batch: undefined,
-    place: 0,
-    isBegun: true,
-    runsAt: 0,
+    batchIndex: 0,
+    isStarted: true,
+    handlerIndex: 0,
     settled: false,
   };
   const terms = { used: 1 / 2, marginMs: 0, ended: () => {}, extended: () => {}, done: () => {} };
   const batch = new LeaseBatch([lease], 30_000, terms);
-  guard.hold(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
+  guard.track(batch, [lease], { leaseMs: 30_000, blockedMaxMs: 60_000 });
   return lease;
 }
 
@@ -34,7 +34,7 @@ test("a guard whose thread has failed says that it keeps no leases", async () =>
   let url = `ws://127.0.0.1:${port}${STREAM_PATH}`;
   let nowMs = 10_000;
   const timers: Timers = { nowMs: () => nowMs, schedule: () => () => {} };
-  const guard = new LeaseGuard(timers, () => [url], undefined);
+  const guard = new RenewalThread(timers, () => [url], undefined);
   const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => {
     warned.mockRestore();
@@ -43,13 +43,13 @@ test("a guard whose thread has failed says that it keeps no leases", async () =>
     server.close();
   });
   hold(guard, nowMs);
-  await vi.waitFor(() => expect(guard.reaches).toBe(true), 10_000);
+  await vi.waitFor(() => expect(guard.isConnected).toBe(true), 10_000);
   // What the thread can't read ends it.
   url = `nonsense${STREAM_PATH}`;
   nowMs += 5_000;
   hold(guard, nowMs);
   await vi.waitFor(() => expect(warned).toHaveBeenCalled(), 10_000);
-  expect(guard.reaches).toBe(false);
+  expect(guard.isConnected).toBe(false);
 });
 
 test("a lease that was renewed before a suspension is not longer by it", async () => {
@@ -61,7 +61,11 @@ test("a lease that was renewed before a suspension is not longer by it", async (
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const timers: Timers = { nowMs: () => performance.now() + suspendedMs, schedule: () => () => {} };
-  const guard = new LeaseGuard(timers, () => [`ws://127.0.0.1:${port}${STREAM_PATH}`], undefined);
+  const guard = new RenewalThread(
+    timers,
+    () => [`ws://127.0.0.1:${port}${STREAM_PATH}`],
+    undefined,
+  );
   onTestFinished(() => {
     guard.close();
     server.closeAllConnections();
@@ -79,7 +83,7 @@ test("a lease that was renewed before a suspension is not longer by it", async (
 test("however many clients hold leases, one listener waits for the process to end", () => {
   const timers: Timers = { nowMs: () => 0, schedule: () => () => {} };
   const before = process.listenerCount("exit");
-  const guards = [1, 2, 3].map(() => new LeaseGuard(timers, () => [], undefined));
+  const guards = [1, 2, 3].map(() => new RenewalThread(timers, () => [], undefined));
   for (const guard of guards) hold(guard, 0);
   expect(process.listenerCount("exit")).toBe(before + 1);
   for (const guard of guards) guard.close();

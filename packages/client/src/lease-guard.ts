@@ -14,10 +14,10 @@ import {
 import { STREAM_PATH } from "@kqueuey/contract";
 import { LEASE_THREAD } from "./gen/lease-thread.ts";
 import type { LeaseBatch, Leased } from "./lease-batch.ts";
-import { batchIdAfter, LeaseBoard } from "./lease-board.ts";
-import type { FromThread, Given, LeasePlace, Release, ToThread } from "./lease-thread-worker.ts";
+import { batchIdAfter, SharedRing } from "./lease-board.ts";
+import type { FromThread, LeaseRef, Release, ThreadData, ToThread } from "./lease-thread-worker.ts";
 import { receiptRunsOf } from "./packed-message.ts";
-import { usualRetryDelay } from "./retry-delays.ts";
+import { defaultRetryDelay } from "./retry-delays.ts";
 import { ThreadTime } from "./thread-time.ts";
 import type { Timers } from "./transport.ts";
 
@@ -33,7 +33,7 @@ const ADDRESSES_EVERY_MS = 1_000;
 const RELEASE_MAX = 1_000;
 
 /** How the thread renews the leases of one batch. */
-export interface GuardTerms {
+export interface RenewalOptions {
   readonly leaseMs: number;
   readonly blockedMaxMs: number;
 }
@@ -41,9 +41,9 @@ export interface GuardTerms {
 interface Thread {
   readonly worker: Worker;
   readonly port: MessagePort;
-  readonly board: LeaseBoard;
+  readonly ring: SharedRing;
   /** A shared flag that wakes the thread from its sleep. */
-  readonly bell: Int32Array;
+  readonly wakeFlag: Int32Array;
 }
 
 /** The exit callbacks of all clients. They share one listener, because Node warns of a leak at the eleventh. */
@@ -54,7 +54,7 @@ function runExitCallbacks(): void {
 }
 
 /** The main thread's handle on one client's renewal thread. */
-export class LeaseGuard {
+export class RenewalThread {
   readonly #timers: Timers;
   readonly #time: ThreadTime;
   readonly #urls: () => readonly string[];
@@ -64,7 +64,7 @@ export class LeaseGuard {
   #thread: Thread | undefined;
   #failed = false;
   #isConnected = false;
-  #renewed: (LeasePlace & { readonly untilMs: number })[] = [];
+  #renewed: (LeaseRef & { readonly untilMs: number })[] = [];
   #ended: number[] = [];
   #changesLater: NodeJS.Timeout | undefined;
   #idle: NodeJS.Timeout | undefined;
@@ -80,13 +80,13 @@ export class LeaseGuard {
   }
 
   /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
-  hold(batch: LeaseBatch, messages: readonly Leased[], options: GuardTerms): void {
+  track(batch: LeaseBatch, messages: readonly Leased[], options: RenewalOptions): void {
     const [first] = messages;
     const thread = this.#start();
     if (first === undefined || thread === undefined) return;
     const { queue } = first;
     const id = this.#newId();
-    batch.guardId = id;
+    batch.threadBatchId = id;
     this.#batches.set(id, batch);
     const nowMs = this.#timers.nowMs();
     if (nowMs >= this.#addressesDueMs) {
@@ -97,9 +97,9 @@ export class LeaseGuard {
     const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
     const [run] = runs;
     // Nearly always, all messages come from one packed response and fit into the ring.
-    if (runs.length === 1 && run !== undefined && thread.board.write(id, queue, run, times)) return;
+    if (runs.length === 1 && run !== undefined && thread.ring.write(id, queue, run, times)) return;
     const receipts = messages.map(({ receiptHandle }) => receiptHandle);
-    this.#post({ begun: { id, queue, receipts, ...times } });
+    this.#post({ added: { id, queue, receipts, ...times } });
   }
 
   #newId(): number {
@@ -109,9 +109,13 @@ export class LeaseGuard {
   }
 
   /** Reports that the main thread has renewed a lease. */
-  renewed({ batch, place: at, deadlineMs }: Leased): void {
-    if (batch === undefined || batch.guardId === 0) return;
-    this.#renewed.push({ batch: batch.guardId, at, untilMs: this.#time.toShared(deadlineMs) });
+  renewed({ batch, batchIndex: at, deadlineMs }: Leased): void {
+    if (batch === undefined || batch.threadBatchId === 0) return;
+    this.#renewed.push({
+      batch: batch.threadBatchId,
+      at,
+      untilMs: this.#time.toShared(deadlineMs),
+    });
     if (this.#isReportScheduled) return;
     this.#isReportScheduled = true;
     process.nextTick(() => {
@@ -122,18 +126,18 @@ export class LeaseGuard {
 
   /** Reports that one of the batch's leases no longer needs renewal. */
   dropped(batch: LeaseBatch): void {
-    const { guardId, count } = batch;
-    if (guardId === 0) return;
+    const { threadBatchId, count } = batch;
+    if (threadBatchId === 0) return;
     this.#changesLater ??= setTimeout(() => this.#reportChanges(), REPORT_DELAY_MS).unref();
     if (count > 0) return;
-    this.#batches.delete(guardId);
-    this.#ended.push(guardId);
+    this.#batches.delete(threadBatchId);
+    this.#ended.push(threadBatchId);
     if (this.#batches.size > 0) return;
     this.#idle ??= setTimeout(() => this.#endIdle(), IDLE_MS).unref();
   }
 
   /** Whether the thread has reached a node. Until it has, it may be unable to renew leases. */
-  get reaches(): boolean {
+  get isConnected(): boolean {
     if (!this.#isConnected) this.collect();
     return this.#isConnected;
   }
@@ -143,7 +147,7 @@ export class LeaseGuard {
     while (this.#thread !== undefined) {
       const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
       if (received === undefined) return;
-      const { leases, renewal, reaches: isConnected = false } = received.message;
+      const { leases, renewal, isConnected = false } = received.message;
       const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
       this.#isConnected ||= isConnected;
       const changed = new Set<LeaseBatch>();
@@ -151,13 +155,13 @@ export class LeaseGuard {
         const batch = this.#batches.get(id);
         const message = batch?.messages[at];
         if (batch === undefined || message === undefined) continue;
-        if (untilMs === undefined) batch.terms.ended(message);
+        if (untilMs === undefined) batch.policy.ended(message);
         else {
           message.deadlineMs = Math.max(message.deadlineMs, untilMs);
           changed.add(batch);
         }
       }
-      for (const batch of changed) batch.look();
+      for (const batch of changed) batch.recomputeDeadlines();
     }
   }
 
@@ -166,7 +170,7 @@ export class LeaseGuard {
     clearTimeout(this.#idle);
     this.#idle = undefined;
     this.#changesLater = undefined;
-    for (const batch of this.#batches.values()) batch.guardId = 0;
+    for (const batch of this.#batches.values()) batch.threadBatchId = 0;
     this.#batches.clear();
     this.#renewed = [];
     this.#ended = [];
@@ -186,10 +190,10 @@ export class LeaseGuard {
     const releases = [...this.#batches.values()].flatMap(releasesOf);
     if (releases.length === 0) return;
     const done = new SharedArrayBuffer(4);
-    this.#post({ leaving: { releases, done } });
+    this.#post({ exit: { releases, done } });
     if (this.#thread !== undefined) {
-      Atomics.store(this.#thread.bell, 0, 1);
-      Atomics.notify(this.#thread.bell, 0);
+      Atomics.store(this.#thread.wakeFlag, 0, 1);
+      Atomics.notify(this.#thread.wakeFlag, 0);
     }
     Atomics.wait(new Int32Array(done), 0, 0, EXIT_TIMEOUT_MS);
   };
@@ -202,12 +206,15 @@ export class LeaseGuard {
   #reportChanges(): void {
     clearTimeout(this.#changesLater);
     this.#changesLater = undefined;
-    const left = [...this.#batches.values()].flatMap((batch) => {
-      if (batch.count === batch.guarded) return [];
-      batch.guarded = batch.count;
-      return { batch: batch.guardId, places: batch.living().map(({ place }) => place) };
+    const remaining = [...this.#batches.values()].flatMap((batch) => {
+      if (batch.count === batch.threadCount) return [];
+      batch.threadCount = batch.count;
+      return {
+        batch: batch.threadBatchId,
+        places: batch.held().map(({ batchIndex }) => batchIndex),
+      };
     });
-    this.#post({ renewed: this.#renewed, left, ended: this.#ended });
+    this.#post({ renewed: this.#renewed, remaining, ended: this.#ended });
     this.#renewed = [];
     this.#ended = [];
   }
@@ -227,13 +234,13 @@ export class LeaseGuard {
     if (this.#thread !== undefined || this.#failed) return this.#thread;
     const { port1, port2 } = new MessageChannel();
     const wakeFlag = new SharedArrayBuffer(4);
-    const ring = new LeaseBoard();
+    const ring = new SharedRing();
     const { memory } = ring;
-    const workerData: Given = {
+    const workerData: ThreadData = {
       port: port2,
-      board: memory,
+      ring: memory,
       authorization: this.#authorization,
-      bell: wakeFlag,
+      wakeFlag,
     };
     try {
       const worker = new Worker(LEASE_THREAD, {
@@ -252,7 +259,7 @@ export class LeaseGuard {
       if (atExit.size === 0) process.on("exit", runExitCallbacks);
       atExit.add(this.#releaseOnExit);
       this.#addressesDueMs = Number.NEGATIVE_INFINITY;
-      this.#thread = { worker, port: port1, board: ring, bell: new Int32Array(wakeFlag) };
+      this.#thread = { worker, port: port1, ring, wakeFlag: new Int32Array(wakeFlag) };
     } catch (error) {
       port1.close();
       this.#fail(error);
@@ -275,16 +282,16 @@ export class LeaseGuard {
  * and get the default retry delay.
  */
 function releasesOf(batch: LeaseBatch): Release[] {
-  const held = batch.living();
+  const held = batch.held();
   return [true, false].flatMap((notBegun) => {
-    const some = held.filter(({ isBegun }) => isBegun !== notBegun);
+    const some = held.filter(({ isStarted }) => isStarted !== notBegun);
     const releases: Release[] = [];
     for (let at = 0; at < some.length; at += RELEASE_MAX) {
       const entries = some.slice(at, at + RELEASE_MAX).map((message) => {
         const { receiptHandle } = message;
         if (notBegun) return { receiptHandle, delayMs: 0 };
         const failure = "the worker's process exited while processing this message";
-        return { receiptHandle, delayMs: usualRetryDelay(message), failure };
+        return { receiptHandle, delayMs: defaultRetryDelay(message), failure };
       });
       const queue = some[at]?.queue ?? "";
       releases.push({ queue, entries, notBegun, omitSuccesses: true });

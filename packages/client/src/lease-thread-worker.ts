@@ -35,27 +35,27 @@ export interface ThreadBatch extends LeaseTimes {
 }
 
 /** Identifies a lease by its batch id and its index in the batch. */
-export interface LeasePlace {
+export interface LeaseRef {
   readonly batch: number;
   readonly at: number;
 }
 
 /** A message from the main thread. Most new batches arrive through the shared ring instead. */
 export interface ToThread {
-  readonly begun?: ThreadBatch;
+  readonly added?: ThreadBatch;
   /** The node URLs in order of preference. If omitted, the previous list stays in use. */
   readonly urls?: readonly string[];
-  readonly renewed?: readonly (LeasePlace & { readonly untilMs: number })[];
+  readonly renewed?: readonly (LeaseRef & { readonly untilMs: number })[];
   /** Batches in which some leases have ended, with the indexes of the remaining ones. */
-  readonly left?: readonly { readonly batch: number; readonly places: readonly number[] }[];
+  readonly remaining?: readonly { readonly batch: number; readonly indexes: readonly number[] }[];
   /** The ids of batches in which all leases have ended. */
   readonly ended?: readonly number[];
   /** Set when the process is exiting. */
-  readonly leaving?: Leaving;
+  readonly exit?: ExitRequest;
 }
 
 /** The releases that the exiting process is waiting for. */
-export interface Leaving {
+export interface ExitRequest {
   readonly releases: readonly Release[];
   /** An Int32 that the thread sets to 1, with a notification, when it has finished. */
   readonly done: SharedArrayBuffer;
@@ -75,22 +75,22 @@ export interface Release {
 
 /** A message to the main thread: the listed leases were renewed or, if `renewal` is undefined, have ended. */
 export interface FromThread {
-  readonly leases: readonly LeasePlace[];
+  readonly leases: readonly LeaseRef[];
   readonly renewal: { readonly sentMs: number; readonly untilMs: number } | undefined;
   /** A node has responded to this thread, so it is able to renew leases. */
-  readonly reaches?: true;
+  readonly isConnected?: true;
 }
 
 interface Batch {
-  readonly terms: ThreadBatch;
+  readonly spec: ThreadBatch;
   /** A lower bound on the expiry of all leases in the batch. */
   untilMs: number;
   /** The leases by index. The map is built on demand, which is rarely necessary. */
   leases: Map<number, Lease> | undefined;
 }
 
-interface Lease extends LeasePlace {
-  readonly terms: ThreadBatch;
+interface Lease extends LeaseRef {
+  readonly spec: ThreadBatch;
   untilMs: number;
   /** When the main thread should have renewed the lease. */
   dueMs: number;
@@ -115,21 +115,21 @@ const SLEEP_MS = 100;
 const BUSY_INTERVAL_MS = 10;
 
 /** The `workerData` of the thread. */
-export interface Given {
+export interface ThreadData {
   readonly port: MessagePort;
   /** The ring buffer described in shared-ring.ts. */
-  readonly board: SharedArrayBuffer;
+  readonly ring: SharedArrayBuffer;
   /** An Int32 that the main thread sets to 1, with a notification, to wake this thread immediately. */
-  readonly bell: SharedArrayBuffer;
+  readonly wakeFlag: SharedArrayBuffer;
   /** The value of the HTTP `Authorization` header. */
   readonly authorization: string | undefined;
 }
 
-const { port, authorization, ...shared }: Given = workerData;
-const wakeFlag = new Int32Array(shared.bell);
+const { port, authorization, ...shared }: ThreadData = workerData;
+const wakeFlag = new Int32Array(shared.wakeFlag);
 const HEADER_BYTES = 8;
-const offsets = new Int32Array(shared.board, 0, 2);
-const ring = Buffer.from(shared.board, HEADER_BYTES);
+const offsets = new Int32Array(shared.ring, 0, 2);
+const ring = Buffer.from(shared.ring, HEADER_BYTES);
 const batches = new Map<number, Batch>();
 const agents: Record<string, Agent> = {
   "http:": new HttpAgent({ keepAlive: true, maxSockets: 4 }),
@@ -196,15 +196,15 @@ function recordAt(at: number): ThreadBatch {
 
 function addBatch(added: ThreadBatch): void {
   lastContactMs = nowMs();
-  batches.set(added.id, { terms: added, untilMs: added.untilMs, leases: undefined });
+  batches.set(added.id, { spec: added, untilMs: added.untilMs, leases: undefined });
   sleepMs = Math.min(sleepMs, added.leaseMs / 20);
   if (lastContactMs >= probeMs) void probe();
 }
 
 function handleMessage({
-  begun: added,
+  added,
   renewed = [],
-  left: remaining = [],
+  remaining = [],
   ended = [],
   ...message
 }: ToThread): void {
@@ -217,9 +217,9 @@ function handleMessage({
     // The main thread may have shortened the lease.
     batch.untilMs = Math.min(batch.untilMs, untilMs);
     lease.untilMs = untilMs;
-    lease.dueMs = untilMs - lease.terms.leaseMs / 2;
+    lease.dueMs = untilMs - lease.spec.leaseMs / 2;
   }
-  for (const { batch: id, places: indexes } of remaining) {
+  for (const { batch: id, indexes } of remaining) {
     const batch = batches.get(id);
     if (batch === undefined) continue;
     const all = leasesOf(batch);
@@ -230,10 +230,10 @@ function handleMessage({
     }
   }
   for (const id of ended) batches.delete(id);
-  if (message.leaving !== undefined) void releaseOnExit(message.leaving);
+  if (message.exit !== undefined) void releaseOnExit(message.exit);
 }
 
-async function releaseOnExit({ releases, done }: Leaving): Promise<void> {
+async function releaseOnExit({ releases, done }: ExitRequest): Promise<void> {
   batches.clear();
   await Promise.all(
     releases.map((release) => callCluster("Release", release, EXIT_REQUEST_TIMEOUT_MS)),
@@ -245,13 +245,13 @@ async function releaseOnExit({ releases, done }: Leaving): Promise<void> {
 
 function leasesOf(batch: Batch): Map<number, Lease> {
   if (batch.leases !== undefined) return batch.leases;
-  const { terms: spec } = batch;
+  const { spec } = batch;
   const { receipts, leaseMs, untilMs } = spec;
   const count = "parts" in receipts ? receipts.parts.length / PART_BYTES : receipts.length;
   const dueMs = untilMs - leaseMs / 2;
   batch.leases = new Map();
   for (let at = 0; at < count; at++) {
-    batch.leases.set(at, { batch: spec.id, at, terms: spec, untilMs, dueMs, busy: false });
+    batch.leases.set(at, { batch: spec.id, at, spec, untilMs, dueMs, busy: false });
   }
   return batch.leases;
 }
@@ -269,7 +269,7 @@ function renewOverdue(): void {
   const now = nowMs();
   const byQueue = new Map<string, Lease[]>();
   for (const batch of batches.values()) {
-    const { queue, leaseMs, blockedMaxMs } = batch.terms;
+    const { queue, leaseMs, blockedMaxMs } = batch.spec;
     if (now < batch.untilMs - leaseMs * LEFT_MIN) continue;
     const key = `${leaseMs} ${queue}`;
     const due = byQueue.get(key) ?? [];
@@ -286,7 +286,7 @@ function renewOverdue(): void {
 }
 
 async function renew(due: readonly Lease[]): Promise<void> {
-  const spec = due[0]?.terms;
+  const spec = due[0]?.spec;
   if (spec === undefined) return;
   const { queue, leaseMs } = spec;
   for (const lease of due) lease.busy = true;
@@ -317,7 +317,7 @@ function report(leases: readonly Lease[], renewal: FromThread["renewal"]): void 
   port.postMessage(message);
 }
 
-function handleOf({ at, terms: spec }: Lease): string {
+function handleOf({ at, spec }: Lease): string {
   const { receipts } = spec;
   if (!("parts" in receipts)) return receipts[at] ?? "";
   const { head, parts, tail } = receipts;
@@ -333,7 +333,7 @@ async function probe(): Promise<void> {
   probeMs = lastContactMs + PROBE_PAUSE_MS;
   if ((await callCluster("ListQueues", { limit: 1 }, PROBE_PAUSE_MS)) === undefined) return;
   probeMs = Number.POSITIVE_INFINITY;
-  const message: FromThread = { leases: [], renewal: undefined, reaches: true };
+  const message: FromThread = { leases: [], renewal: undefined, isConnected: true };
   port.postMessage(message);
 }
 

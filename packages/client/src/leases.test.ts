@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { createClient } from "./client.ts";
 import { LeaseBatch, type Leased } from "./lease-batch.ts";
-import { LeaseKeeper } from "./leases.ts";
+import { LeaseManager } from "./leases.ts";
 import { DeliveredMessage } from "./message.ts";
 import type { ReceiptEntry } from "./receipts.ts";
 import { createTestCluster } from "./testing/index.ts";
@@ -56,9 +56,9 @@ test("a lease that is cut counts as no longer than it was", () => {
     receiveCount: 1,
     deadlineMs,
     batch: undefined,
-    place: 0,
-    isBegun: true,
-    runsAt: 0,
+    batchIndex: 0,
+    isStarted: true,
+    handlerIndex: 0,
     settled: false,
   });
   const leases = [lease(32_000), lease(60_000)];
@@ -70,7 +70,7 @@ test("a lease that is cut counts as no longer than it was", () => {
     done: () => {},
   };
   const batch = new LeaseBatch(leases, 30_000, terms);
-  batch.cut(10_000, 30_000);
+  batch.shorten(10_000, 30_000);
   expect(leases.map(({ deadlineMs }) => deadlineMs)).toEqual([32_000, 40_000]);
   expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });
 });
@@ -140,8 +140,8 @@ test("a lease that its handler made shorter while it was renewed is renewed agai
   const receipts = { add: (_: string, entry: ReceiptEntry) => void renewals.push(entry) };
   const lost: Leased[] = [];
   const parts = { timers, receipts, guard: undefined };
-  const keeper = new LeaseKeeper(parts, (each) => void lost.push(each));
-  keeper.keep([message], 30_000);
+  const keeper = new LeaseManager(parts, (each) => void lost.push(each));
+  keeper.track([message], 30_000);
   await cluster.advance(15_000);
   expect(renewals).toHaveLength(1);
   // The node did this after the renewal, whose answer comes later.

@@ -5,10 +5,10 @@
  */
 
 import { KQueueyError } from "@kqueuey/contract";
-import { LeaseBatch, type Leased, type LeaseTerms } from "./lease-batch.ts";
-import type { LeaseGuard } from "./lease-guard.ts";
+import { LeaseBatch, type Leased, type LeasePolicy } from "./lease-batch.ts";
+import type { RenewalThread } from "./lease-guard.ts";
 import type { DeliveredMessage } from "./message.ts";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 import type { Receipts } from "./receipts.ts";
 import type { Timers } from "./transport.ts";
 import type { ReceiptOutcome } from "./types.ts";
@@ -43,11 +43,11 @@ export const BLOCKED_MAX_MS = 600_000;
 type OnLost = (message: Leased, error: KQueueyError) => void;
 
 /** The collaborators of a `LeaseManager`. */
-export interface KeeperParts {
+export interface LeaseManagerDeps {
   readonly timers: Timers;
   readonly receipts: Pick<Receipts, "add">;
   /** If undefined, leases can expire while the main thread is blocked. */
-  readonly guard: LeaseGuard | undefined;
+  readonly renewalThread: RenewalThread | undefined;
 }
 
 interface LeaseManagerOptions {
@@ -57,14 +57,14 @@ interface LeaseManagerOptions {
    * Whether to shorten leases that use the queue's visibility timeout. This suits holders that renew until they are
    * done.
    */
-  readonly cuts?: boolean;
+  readonly shortensLeases?: boolean;
 }
 
 /** Renews the leases of one worker or one `messages()` iteration. */
-export class LeaseKeeper {
+export class LeaseManager {
   readonly #timers: Timers;
-  readonly #receipts: KeeperParts["receipts"];
-  readonly #renewalThread: LeaseGuard | undefined;
+  readonly #receipts: LeaseManagerDeps["receipts"];
+  readonly #renewalThread: RenewalThread | undefined;
   readonly #onLost: OnLost;
   readonly #blockedMaxMs: number;
   readonly #shortensLeases: boolean;
@@ -76,14 +76,14 @@ export class LeaseKeeper {
   /** Messages whose handler changed the lease while a renewal was in flight. */
   readonly #racedRenewal = new WeakSet<Leased>();
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  #cancelWake: () => void = nothing;
+  #cancelWake: () => void = noop;
 
-  constructor(deps: KeeperParts, onLost: OnLost, options: LeaseManagerOptions = {}) {
-    const { blockedMaxMs = BLOCKED_MAX_MS, cuts: shortensLeases = false } = options;
+  constructor(deps: LeaseManagerDeps, onLost: OnLost, options: LeaseManagerOptions = {}) {
+    const { blockedMaxMs = BLOCKED_MAX_MS, shortensLeases = false } = options;
     this.#timers = deps.timers;
     this.#receipts = deps.receipts;
     this.#onLost = onLost;
-    this.#renewalThread = blockedMaxMs > 0 ? deps.guard : undefined;
+    this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
     this.#shortensLeases = shortensLeases && this.#renewalThread !== undefined;
   }
@@ -91,14 +91,14 @@ export class LeaseKeeper {
   /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
   get firstLeaseMs(): number | undefined {
     if (this.#isShort) return LEASE_MIN_MS;
-    return this.#isLong && this.#renewalThread?.reaches === true ? SHORT_LEASE_MS : undefined;
+    return this.#isLong && this.#renewalThread?.isConnected === true ? SHORT_LEASE_MS : undefined;
   }
 
   /**
    * Renews the leases of `messages`, which were received together, until they are dropped. If `leaseMs` is undefined,
    * renewals request the length that was granted.
    */
-  keep(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
+  track(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
     const [first] = messages;
     if (first === undefined) return;
     const requestedMs = leaseMs ?? Math.max(LEASE_MIN_MS, first.leaseMs);
@@ -107,10 +107,10 @@ export class LeaseKeeper {
     this.#isLong ||= shouldShorten;
     const shortMs = shouldShorten ? SHORT_LEASE_MS : requestedMs;
     const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs));
-    if (shouldShorten) batch.cutAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
+    if (shouldShorten) batch.shortenAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
     this.#batches.add(batch);
     this.#wakeBy(batch.dueMs);
-    this.#renewalThread?.hold(batch, messages, {
+    this.#renewalThread?.track(batch, messages, {
       leaseMs: shortMs,
       blockedMaxMs: this.#blockedMaxMs,
     });
@@ -136,21 +136,21 @@ export class LeaseKeeper {
 
   /** Stops tracking all leases. */
   close(): void {
-    for (const batch of this.#batches) for (const message of batch.living()) this.drop(message);
+    for (const batch of this.#batches) for (const message of batch.held()) this.drop(message);
     this.#cancelWake();
-    this.#cancelWake = nothing;
+    this.#cancelWake = noop;
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
   }
 
   /** Checks synchronously whether a lease is lost, which also works when timers could not run for a while. */
-  look(message: DeliveredMessage): void {
+  checkLease(message: DeliveredMessage): void {
     this.#renewalThread?.collect();
     if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, RENEWAL_FAILED);
   }
 
-  #policyFor(leaseMs: number): LeaseTerms {
+  #policyFor(leaseMs: number): LeasePolicy {
     return {
-      used: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
+      renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
       ended: (message) => this.#onLeaseEnded(message, "the lease has expired"),
       extended: (message) => {
@@ -166,7 +166,7 @@ export class LeaseKeeper {
   }
 
   #isLost({ batch, deadlineMs }: Leased): boolean {
-    return batch === undefined || this.#timers.nowMs() >= deadlineMs - batch.terms.marginMs;
+    return batch === undefined || this.#timers.nowMs() >= deadlineMs - batch.policy.marginMs;
   }
 
   /**
@@ -190,9 +190,9 @@ export class LeaseKeeper {
     for (const batch of [...this.#batches]) {
       for (const message of batch.lostAt(nowMs)) this.#lose(message, RENEWAL_FAILED);
       if (batch.count === 0) continue;
-      if (nowMs >= batch.lostMs) batch.look();
+      if (nowMs >= batch.lostMs) batch.recomputeDeadlines();
       if (batch.renewing > 0) continue;
-      if (nowMs >= batch.cutAtMs) this.#shorten(batch, nowMs);
+      if (nowMs >= batch.shortenAtMs) this.#shorten(batch, nowMs);
       if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
     }
     let nextMs = Number.POSITIVE_INFINITY;
@@ -201,17 +201,17 @@ export class LeaseKeeper {
   }
 
   #shorten(batch: LeaseBatch, nowMs: number): void {
-    if (this.#renewalThread?.reaches === true) {
-      batch.cut(SHORT_LEASE_MS, nowMs);
-      for (const message of batch.living()) this.#renewalThread.renewed(message);
-    } else batch.cutAtMs = nowMs + SHORTEN_RETRY_MS;
+    if (this.#renewalThread?.isConnected === true) {
+      batch.shorten(SHORT_LEASE_MS, nowMs);
+      for (const message of batch.held()) this.#renewalThread.renewed(message);
+    } else batch.shortenAtMs = nowMs + SHORTEN_RETRY_MS;
   }
 
   #renew(batch: LeaseBatch): void {
     const { leaseMs } = batch;
     const due = this.#shorterThan(leaseMs, batch);
     if (due.length === 0) {
-      batch.look();
+      batch.recomputeDeadlines();
       return;
     }
     batch.renewing = due.length;
@@ -234,7 +234,7 @@ export class LeaseKeeper {
       const nowMs = this.#timers.nowMs();
       // Renew again at once, before the shorter lease is considered lost.
       if (anyRaced) batch.renewAtMs = nowMs;
-      else batch.look();
+      else batch.recomputeDeadlines();
       // Retry after a pause until the safety margin is reached. A permanent error also ends there.
       if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
       this.#wakeBy(batch.dueMs);
@@ -251,7 +251,7 @@ export class LeaseKeeper {
   /** Returns the messages whose leases a renewal would lengthen. A handler may have extended its own lease further. */
   #shorterThan(leaseMs: number, batch: LeaseBatch): Leased[] {
     const latestMs = this.#timers.nowMs() + leaseMs;
-    return batch.living().filter((message) => {
+    return batch.held().filter((message) => {
       const isShorter = message.deadlineMs <= latestMs;
       if (!isShorter) this.#renewalThread?.renewed(message);
       return isShorter;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Limiter } from "./limiter.ts";
+import { Semaphore } from "./limiter.ts";
 
 test("turns are handed out up to the limit, then in order as they come back", () => {
-  const limiter = new Limiter(2);
+  const limiter = new Semaphore(2);
   const ran: number[] = [];
   for (let i = 0; i < 5; i++) limiter.acquire(() => ran.push(i));
   expect(ran).toEqual([0, 1]);
@@ -17,7 +17,7 @@ test("turns are handed out up to the limit, then in order as they come back", ()
 });
 
 test("one that waits no more is passed over", () => {
-  const limiter = new Limiter(1);
+  const limiter = new Semaphore(1);
   const ran: string[] = [];
   limiter.acquire(() => ran.push("first"));
   const cancel = limiter.acquire(() => ran.push("cancelled"));
@@ -31,7 +31,7 @@ test("one that waits no more is passed over", () => {
 });
 
 test("many waiters are served in order, and past the bound refused", () => {
-  const limiter = new Limiter(1);
+  const limiter = new Semaphore(1);
   const served: number[] = [];
   limiter.acquire(() => {});
   for (let i = 0; i < 65_536; i++) limiter.acquire(() => served.push(i));
@@ -42,7 +42,7 @@ test("many waiters are served in order, and past the bound refused", () => {
 });
 
 test("turns may come back at once, however many wait for them", () => {
-  const limiter = new Limiter(1);
+  const limiter = new Semaphore(1);
   let served = 0;
   limiter.acquire(() => {});
   for (let i = 0; i < 65_536; i++) {
@@ -57,7 +57,7 @@ test("turns may come back at once, however many wait for them", () => {
 });
 
 test("those who wait no more keep nobody from waiting, however long no turn comes back", () => {
-  const limiter = new Limiter(1);
+  const limiter = new Semaphore(1);
   const served: string[] = [];
   limiter.acquire(() => served.push("first"));
   limiter.acquire(() => served.push("second"));

@@ -1,7 +1,7 @@
 /** A counting semaphore that limits the calls in flight. Waiting calls get permits in arrival order. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 
 /** The maximum number of waiting calls. Further calls are rejected. */
 const WAITING_MAX = 65_536;
@@ -13,7 +13,7 @@ interface Waiter {
 }
 
 /** Hands out up to `limit` permits. The holder of a permit returns it with `release`. */
-export class Limiter {
+export class Semaphore {
   readonly #limit: number;
   #taken = 0;
   #isHandingOut = false;
@@ -44,7 +44,7 @@ export class Limiter {
     if (this.#taken < this.#limit) {
       this.#taken += 1;
       run();
-      return nothing;
+      return noop;
     }
     if (this.#waitingCount >= WAITING_MAX) {
       throw new KQueueyError(

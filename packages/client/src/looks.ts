@@ -13,14 +13,14 @@ import {
 } from "@kqueuey/contract";
 import type { Admin } from "./admin.ts";
 import {
-  CALL,
+  CALL_RULES,
   checkOptions,
   checkQueueName,
-  isText,
+  integerInRange,
+  invalidValue,
+  isString,
   oneOf,
   type RulesOf,
-  whole,
-  wrong,
 } from "./arguments.ts";
 import type {
   Explanation,
@@ -34,25 +34,25 @@ import type {
 import type { CallOptions } from "./types.ts";
 
 const PEEK: RulesOf<PeekOptions> = {
-  ...CALL,
+  ...CALL_RULES,
   state: oneOf("next", "ready", "delayed", "in_flight", "all", "dead_letters"),
-  after: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }),
-  limit: whole(RELAXED_LIMITS.peekMessages),
-  bodyBytes: whole(RELAXED_LIMITS.peekBodyBytes),
+  after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+  limit: integerInRange(RELAXED_LIMITS.peekMessages),
+  bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
 };
 const QUEUE_STATS: RulesOf<ListQueueFiguresOptions> = {
-  ...CALL,
-  search: isText,
+  ...CALL_RULES,
+  search: isString,
   queues: (names) =>
     Array.isArray(names) ? undefined : 'an array of queue names, such as ["orders"]',
   sort: oneOf("name", "available", "in_flight", "delayed", "oldest", "sent", "received", "deleted"),
   descending: oneOf(true, false),
-  offset: whole({ min: 0, max: 2 ** 32 - 1 }),
-  limit: whole(RELAXED_LIMITS.listLimit),
+  offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
+  limit: integerInRange(RELAXED_LIMITS.listLimit),
 };
 
 /** Implements the client's inspection calls, none of which leases a message. */
-export class Looks {
+export class Inspector {
   readonly #admin: Admin;
 
   constructor(admin: Admin) {
@@ -93,10 +93,10 @@ export class Looks {
     messageId: string,
     options: CallOptions,
   ): Promise<Explanation> {
-    checkOptions("explainMessage", options, CALL);
+    checkOptions("explainMessage", options, CALL_RULES);
     const queue = checkQueueName(name);
     if (typeof messageId !== "string") {
-      throw wrong("messageId", messageId, "a string: the id of a sent message");
+      throw invalidValue("messageId", messageId, "a string: the id of a sent message");
     }
     const request = create(ExplainMessageRequestSchema, { queue, messageId });
     const response = await this.#admin.exchange(

@@ -1,20 +1,20 @@
 /** A received message: a lazy view of the response bytes, with methods to acknowledge, extend and release it. */
 import { inspect } from "node:util";
 import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
-import { CALL, checkLease, checkOptions, RELEASE } from "./arguments.ts";
-import type { ReadData } from "./data.ts";
+import { CALL_RULES, checkLease, checkOptions, RELEASE_RULES } from "./arguments.ts";
+import type { ParsedData } from "./data.ts";
 import type { LeaseBatch, Leased } from "./lease-batch.ts";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 import { PackedMessage } from "./packed-message.ts";
-import type { ReceiptAction, ReceiptName, Receipts } from "./receipts.ts";
-import { settleWithin } from "./settle-within.ts";
+import type { ReceiptAction, ReceiptRef, Receipts } from "./receipts.ts";
+import { withDeadline } from "./settle-within.ts";
 import type { Timers } from "./transport.ts";
 import type { CallOptions, Message, ReceiptOutcome } from "./types.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** What a message needs from the queue that it was received from. */
-export interface MessageHome {
+export interface MessageContext {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly timers: Timers;
@@ -23,25 +23,25 @@ export interface MessageHome {
 /** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
 export class DeliveredMessage implements Message, Leased {
   readonly #hot: HotReceivedMessage;
-  readonly #context: MessageHome;
+  readonly #context: MessageContext;
   #attributes: Record<string, string | Uint8Array> | undefined;
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
   /** The length of the lease when it was granted. */
   readonly leaseMs: number;
-  #parsed: ReadData | undefined;
+  #parsed: ParsedData | undefined;
   /** Whether a tombstone or release has been requested, so that the worker need not request one. */
   settled = false;
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
   #batch: LeaseBatch | undefined;
-  place = 0;
-  isBegun = false;
-  runsAt = 0;
+  batchIndex = 0;
+  isStarted = false;
+  handlerIndex = 0;
   /** Private for the same reason. */
-  #onSettled: (isDeleted: boolean) => void = nothing;
+  #onSettled: (isDeleted: boolean) => void = noop;
 
   /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
-  constructor(hot: HotReceivedMessage, context: MessageHome, respondedMs: number) {
+  constructor(hot: HotReceivedMessage, context: MessageContext, respondedMs: number) {
     this.#hot = hot;
     this.#context = context;
     this.leaseMs = hot.leaseRemainingMs;
@@ -96,7 +96,7 @@ export class DeliveredMessage implements Message, Leased {
     return this.#parsed.value;
   }
 
-  #readJson(): ReadData {
+  #readJson(): ParsedData {
     try {
       return { value: this.json() };
     } catch (error) {
@@ -112,7 +112,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   /** Stores the result of validating the body against a schema. */
-  setData(parsed: ReadData): void {
+  setData(parsed: ParsedData): void {
     this.#parsed = parsed;
   }
 
@@ -185,7 +185,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   /** The internal reference to this delivery, which avoids building the receipt handle where possible. */
-  get receipt(): ReceiptName {
+  get receipt(): ReceiptRef {
     return this.#hot instanceof PackedMessage ? this.#hot : this.#hot.receiptHandle;
   }
 
@@ -198,7 +198,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   async ack(options: CallOptions = {}): Promise<boolean> {
-    checkOptions("ack", options, CALL);
+    checkOptions("ack", options, CALL_RULES);
     this.settled = true;
     try {
       const isDeleted = await this.#perform("tombstone", 0, options);
@@ -214,14 +214,14 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   async release(options: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
-    checkOptions("release", options, RELEASE);
+    checkOptions("release", options, RELEASE_RULES);
     this.settled = true;
     this.#onSettled(false);
     return this.#perform("release", options.delayMs ?? 0, options);
   }
 
   async extend(visibilityTimeoutMs: number, options: CallOptions = {}): Promise<boolean> {
-    checkOptions("extend", options, CALL);
+    checkOptions("extend", options, CALL_RULES);
     checkLease(visibilityTimeoutMs);
     return this.#perform("extend", visibilityTimeoutMs, options);
   }
@@ -231,13 +231,13 @@ export class DeliveredMessage implements Message, Leased {
     this.deadlineMs = sentMs + ms;
     // As in Amazon SQS, a visibility timeout of 0 releases the message.
     if (ms === 0) this.done(false);
-    else this.#batch?.terms.extended(this);
+    else this.#batch?.policy.extended(this);
   }
 
   /** Records a successful tombstone or release. The lease has ended, even if the handler keeps running. */
   done(isDeleted: boolean): void {
     this.settled = true;
-    this.#batch?.terms.done(this);
+    this.#batch?.policy.done(this);
     this.#onSettled(isDeleted);
   }
 
@@ -247,7 +247,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   #perform(action: ReceiptAction, ms: number, options: CallOptions): Promise<boolean> {
-    return settleWithin(this.#context.timers, options, (resolve, reject) => {
+    return withDeadline(this.#context.timers, options, (resolve, reject) => {
       const settle = (result: ReceiptOutcome, sentMs: number): void => {
         if (result.outcome === "error") {
           reject(result.error);

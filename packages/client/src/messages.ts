@@ -2,30 +2,35 @@
 
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
-import { check } from "./arguments.ts";
-import { LeaseKeeper } from "./leases.ts";
+import { checkRange } from "./arguments.ts";
+import { LeaseManager } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 import { pauseAfterEmpty } from "./poll-pauses.ts";
-import { settleWithin } from "./settle-within.ts";
+import { withDeadline } from "./settle-within.ts";
 import type { Message, MessagesOptions } from "./types.ts";
-import type { WorkerParts } from "./worker.ts";
+import type { WorkerDeps } from "./worker.ts";
 
 /** An active iteration, as its queue handle sees it. */
-export interface Loop {
+export interface Iteration {
   /** Called when the client closes. It releases the prefetched messages and stops receiving. */
-  leave(): void;
+  shutDown(): void;
 }
 
 /** Yields messages until the loop exits, the signal is aborted or a poll fails. */
 export async function* iterateMessages(
-  deps: WorkerParts,
+  deps: WorkerDeps,
   options: MessagesOptions,
-  iterations: Set<Loop>,
+  iterations: Set<Iteration>,
 ): AsyncGenerator<Message, void, undefined> {
   const { receiveMessages, receiveWaitMs } = RELAXED_LIMITS;
-  const prefetch = check("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
-  const waitMs = check("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max);
+  const prefetch = checkRange("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
+  const waitMs = checkRange(
+    "waitMs",
+    options.waitMs ?? 20_000,
+    receiveWaitMs.min,
+    receiveWaitMs.max,
+  );
   const fetcher = new Fetcher(deps, { ...options, prefetch, waitMs });
   iterations.add(fetcher);
   try {
@@ -33,7 +38,7 @@ export async function* iterateMessages(
       const message = await fetcher.next();
       if (message === undefined) return;
       yield message;
-      fetcher.passed(message);
+      fetcher.moveOn(message);
     }
   } finally {
     iterations.delete(fetcher);
@@ -47,21 +52,21 @@ interface FetcherSettings extends MessagesOptions {
 }
 
 /** Polls ahead of the loop, holding at most `prefetch` messages that have not been yielded. */
-class Fetcher implements Loop {
-  readonly #deps: WorkerParts;
+class Fetcher implements Iteration {
+  readonly #deps: WorkerDeps;
   readonly #settings: FetcherSettings;
-  readonly #leases: LeaseKeeper;
+  readonly #leases: LeaseManager;
   readonly #abort = new AbortController();
   #prefetched: DeliveredMessage[] = [];
   #poll: Promise<void> | undefined;
   #error: unknown;
   #closed = false;
-  #endSignal: () => void = nothing;
+  #endSignal: () => void = noop;
 
-  constructor(deps: WorkerParts, settings: FetcherSettings) {
+  constructor(deps: WorkerDeps, settings: FetcherSettings) {
     this.#deps = deps;
     this.#settings = settings;
-    this.#leases = new LeaseKeeper(deps, nothing);
+    this.#leases = new LeaseManager(deps, noop);
     if (settings.signal?.aborted === true) this.#onSignal();
     else this.#endSignal = whenAborted(settings.signal, this.#onSignal);
   }
@@ -80,7 +85,7 @@ class Fetcher implements Loop {
         this.#poll ??= this.#startPoll();
       }
       if (message !== undefined) {
-        message.isBegun = true;
+        message.isStarted = true;
         return message;
       }
       if (this.#error !== undefined) throw this.#error;
@@ -89,17 +94,17 @@ class Fetcher implements Loop {
   }
 
   /** Stops renewing a message's lease, because the loop has moved on to the next one. */
-  passed(message: DeliveredMessage): void {
+  moveOn(message: DeliveredMessage): void {
     this.#leases.drop(message);
   }
 
-  leave(): void {
+  shutDown(): void {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
     this.#abort.abort();
     for (const message of this.#prefetched) {
       this.#leases.drop(message);
       const { receipt } = message;
-      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: nothing });
+      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
     }
     this.#prefetched = [];
   }
@@ -115,7 +120,7 @@ class Fetcher implements Loop {
     this.#prefetched = [];
     if (entries.length === 0) return;
     // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
-    await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(nothing);
+    await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(noop);
   }
 
   #takeSafe(): DeliveredMessage | undefined {
@@ -137,10 +142,10 @@ class Fetcher implements Loop {
       const options = { maxMessages, visibilityTimeoutMs, waitMs, signal };
       const messages = await this.#deps.receiver.receive(options);
       this.#prefetched.push(...messages);
-      this.#leases.keep(messages, configuredMs);
+      this.#leases.track(messages, configuredMs);
       const pauseMs = pauseAfterEmpty(startedMs, timers.nowMs());
       if (messages.length > 0 || pauseMs <= 0) return;
-      await settleWithin(timers, { signal, timeoutMs: pauseMs }, nothing).catch(nothing);
+      await withDeadline(timers, { signal, timeoutMs: pauseMs }, noop).catch(noop);
     } catch (error) {
       if (!this.#closed) this.#error ??= error;
     } finally {

@@ -1,2 +1,2 @@
 /** An empty callback. */
-export function nothing(): void {}
+export function noop(): void {}

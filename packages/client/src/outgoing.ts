@@ -3,14 +3,14 @@ import { type HotAttribute, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contra
 import {
   checkedLater,
   checkValues,
+  integerInRange,
+  invalidValue,
   isId,
   isRecord,
   isTraceHeader,
   type RulesOf,
-  whole,
-  wrong,
 } from "./arguments.ts";
-import { jsonOf, UnfitMessage } from "./data.ts";
+import { InvalidMessage, jsonOf } from "./data.ts";
 import type {
   AttributeValue,
   BodyMessage,
@@ -19,7 +19,7 @@ import type {
   NewMessage,
 } from "./new-message.ts";
 import { isPromiseLike } from "./promise-like.ts";
-import { tellUnknown } from "./unknown-options.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
 /** A message ready for encoding, with its size as the size limits count it. */
 export interface OutgoingMessage {
@@ -41,7 +41,7 @@ export interface QueueTraits {
 }
 
 const OPTIONS: RulesOf<MessageOptions> = {
-  delayMs: whole(RELAXED_LIMITS.messageDelayMs),
+  delayMs: integerInRange(RELAXED_LIMITS.messageDelayMs),
   at: isDate,
   traceHeader: isTraceHeader,
   groupId: isId,
@@ -52,7 +52,10 @@ const OPTIONS: RulesOf<MessageOptions> = {
 const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, ...OPTIONS };
 
 /** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
-export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): OutgoingMessage {
+export function toOutgoingMessage(
+  input: NewMessage | InvalidMessage,
+  queue: QueueTraits,
+): OutgoingMessage {
   if (typeof input === "string" || input instanceof Uint8Array) {
     if (queue.isFifo) throw missingGroupError(queue);
     return {
@@ -64,7 +67,7 @@ export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): 
     };
   }
   checkIsObject(input);
-  if (input instanceof UnfitMessage) throw input.error;
+  if (input instanceof InvalidMessage) throw input.error;
   const { traceHeader, groupId, key, deduplicationId = key } = input;
   checkValues(
     { delayMs: input.delayMs, at: input.at, traceHeader, groupId, key, deduplicationId },
@@ -73,7 +76,7 @@ export function outgoing(input: NewMessage | UnfitMessage, queue: QueueTraits): 
   if (key !== undefined && deduplicationId !== key) {
     throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
   }
-  tellUnknown("a message", input, MESSAGE);
+  warnUnknownOptions("a message", input, MESSAGE);
   const delayMs = delayOf(input);
   const body = bodyOf(input);
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
@@ -115,7 +118,7 @@ function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Ui
   }
   if (typeof body === "string" || body instanceof Uint8Array) return body;
   const expected = "a string or a Uint8Array; use data to send JSON";
-  throw wrong("a message's body", body, expected, "INVALID_MESSAGE");
+  throw invalidValue("a message's body", body, expected, "INVALID_MESSAGE");
 }
 
 /** JavaScript callers can pass values that the types forbid. */
@@ -127,7 +130,7 @@ function checkIsObject(input: unknown): void {
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
   const expected = "a string, a Uint8Array or an object such as { data: { id: 7 } }";
-  throw wrong("a message", input, expected, "INVALID_MESSAGE");
+  throw invalidValue("a message", input, expected, "INVALID_MESSAGE");
 }
 
 /** Checked here because the server would reject the whole batch for one such message. */
@@ -160,7 +163,8 @@ function checkSize(bytes: number): number {
 }
 
 function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttribute[] {
-  if (!isRecord(record)) throw wrong("attributes", record, 'an object, such as { kind: "new" }');
+  if (!isRecord(record))
+    throw invalidValue("attributes", record, 'an object, such as { kind: "new" }');
   return Object.entries(record).map(([name, value]) => {
     if (typeof value === "string") return { name, type: "String", value: Buffer.from(value) };
     if (value instanceof Uint8Array) return { name, type: "Binary", value };
@@ -169,6 +173,6 @@ function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttr
     if (typeof type === "string" && bytes instanceof Uint8Array)
       return { name, type, value: bytes };
     const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
-    throw wrong(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
+    throw invalidValue(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
   });
 }

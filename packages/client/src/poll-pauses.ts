@@ -19,11 +19,11 @@ export function pauseAfterEmpty(startedMs: number, nowMs: number): number {
 export interface PollPause {
   readonly pauseMs: number;
   /** False if a failure was reported recently. */
-  readonly isNews: boolean;
+  readonly shouldReport: boolean;
 }
 
 /** Tracks the consecutive poll failures of one worker. */
-export class PollPauses {
+export class PollBackoff {
   #failures = 0;
   /** Failures before this time are not reported again. */
   #nextReportMs = 0;
@@ -44,7 +44,7 @@ export class PollPauses {
     const isMissing = KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND";
     return {
       pauseMs: isMissing ? Math.min(pauseMs, MISSING_QUEUE_MS) : pauseMs,
-      isNews: shouldReport,
+      shouldReport,
     };
   }
 }

@@ -2,8 +2,8 @@
  * Limits the number of concurrent long polls and rotates their permits. While polls are waiting for a permit, the
  * oldest holders yield theirs and queue again, so that every queue is polled regularly however many there are.
  */
-import { Limiter } from "./limiter.ts";
-import { nothing } from "./nothing.ts";
+import { Semaphore } from "./limiter.ts";
+import { noop } from "./nothing.ts";
 import type { Timers } from "./transport.ts";
 
 /** The maximum number of long polls in flight. */
@@ -14,18 +14,18 @@ const HOLD_MIN_MS = 1_000;
 const ROTATE_INTERVAL_MS = 250;
 
 /** A long poll that holds a permit. */
-export interface Poll {
+export interface LongPoll {
   /** Yields the permit and queues for a new one. Returns false if the poll must keep its permit for now. */
-  leaveTurn(): boolean;
+  yieldPermit(): boolean;
 }
 
 /** Hands out the permits for one client's long polls. */
-export class PollTurns {
+export class LongPollScheduler {
   readonly #timers: Timers;
-  readonly #semaphore = new Limiter(PERMITS_MAX);
+  readonly #semaphore = new Semaphore(PERMITS_MAX);
   /** The monotonic time at which each poll got its permit, oldest first. */
-  readonly #since = new Map<Poll, number>();
-  #cancelTimer: () => void = nothing;
+  readonly #since = new Map<LongPoll, number>();
+  #cancelTimer: () => void = noop;
   #isScheduled = false;
 
   constructor(timers: Timers) {
@@ -33,7 +33,7 @@ export class PollTurns {
   }
 
   /** Works like `Semaphore.acquire`. */
-  acquire(run: () => void, poll: Poll): () => void {
+  acquire(run: () => void, poll: LongPoll): () => void {
     const endWait = this.#semaphore.acquire(() => {
       this.#since.set(poll, this.#timers.nowMs());
       run();
@@ -45,7 +45,7 @@ export class PollTurns {
     };
   }
 
-  release(poll: Poll): void {
+  release(poll: LongPoll): void {
     this.#since.delete(poll);
     this.#semaphore.release();
     if (this.#semaphore.waiting === 0) this.#stopRotation();
@@ -73,7 +73,7 @@ export class PollTurns {
     let wanted = this.#semaphore.waiting;
     for (const [poll, sinceMs] of this.#since) {
       if (wanted === 0 || nowMs - sinceMs < HOLD_MIN_MS) return;
-      if (poll.leaveTurn()) wanted -= 1;
+      if (poll.yieldPermit()) wanted -= 1;
     }
   }
 }

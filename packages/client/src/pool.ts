@@ -36,7 +36,7 @@ interface Node {
   /** Why the last connection attempt failed. */
   reason: string;
   /** Whether the node is reachable but requires a valid access key. */
-  refuses: boolean;
+  requiresAccessKey: boolean;
   /** Set if this URL is an alias of a node that is already connected. */
   sameAs: Node | undefined;
 }
@@ -91,15 +91,15 @@ export class Pool {
   }
 
   /** Returns UNAUTHENTICATED if waiting is pointless: some nodes rejected the access key and no other is reachable. */
-  refusal(): KQueueyError | undefined {
+  authenticationError(): KQueueyError | undefined {
     const nodes = [...this.#nodes.values()].filter(({ sameAs }) => sameAs === undefined);
-    if (!nodes.some(({ refuses: requiresAccessKey }) => requiresAccessKey)) return undefined;
+    if (!nodes.some(({ requiresAccessKey }) => requiresAccessKey)) return undefined;
     if (nodes.some(({ reason }) => reason === "")) return undefined;
     const what =
       this.#config.authorization === undefined
         ? "requires an access key: set accessKey in createClient, or KQUEUEY_ACCESS_KEY for the kqueuey command"
         : "does not know this access key: compare it with `kqueuey key list` and the node's accessKeysFile";
-    const url = nodes.find(({ refuses: requiresAccessKey }) => requiresAccessKey)?.url ?? "";
+    const url = nodes.find(({ requiresAccessKey }) => requiresAccessKey)?.url ?? "";
     return new KQueueyError("UNAUTHENTICATED", `${url} ${what}`);
   }
 
@@ -184,7 +184,7 @@ export class Pool {
       retryAtMs: 0,
       cancelRetry: undefined,
       reason: "",
-      refuses: false,
+      requiresAccessKey: false,
       sameAs: undefined,
     };
     this.#nodes.set(url, node);
@@ -216,7 +216,7 @@ export class Pool {
     if (this.#closed || node.connection !== undefined || node.sameAs !== undefined) return;
     node.cancelRetry?.();
     node.cancelRetry = undefined;
-    node.refuses = false;
+    node.requiresAccessKey = false;
     const { clientName, authorization } = this.#config;
     const config = { url: node.url, clientName, clusterId: this.#clusterId, authorization };
     node.connection = new Connection(config, this.#transport, {
@@ -226,7 +226,7 @@ export class Pool {
         if (leaderUrl !== undefined) this.learnLeader("", leaderUrl);
       },
       refused: () => {
-        node.refuses = true;
+        node.requiresAccessKey = true;
       },
       closed: (_connection, reason, wasReady) => this.#lost(node, reason, wasReady),
     });
@@ -235,7 +235,7 @@ export class Pool {
   #ready(node: Node, connection: Connection): void {
     node.failures = 0;
     node.reason = "";
-    node.refuses = false;
+    node.requiresAccessKey = false;
     // The first node to respond fixes the cluster id. Nodes of other clusters are rejected from then on.
     this.#clusterId ??= connection.clusterId;
     if (connection.clusterId !== this.#clusterId) {
@@ -286,7 +286,7 @@ export class Pool {
     node.failures = wasReady ? 0 : node.failures + 1;
     const delayMs = backoffMs * (0.5 + this.#transport.random() / 2);
     node.cancelRetry = this.#transport.timers.schedule(delayMs, () => this.#connect(node));
-    if (this.refusal() !== undefined) this.#wake();
+    if (this.authenticationError() !== undefined) this.#wake();
   }
 
   #forgetAsLeader(node: Node): void {

@@ -2,38 +2,38 @@
 
 import { isFifoQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
 import {
-  CALL,
+  CALL_RULES,
   checkedLater,
   checkLease,
-  checkMany,
+  checkMessageCollection,
   checkOptions,
-  checkPlaces,
+  integerInRange,
+  invalidValue,
   isFunction,
   isId,
   isLease,
   isRecord,
   isWait,
   oneOf,
-  RELEASE,
+  RELEASE_RULES,
   type RulesOf,
-  whole,
-  wrong,
+  rejectMisplacedOptions,
 } from "./arguments.ts";
 import type { BatcherConfig } from "./batcher.ts";
-import type { Caller } from "./caller.ts";
+import type { RpcClient } from "./caller.ts";
 import type { QueueDescription } from "./client-types.ts";
-import type { UnfitMessage } from "./data.ts";
+import type { InvalidMessage } from "./data.ts";
 import { DeadLetters } from "./dead-letters.ts";
-import type { LeaseGuard } from "./lease-guard.ts";
+import type { RenewalThread } from "./lease-guard.ts";
 import { DeliveredMessage } from "./message.ts";
-import { iterateMessages, type Loop } from "./messages.ts";
+import { type Iteration, iterateMessages } from "./messages.ts";
 import type { NewMessage } from "./new-message.ts";
-import { nothing } from "./nothing.ts";
-import { type ReceiptName, Receipts } from "./receipts.ts";
+import { noop } from "./nothing.ts";
+import { type ReceiptRef, Receipts } from "./receipts.ts";
 import { Receiver } from "./receiver.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { Sender } from "./sender.ts";
-import { settleWithin } from "./settle-within.ts";
+import { withDeadline } from "./settle-within.ts";
 import type { Tracing } from "./tracing.ts";
 import type {
   CallOptions,
@@ -50,29 +50,29 @@ import type {
   Worker,
   WorkOptions,
 } from "./types.ts";
-import { LAST_POLL_MS, QueueWorker, type WorkerParts } from "./worker.ts";
+import { LAST_POLL_MS, QueueWorker, type WorkerDeps } from "./worker.ts";
 
 /** How long a worker's tombstones may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
 const SEND_BATCH: RulesOf<SendBatchOptions> = {
-  ...CALL,
+  ...CALL_RULES,
   ids: oneOf(true, false),
   failures: oneOf("throw", "return"),
 };
 const RECEIVE: RulesOf<ReceiveOptions> = {
-  ...CALL,
-  maxMessages: whole({ min: 0, max: receiveMessages.max }),
+  ...CALL_RULES,
+  maxMessages: integerInRange({ min: 0, max: receiveMessages.max }),
   visibilityTimeoutMs: isLease,
   waitMs: isWait,
-  maxBytes: whole(receiveBytes),
+  maxBytes: integerInRange(receiveBytes),
   attemptId: isId,
 };
 const MESSAGES: RulesOf<MessagesOptions> = {
   prefetch: checkedLater,
   visibilityTimeoutMs: isLease,
   waitMs: checkedLater,
-  signal: CALL.signal,
+  signal: CALL_RULES.signal,
 };
 const WORK: RulesOf<WorkOptions> = {
   concurrency: checkedLater,
@@ -96,10 +96,10 @@ const MESSAGE_OPTIONS = [
 ];
 
 /** What the queue handles of one client share. */
-export interface QueueParts {
+export interface QueueDeps {
   readonly batch: BatcherConfig;
   /** Undefined with a custom transport, whose cluster another thread may not be able to reach. */
-  readonly guard: LeaseGuard | undefined;
+  readonly renewalThread: RenewalThread | undefined;
   /** Returns a number in [0, 1). */
   random(): number;
   /** Undefined if tracing is off. */
@@ -113,7 +113,7 @@ export interface QueueParts {
 }
 
 /** Prepares received messages, for example by validating them, before the application sees them. */
-export type ReadMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
+export type PrepareMessages = (messages: DeliveredMessage[]) => Promise<DeliveredMessage[]>;
 
 /** The implementation of `Queue` without a schema. `TypedQueue` wraps it. */
 export class ClientQueue implements Queue {
@@ -121,17 +121,17 @@ export class ClientQueue implements Queue {
   readonly #sender: Sender;
   readonly #receipts: Receipts;
   readonly #receiver: Receiver;
-  readonly #deps: WorkerParts;
+  readonly #deps: WorkerDeps;
   readonly #tracing: Tracing | undefined;
   readonly #workers: Set<QueueWorker>;
   /** The `messages()` iterations that are still active. */
-  readonly #iterations = new Set<Loop>();
+  readonly #iterations = new Set<Iteration>();
 
   constructor(
     name: string,
-    rpc: Caller,
+    rpc: RpcClient,
     ids: RequestIds,
-    { batch, guard: renewalThread, random, tracing, workers, ...others }: QueueParts,
+    { batch, renewalThread, random, tracing, workers, ...others }: QueueDeps,
   ) {
     this.name = name;
     this.#workers = workers;
@@ -149,7 +149,7 @@ export class ClientQueue implements Queue {
       timers,
       receiver: this.#receiver,
       receipts: this.#receipts,
-      guard: renewalThread,
+      renewalThread,
       isFifo,
       random,
       isClosed: () => rpc.closed,
@@ -162,9 +162,9 @@ export class ClientQueue implements Queue {
     try {
       if (isRecord(options)) {
         const advice = "it in the message, such as { data: …, delayMs: 5000 }";
-        checkPlaces(options, MESSAGE_OPTIONS, advice);
+        rejectMisplacedOptions(options, MESSAGE_OPTIONS, advice);
       }
-      checkOptions("send", options, CALL);
+      checkOptions("send", options, CALL_RULES);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -177,11 +177,11 @@ export class ClientQueue implements Queue {
   }
 
   async sendBatch(
-    messages: Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>,
+    messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     options: SendBatchOptions = {},
   ): Promise<SendBatchResult> {
     checkOptions("sendBatch", options, SEND_BATCH);
-    checkMany(messages);
+    checkMessageCollection(messages);
     if (this.#tracing === undefined) return this.#sender.sendMany(messages, options);
     return this.#tracing.sendMany(this.name, messages, (traced) =>
       this.#sender.sendMany(traced, options),
@@ -197,7 +197,7 @@ export class ClientQueue implements Queue {
     receipts: readonly Receipt[],
     options: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("tombstone", options, CALL);
+    checkOptions("tombstone", options, CALL_RULES);
     const outcomes = await this.#receipts.all("tombstone", entriesOf(receipts, 0), options);
     notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
@@ -208,7 +208,7 @@ export class ClientQueue implements Queue {
     visibilityTimeoutMs: number,
     options: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("extend", options, CALL);
+    checkOptions("extend", options, CALL_RULES);
     checkLease(visibilityTimeoutMs);
     const entries = entriesOf(receipts, visibilityTimeoutMs);
     const sentMs = this.#deps.timers.nowMs();
@@ -221,7 +221,7 @@ export class ClientQueue implements Queue {
     receipts: readonly Receipt[],
     options: CallOptions & { readonly delayMs?: number } = {},
   ): Promise<ReceiptOutcome[]> {
-    checkOptions("release", options, RELEASE);
+    checkOptions("release", options, RELEASE_RULES);
     const entries = entriesOf(receipts, options.delayMs ?? 0);
     const outcomes = await this.#receipts.all("release", entries, options);
     notifyEffective(receipts, outcomes, (message) => message.done(false));
@@ -229,9 +229,9 @@ export class ClientQueue implements Queue {
   }
 
   /** `prepare` processes received messages before the handler sees them. */
-  work(handler: Handler, options: WorkOptions = {}, prepare?: ReadMessages): Worker {
+  work(handler: Handler, options: WorkOptions = {}, prepare?: PrepareMessages): Worker {
     if (typeof handler !== "function") {
-      throw wrong("the handler", handler, "a function, such as async (message) => { … }");
+      throw invalidValue("the handler", handler, "a function, such as async (message) => { … }");
     }
     checkOptions("work", options, WORK);
     const traced = this.#tracing?.handler(handler) ?? handler;
@@ -243,37 +243,37 @@ export class ClientQueue implements Queue {
 
   messages(
     options: MessagesOptions = {},
-    prepare?: ReadMessages,
+    prepare?: PrepareMessages,
   ): AsyncGenerator<Message, void, undefined> {
     checkOptions("messages", options, MESSAGES);
     return iterateMessages(this.#depsWith(prepare), options, this.#iterations);
   }
 
-  #depsWith(prepare: ReadMessages | undefined): WorkerParts {
+  #depsWith(prepare: PrepareMessages | undefined): WorkerDeps {
     if (prepare === undefined) return this.#deps;
     const { receiver, ...others } = this.#deps;
     let preparing: Promise<unknown> = Promise.resolve();
-    const preparingReceiver: WorkerParts["receiver"] = {
+    const preparingReceiver: WorkerDeps["receiver"] = {
       receive: (options, isUnshared) => {
         const messages = receiver.receive(options, isUnshared).then(prepare);
         // Discard the results, or this promise chain would retain every message ever received.
-        preparing = Promise.all([preparing, messages.catch(nothing)]).then(nothing);
+        preparing = Promise.all([preparing, messages.catch(noop)]).then(noop);
         return messages;
       },
       // Also wait for messages that are still being prepared and have not reached the worker yet.
-      quiet: async () => void (await Promise.all([receiver.quiet(), preparing])),
+      drained: async () => void (await Promise.all([receiver.drained(), preparing])),
     };
     return { ...others, receiver: preparingReceiver };
   }
 
   /** Flushes pending requests, and releases messages that iterations prefetched or that cancelled polls received. */
   async drain(): Promise<void> {
-    for (const iteration of this.#iterations) iteration.leave();
-    if (!this.#receiver.isQuiet) {
+    for (const iteration of this.#iterations) iteration.shutDown();
+    if (!this.#receiver.isDrained) {
       const { timers } = this.#deps;
-      const whenQuiet = (resolve: () => void): void => void this.#receiver.quiet().then(resolve);
+      const whenQuiet = (resolve: () => void): void => void this.#receiver.drained().then(resolve);
       // If no node confirms the cancellation in time, such messages are redelivered when their leases expire.
-      await settleWithin<void>(timers, { timeoutMs: LAST_POLL_MS }, whenQuiet).catch(nothing);
+      await withDeadline<void>(timers, { timeoutMs: LAST_POLL_MS }, whenQuiet).catch(noop);
     }
     await Promise.all([this.#sender.idle(), this.#receipts.idle()]);
   }
@@ -294,16 +294,16 @@ function notifyEffective(
 function entriesOf(
   receipts: readonly Receipt[],
   ms: number,
-): { readonly receipt: ReceiptName; readonly ms: number }[] {
+): { readonly receipt: ReceiptRef; readonly ms: number }[] {
   if (!Array.isArray(receipts)) {
-    throw wrong("the first argument", receipts, "an array of messages or receipt handles");
+    throw invalidValue("the first argument", receipts, "an array of messages or receipt handles");
   }
   return receipts.map((receipt: Receipt, at) => ({ receipt: receiptRefOf(receipt, at), ms }));
 }
 
-function receiptRefOf(receipt: Receipt, at: number): ReceiptName {
+function receiptRefOf(receipt: Receipt, at: number): ReceiptRef {
   if (typeof receipt === "string") return receipt;
   if (receipt instanceof DeliveredMessage) return receipt.receipt;
   if (isRecord(receipt) && typeof receipt.receiptHandle === "string") return receipt.receiptHandle;
-  throw wrong(`element ${at} of the array`, receipt, "a message or its receipt handle");
+  throw invalidValue(`element ${at} of the array`, receipt, "a message or its receipt handle");
 }

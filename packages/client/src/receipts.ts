@@ -14,15 +14,15 @@ import {
   type WireWriter,
 } from "@kqueuey/contract";
 import { Batcher, type BatcherConfig } from "./batcher.ts";
-import type { Call, Caller } from "./caller.ts";
-import { nothing } from "./nothing.ts";
+import type { Call, RpcClient } from "./caller.ts";
+import { noop } from "./nothing.ts";
 import { type PackedMessage, receiptRunsOf } from "./packed-message.ts";
 import type { RequestIds } from "./request-ids.ts";
-import { settleWithin, timeLeft } from "./settle-within.ts";
+import { timeLeft, withDeadline } from "./settle-within.ts";
 import type { CallOptions, ReceiptOutcome } from "./types.ts";
 
 /** Refers to a delivery by its receipt handle or, more cheaply, by its row in a packed response. */
-export type ReceiptName = string | PackedMessage;
+export type ReceiptRef = string | PackedMessage;
 
 /**
  * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
@@ -31,8 +31,8 @@ export type ReceiptName = string | PackedMessage;
 export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed";
 
 /** A delivery and the arguments of the operation on it. */
-export interface ReceiptOrder {
-  readonly receipt: ReceiptName;
+export interface ReceiptOperation {
+  readonly receipt: ReceiptRef;
   /** The new lease length for an extension, or the delay for a release, in milliseconds. Other actions ignore it. */
   readonly ms: number;
   /** For a release: why processing failed. The next consumer reads it as `lastError`. */
@@ -42,7 +42,7 @@ export interface ReceiptOrder {
 }
 
 /** An operation with callbacks, one of which is called once with its result. */
-export interface ReceiptEntry extends ReceiptOrder {
+export interface ReceiptEntry extends ReceiptOperation {
   /** `sentMs` is the monotonic time of the first attempt. The node cannot have acted before it. */
   settle(outcome: ReceiptOutcome, sentMs: number): void;
   /** If present, this is called instead of `settle` when the whole batch fails. */
@@ -83,7 +83,7 @@ const BATCHES: BatcherConfig = {
 /** Batches the receipt operations of one queue. */
 export class Receipts {
   readonly #queue: string;
-  readonly #rpc: Caller;
+  readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   /** The batchers for entries that no caller awaits. */
   readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
@@ -94,7 +94,7 @@ export class Receipts {
   readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
 
   /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
-  constructor(queue: string, rpc: Caller, ids: RequestIds, deferMs = 0) {
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
@@ -149,14 +149,14 @@ export class Receipts {
   }
 
   /** Sends deferred tombstones now. */
-  hurry(): void {
-    this.#batchers.tombstone.hurry();
+  flush(): void {
+    this.#batchers.tombstone.flush();
   }
 
   /** Applies the action to all entries and returns their outcomes in order. Rejects if a whole batch fails. */
   async all(
     action: ReceiptAction,
-    entries: readonly ReceiptOrder[],
+    entries: readonly ReceiptOperation[],
     options: CallOptions,
   ): Promise<ReceiptOutcome[]> {
     const isShort = entries.length > 0 && entries.length <= SHORT_LIST_MAX;
@@ -181,7 +181,7 @@ export class Receipts {
   /** Like `all`, but shares batches with other callers. */
   #allInSharedBatches(
     action: ReceiptAction,
-    entries: readonly ReceiptOrder[],
+    entries: readonly ReceiptOperation[],
   ): Promise<ReceiptOutcome[]> {
     return new Promise((resolve, reject) => {
       const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
@@ -216,7 +216,7 @@ export class Receipts {
     const batchers = [...Object.values(this.#batchers), ...this.#awaited.values()];
     const all = Promise.all(batchers.map((batcher) => batcher.idle()));
     const whenIdle = (resolve: () => void): void => void all.then(resolve);
-    await settleWithin<void>(timers, { timeoutMs: 2 * timeoutMs }, whenIdle).catch(nothing);
+    await withDeadline<void>(timers, { timeoutMs: 2 * timeoutMs }, whenIdle).catch(noop);
   }
 
   #runBatch(
@@ -242,13 +242,13 @@ export class Receipts {
     );
   }
 
-  #call(action: ReceiptAction, entries: readonly ReceiptOrder[]): Call<BatchResponse> {
+  #call(action: ReceiptAction, entries: readonly ReceiptOperation[]): Call<BatchResponse> {
     const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
     return {
       method: METHOD[action === "releaseUnprocessed" ? "release" : action],
       queue: this.#queue,
       mutates: true,
-      waits: false,
+      isLongPoll: false,
       write: (writer) => writeRequest(writer, action, head, entries),
       read: (bytes, start, timing) => ({
         exceptions: decodeReceiptResponse(bytes, start),
@@ -262,7 +262,7 @@ function writeRequest(
   writer: WireWriter,
   action: ReceiptAction,
   head: { readonly queue: string; readonly omitSuccesses: boolean; readonly requestId: string },
-  entries: readonly ReceiptOrder[],
+  entries: readonly ReceiptOperation[],
 ): void {
   switch (action) {
     case "tombstone": {
@@ -302,7 +302,7 @@ function failEntry(entry: ReceiptEntry, error: KQueueyError, nowMs: number): voi
   else entry.fail(error);
 }
 
-function handleOf(receipt: ReceiptName): string {
+function handleOf(receipt: ReceiptRef): string {
   return typeof receipt === "string" ? receipt : receipt.receiptHandle;
 }
 

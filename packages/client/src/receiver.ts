@@ -9,8 +9,8 @@ import {
   METHOD,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { Caller } from "./caller.ts";
-import { DeliveredMessage, type MessageHome } from "./message.ts";
+import type { RpcClient } from "./caller.ts";
+import { DeliveredMessage, type MessageContext } from "./message.ts";
 import { unpackMessages } from "./packed-message.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { SharedPolls } from "./shared-polls.ts";
@@ -23,8 +23,8 @@ const SHARED_TIMEOUTS_MAX = 16;
 
 /** Implements `receive` for one queue. */
 export class Receiver {
-  readonly #context: MessageHome;
-  readonly #rpc: Caller;
+  readonly #context: MessageContext;
+  readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
   readonly #shared = new Map<number | undefined, SharedPolls>();
@@ -33,7 +33,7 @@ export class Receiver {
   #pendingCleanups = 0;
   #whenDrained: (() => void)[] = [];
 
-  constructor(context: MessageHome, rpc: Caller, ids: RequestIds) {
+  constructor(context: MessageContext, rpc: RpcClient, ids: RequestIds) {
     this.#context = context;
     this.#rpc = rpc;
     this.#ids = ids;
@@ -57,12 +57,12 @@ export class Receiver {
     );
   }
 
-  get isQuiet(): boolean {
+  get isDrained(): boolean {
     return this.#pendingCleanups === 0;
   }
 
   /** Resolves when all cancelled calls have ended and any messages that they received have been released. */
-  quiet(): Promise<void> {
+  drained(): Promise<void> {
     if (this.#pendingCleanups === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenDrained.push(resolve));
   }
@@ -109,13 +109,13 @@ export class Receiver {
         method: METHOD.receive,
         queue,
         mutates: true,
-        waits: isLongPoll,
-        turnTimeoutMs: isLongPoll ? longestMs : undefined,
+        isLongPoll,
+        permitTimeoutMs: isLongPoll ? longestMs : undefined,
         begin: () => {
           request = undefined;
         },
         // A second request with the same attempt id would get the messages that the first request is releasing.
-        mayLeaveTurn: () =>
+        mayYieldPermit: () =>
           waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
         write: (writer) => {
           if (request === undefined) request = newRequest();

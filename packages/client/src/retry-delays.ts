@@ -1,8 +1,8 @@
 /** Computes the exponential backoff before a failed message is redelivered. */
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import { check, checkedLater, isRecord, type RulesOf, wrong } from "./arguments.ts";
+import { checkedLater, checkRange, invalidValue, isRecord, type RulesOf } from "./arguments.ts";
 import type { Message, RetryDelays, WorkOptions } from "./types.ts";
-import { tellUnknown } from "./unknown-options.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
 
 const FIRST_MS = 1_000;
 const LONGEST_MS = 300_000;
@@ -27,7 +27,7 @@ export function retryDelaysOf(
   }
   const given: unknown = retry ?? {};
   if (isRecord(given)) return exponentialBackoff(retry ?? {}, random);
-  throw wrong("retry", given, "an object, such as { first: 1000, factor: 2, max: 300000 }");
+  throw invalidValue("retry", given, "an object, such as { first: 1000, factor: 2, max: 300000 }");
 }
 
 const RETRY: RulesOf<RetryDelays> = {
@@ -41,12 +41,12 @@ function exponentialBackoff(
   retry: RetryDelays,
   random: () => number,
 ): (message: Message) => number {
-  tellUnknown("retry", retry, RETRY);
+  warnUnknownOptions("retry", retry, RETRY);
   const { max: delayMax } = RELAXED_LIMITS.delayMs;
-  const first = check("retry.first", retry.first ?? FIRST_MS, 0, delayMax);
-  const max = check("retry.max", retry.max ?? Math.max(first, LONGEST_MS), first, delayMax);
-  const factor = check("retry.factor", retry.factor ?? FACTOR, 1, FACTOR_MAX);
-  const jitter = check("retry.jitter", retry.jitter ?? 0, 0, 1);
+  const first = checkRange("retry.first", retry.first ?? FIRST_MS, 0, delayMax);
+  const max = checkRange("retry.max", retry.max ?? Math.max(first, LONGEST_MS), first, delayMax);
+  const factor = checkRange("retry.factor", retry.factor ?? FACTOR, 1, FACTOR_MAX);
+  const jitter = checkRange("retry.jitter", retry.jitter ?? 0, 0, 1);
   return ({ receiveCount }) => {
     const delayMs = Math.min(max, first * factor ** Math.min(receiveCount - 1, EXPONENT_MAX));
     return delayMs * (1 - jitter * random());
@@ -54,6 +54,6 @@ function exponentialBackoff(
 }
 
 /** Returns the default retry delay for a message. */
-export function usualRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
+export function defaultRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
   return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, EXPONENT_MAX));
 }

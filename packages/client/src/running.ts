@@ -2,7 +2,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { isRecord } from "./arguments.ts";
 import type { Leased } from "./lease-batch.ts";
-import type { LeaseKeeper } from "./leases.ts";
+import type { LeaseManager } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
 import type { HandlerContext } from "./types.ts";
 
@@ -16,25 +16,25 @@ export function isAbort(error: unknown, reason: unknown): boolean {
 }
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
-export class Running implements HandlerContext {
+export class ActiveHandler implements HandlerContext {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
-  readonly begunMs: number;
-  readonly #leases: LeaseKeeper;
+  readonly startedMs: number;
+  readonly #leases: LeaseManager;
   cancelTimeout: (() => void) | undefined;
   /** Why the handler was aborted, if it was. */
   abortReason: KQueueyError | undefined;
   #controller: AbortController | undefined;
 
-  constructor(message: DeliveredMessage, leases: LeaseKeeper, startedMs = 0) {
+  constructor(message: DeliveredMessage, leases: LeaseManager, startedMs = 0) {
     this.message = message;
-    this.begunMs = startedMs;
+    this.startedMs = startedMs;
     this.#leases = leases;
   }
 
   get signal(): AbortSignal {
     // A handler that blocks the event loop has no other way to learn that its lease is lost.
-    this.#leases.look(this.message);
+    this.#leases.checkLease(this.message);
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
       if (this.abortReason !== undefined) this.#controller.abort(this.abortReason);
@@ -54,34 +54,34 @@ export class Running implements HandlerContext {
  * allocating new tables, and an old table keeps all later ones and their messages alive through young-generation
  * garbage collections.
  */
-export class RunningHandlers {
-  readonly #all: Running[] = [];
+export class ActiveHandlers {
+  readonly #all: ActiveHandler[] = [];
 
   get size(): number {
     return this.#all.length;
   }
 
   /** The handlers in no particular order. The array is valid until the next change. */
-  get all(): readonly Running[] {
+  get all(): readonly ActiveHandler[] {
     return this.#all;
   }
 
-  of(message: Leased): Running | undefined {
-    const running = this.#all[message.runsAt];
+  of(message: Leased): ActiveHandler | undefined {
+    const running = this.#all[message.handlerIndex];
     return running?.message === message ? running : undefined;
   }
 
-  add(running: Running): void {
-    running.message.runsAt = this.#all.length;
+  add(running: ActiveHandler): void {
+    running.message.handlerIndex = this.#all.length;
     this.#all.push(running);
   }
 
-  delete({ message }: Running): void {
+  delete({ message }: ActiveHandler): void {
     if (this.of(message) === undefined) return;
     const last = this.#all.pop();
     if (last === undefined || last.message === message) return;
-    last.message.runsAt = message.runsAt;
-    this.#all[message.runsAt] = last;
+    last.message.handlerIndex = message.handlerIndex;
+    this.#all[message.handlerIndex] = last;
   }
 
   clear(): void {

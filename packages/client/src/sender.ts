@@ -13,17 +13,17 @@ import {
   RELAXED_LIMITS,
   type WireWriter,
 } from "@kqueuey/contract";
-import { check, checkedLater, checkOptions, type RulesOf } from "./arguments.ts";
+import { checkedLater, checkOptions, checkRange, type RulesOf } from "./arguments.ts";
 import { Batcher, type BatcherConfig } from "./batcher.ts";
-import type { Caller } from "./caller.ts";
-import { Chunks, type ChunksOutside } from "./chunks.ts";
+import type { RpcClient } from "./caller.ts";
+import { ChunkedSender, type ChunkedSenderDeps } from "./chunks.ts";
 import type { BatchOptions } from "./client-types.ts";
-import type { UnfitMessage } from "./data.ts";
+import type { InvalidMessage } from "./data.ts";
 import type { NewMessage } from "./new-message.ts";
-import { nothing } from "./nothing.ts";
-import { type OutgoingMessage, outgoing, type QueueTraits } from "./outgoing.ts";
+import { noop } from "./nothing.ts";
+import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing.ts";
 import type { RequestIds } from "./request-ids.ts";
-import { noAnswerWithin, settleWithin, timeLeft } from "./settle-within.ts";
+import { timeLeft, timeoutError, withDeadline } from "./settle-within.ts";
 import type { CallOptions, SendBatchOptions, SendBatchResult, SendFailure, Sent } from "./types.ts";
 
 /**
@@ -49,21 +49,21 @@ interface SendEntry {
   /** The caller's deadline, in monotonic milliseconds. */
   readonly endsMs: number;
   /** Whether the caller set its own timeout, in which case it also has its own timer. */
-  readonly isTimed: boolean;
+  readonly hasOwnTimeout: boolean;
   /** Whether the caller has stopped waiting. If the batch has not been sent yet, it leaves the message out. */
-  givenUp: boolean;
+  isAbandoned: boolean;
 }
 
 /** Implements `send` and `sendBatch` for one queue. */
 export class Sender {
   readonly #queue: string;
-  readonly #rpc: Caller;
+  readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
   readonly #config: BatcherConfig;
   readonly #batcher: Batcher<SendEntry>;
   readonly #traits: QueueTraits;
 
-  constructor(queue: string, rpc: Caller, ids: RequestIds, config: BatcherConfig) {
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds, config: BatcherConfig) {
     this.#queue = queue;
     this.#traits = { name: queue, isFifo: isFifoQueueName(queue) };
     this.#rpc = rpc;
@@ -76,15 +76,15 @@ export class Sender {
 
   send(input: NewMessage, options: CallOptions): Promise<Sent> {
     let entry: SendEntry | undefined;
-    return settleWithin<Sent>(
+    return withDeadline<Sent>(
       this.#rpc.timers,
       options,
       (resolve, reject) => {
-        const message = outgoing(input, this.#traits);
+        const message = toOutgoingMessage(input, this.#traits);
         const { timers, timeoutMs } = this.#rpc;
         const endsMs = timers.nowMs() + (options.timeoutMs ?? timeoutMs);
         const hasOwnTimeout = options.timeoutMs !== undefined;
-        entry = { message, resolve, reject, endsMs, isTimed: hasOwnTimeout, givenUp: false };
+        entry = { message, resolve, reject, endsMs, hasOwnTimeout, isAbandoned: false };
         if (!this.#batcher.add(entry, message.bytes)) {
           const { maxPendingBytes } = this.#config;
           const text = `the send buffer for ${this.#queue} is full (${maxPendingBytes} bytes); await some sends`;
@@ -92,13 +92,13 @@ export class Sender {
         }
       },
       () => {
-        if (entry !== undefined) entry.givenUp = true;
+        if (entry !== undefined) entry.isAbandoned = true;
       },
     );
   }
 
   async sendMany(
-    source: Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>,
+    source: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     options: SendBatchOptions,
   ): Promise<SendBatchResult> {
     const wantIds = options.ids === true;
@@ -130,15 +130,15 @@ export class Sender {
       failures.push({ index, error });
       if (wantIds) ids.push(undefined);
     };
-    const read = (input: NewMessage | UnfitMessage): OutgoingMessage =>
-      outgoing(input, this.#traits);
+    const read = (input: NewMessage | InvalidMessage): OutgoingMessage =>
+      toOutgoingMessage(input, this.#traits);
     const sendNext = this.#traits.isFifo ? sequentially(send) : send;
     const deps = {
       read,
       send: sendNext,
       ...(options.failures === "return" ? { refuse: onInvalid } : {}),
     };
-    const chunks = new Chunks(this.#rpc.timers, this.#config, deps);
+    const chunks = new ChunkedSender(this.#rpc.timers, this.#config, deps);
     let count: number;
     try {
       count = await chunks.run(source, options.signal);
@@ -165,7 +165,7 @@ export class Sender {
   }
 
   #runBatch(entries: SendEntry[], done: () => void): void {
-    const live = entries.filter((entry) => !entry.givenUp);
+    const live = entries.filter((entry) => !entry.isAbandoned);
     if (live.length === 0) {
       done();
       return;
@@ -216,27 +216,27 @@ export class Sender {
    * Applies the default timeout to sends in a batch that runs longer because another send in it has a longer timeout.
    */
   #enforceBatchTimeout(entries: readonly SendEntry[], batchMs: number): () => void {
-    if (!entries.some(({ isTimed: hasOwnTimeout }) => hasOwnTimeout)) return nothing;
-    const others = entries.filter(({ isTimed: hasOwnTimeout }) => !hasOwnTimeout);
+    if (!entries.some(({ hasOwnTimeout }) => hasOwnTimeout)) return noop;
+    const others = entries.filter(({ hasOwnTimeout }) => !hasOwnTimeout);
     const { timers, timeoutMs } = this.#rpc;
     const leftMs = timeLeft(others, timers.nowMs());
-    if (others.length === 0 || leftMs >= batchMs) return nothing;
+    if (others.length === 0 || leftMs >= batchMs) return noop;
     return timers.schedule(leftMs, () => {
-      for (const entry of others) entry.reject(noAnswerWithin(timeoutMs));
+      for (const entry of others) entry.reject(timeoutError(timeoutMs));
     });
   }
 
   /** Applies the default timeout to sends that are queued behind such a batch. */
   #enforceQueuedTimeout(batchMs: number): () => void {
     const { timers, timeoutMs } = this.#rpc;
-    if (batchMs <= timeoutMs) return nothing;
-    let end = nothing;
+    if (batchMs <= timeoutMs) return noop;
+    let end = noop;
     const expireQueued = (): void => {
       const nowMs = timers.nowMs();
       for (const entry of this.#batcher.waiting) {
-        if (entry.isTimed || entry.givenUp || entry.endsMs > nowMs) continue;
-        entry.givenUp = true;
-        entry.reject(noAnswerWithin(timeoutMs));
+        if (entry.hasOwnTimeout || entry.isAbandoned || entry.endsMs > nowMs) continue;
+        entry.isAbandoned = true;
+        entry.reject(timeoutError(timeoutMs));
       }
       end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
     };
@@ -267,7 +267,7 @@ export class Sender {
         method: METHOD.send,
         queue: this.#queue,
         mutates: true,
-        waits: false,
+        isLongPoll: false,
         write,
         read: (bytes, start) => decodeSendResponse(bytes, start),
       },
@@ -281,12 +281,12 @@ export function senderConfig(options: BatchOptions): BatcherConfig {
   checkOptions("batch", options, BATCH);
   const { batchEntries, batchBytes } = RELAXED_LIMITS;
   return {
-    maxEntries: check("batch.maxMessages", options.maxMessages ?? 1_000, 1, batchEntries.max),
-    maxBytes: check("batch.maxBytes", options.maxBytes ?? 1_048_576, 1, batchBytes.max),
-    lingerMs: check("batch.lingerMs", options.lingerMs ?? LINGER_MS, 0, 1_000),
+    maxEntries: checkRange("batch.maxMessages", options.maxMessages ?? 1_000, 1, batchEntries.max),
+    maxBytes: checkRange("batch.maxBytes", options.maxBytes ?? 1_048_576, 1, batchBytes.max),
+    lingerMs: checkRange("batch.lingerMs", options.lingerMs ?? LINGER_MS, 0, 1_000),
     alwaysLingers: options.lingerMs !== undefined,
-    maxInFlight: check("batch.maxInFlight", options.maxInFlight ?? 4, 1, 64),
-    maxPendingBytes: check(
+    maxInFlight: checkRange("batch.maxInFlight", options.maxInFlight ?? 4, 1, 64),
+    maxPendingBytes: checkRange(
       "batch.maxPendingBytes",
       options.maxPendingBytes ?? 67_108_864,
       1,
@@ -296,7 +296,7 @@ export function senderConfig(options: BatchOptions): BatcherConfig {
 }
 
 /** Sends chunks strictly in sequence. Otherwise a retried chunk could be stored after a later one. */
-function sequentially(send: ChunksOutside["send"]): ChunksOutside["send"] {
+function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"] {
   let last: Promise<void> = Promise.resolve();
   return (messages, first) => {
     last = last.then(() => send(messages, first));

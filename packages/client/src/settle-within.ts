@@ -6,7 +6,7 @@ import type { Timers } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Creates the error for a batched operation that timed out. */
-export function noAnswerWithin(timeoutMs: number): KQueueyError {
+export function timeoutError(timeoutMs: number): KQueueyError {
   const details = { timeoutMs, mayHaveHappened: true };
   return new KQueueyError("DEADLINE_EXCEEDED", `timed out: no response within ${timeoutMs} ms`, {
     details,
@@ -23,7 +23,7 @@ export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs:
  * Returns a promise that `start` settles. If the caller's signal is aborted or its timeout elapses first, this calls
  * `onAbandon` and rejects with CANCELLED or DEADLINE_EXCEEDED, while the batch continues without the caller.
  */
-export function settleWithin<T>(
+export function withDeadline<T>(
   timers: Timers,
   options: CallOptions,
   start: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
@@ -48,7 +48,7 @@ export function settleWithin<T>(
       timeoutMs === undefined
         ? undefined
         : timers.schedule(timeoutMs, () => {
-            abandon(noAnswerWithin(timeoutMs));
+            abandon(timeoutError(timeoutMs));
           });
     const cleanUp = (): void => {
       cancelTimer?.();

@@ -1,11 +1,11 @@
 /** Settles the messages that a worker is done with, by tombstone or release, and reports the outcomes. */
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeliveredMessage } from "./message.ts";
-import type { ReceiptAction, ReceiptEntry, ReceiptName, Receipts } from "./receipts.ts";
+import type { ReceiptAction, ReceiptEntry, ReceiptRef, Receipts } from "./receipts.ts";
 import type { ReceiptOutcome } from "./types.ts";
 
 /** The receipt batcher and the callbacks of `Settlements`. */
-export interface SettlementsPorts {
+export interface SettlementsDeps {
   readonly receipts: Pick<Receipts, "add" | "flush">;
   /** Called when a tombstone or release fails. */
   failed(error: KQueueyError, message: DeliveredMessage): void;
@@ -21,19 +21,19 @@ export interface SettlementsPorts {
 class Settlement implements ReceiptEntry {
   readonly action: ReceiptAction;
   readonly message: DeliveredMessage;
-  readonly receipt: ReceiptName;
+  readonly receipt: ReceiptRef;
   readonly ms: number;
   readonly failure: string | undefined;
   readonly isFinal: true | undefined;
   /** For a tombstone: the handler was not aborted, so it assumed that it still held the lease. */
-  readonly isBelieved: boolean;
+  readonly expectsLease: boolean;
   readonly #owner: Settlements;
 
   constructor(
     owner: Settlements,
     action: ReceiptAction,
     message: DeliveredMessage,
-    { ms = 0, failure, isFinal, isBelieved: expectsLease = false }: Details = NO_DETAILS,
+    { ms = 0, failure, isFinal, expectsLease = false }: Details = NO_DETAILS,
   ) {
     this.#owner = owner;
     this.action = action;
@@ -42,7 +42,7 @@ class Settlement implements ReceiptEntry {
     this.ms = ms;
     this.failure = failure;
     this.isFinal = isFinal;
-    this.isBelieved = expectsLease;
+    this.expectsLease = expectsLease;
   }
 
   settle(outcome: ReceiptOutcome): void {
@@ -54,29 +54,29 @@ interface Details {
   readonly ms?: number;
   readonly failure?: string | undefined;
   readonly isFinal?: true;
-  readonly isBelieved?: boolean;
+  readonly expectsLease?: boolean;
 }
 
 const NO_DETAILS: Details = {};
-const EXPECTS_LEASE: Details = { isBelieved: true };
+const EXPECTS_LEASE: Details = { expectsLease: true };
 
 /** The pending tombstones and releases of one worker. */
 export class Settlements {
-  readonly #deps: SettlementsPorts;
+  readonly #deps: SettlementsDeps;
   #pending = 0;
   #isFlushing = false;
 
-  constructor(deps: SettlementsPorts) {
+  constructor(deps: SettlementsDeps) {
     this.#deps = deps;
   }
 
   /** The number of settlements that have not completed. */
-  get open(): number {
+  get pending(): number {
     return this.#pending;
   }
 
   /** Stops deferring tombstones, because the worker is now waiting for them. */
-  hurry(): void {
+  flush(): void {
     this.#isFlushing = true;
     this.#deps.receipts.flush();
   }
@@ -110,10 +110,7 @@ export class Settlements {
   }
 
   /** Called by a settlement with its outcome. */
-  settled(
-    { action, message, isBelieved: expectsLease }: Settlement,
-    outcome: ReceiptOutcome,
-  ): void {
+  settled({ action, message, expectsLease }: Settlement, outcome: ReceiptOutcome): void {
     this.#pending -= 1;
     // An unprocessed message that cannot be released is redelivered when its lease expires, so that error is not
     // reported.

@@ -6,8 +6,8 @@
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { DeliveredMessage } from "./message.ts";
-import { nothing } from "./nothing.ts";
-import { settleWithin } from "./settle-within.ts";
+import { noop } from "./nothing.ts";
+import { withDeadline } from "./settle-within.ts";
 import type { Timers } from "./transport.ts";
 import type { CallOptions } from "./types.ts";
 
@@ -17,16 +17,16 @@ const CALLS_MAX = 4;
 const WAIT_ENDS_MS = 10;
 
 /** What one poll requests. */
-export interface PollTerms {
+export interface PollRequest {
   readonly maxMessages: number;
   readonly waitMs: number;
 }
 
 /** The collaborators of `SharedPolls`. */
-export interface SharedPollsPorts {
+export interface SharedPollsDeps {
   readonly timers: Timers;
   /** Makes one receive call, which the signal can cancel. */
-  receive(request: PollTerms, signal: AbortSignal): Promise<DeliveredMessage[]>;
+  receive(request: PollRequest, signal: AbortSignal): Promise<DeliveredMessage[]>;
   /** Releases messages that no caller is waiting for any more. */
   releaseUnprocessed(messages: readonly DeliveredMessage[]): void;
 }
@@ -37,41 +37,41 @@ interface Waiter {
   readonly endsMs: number;
   readonly resolve: (messages: DeliveredMessage[]) => void;
   readonly reject: (error: unknown) => void;
-  gone: boolean;
+  isCancelled: boolean;
   /** Cancels the shared call if no other caller is still waiting for it. */
-  leave: () => void;
+  onCancel: () => void;
 }
 
 /** The long polls of one queue with one visibility timeout. */
 export class SharedPolls {
-  readonly #deps: SharedPollsPorts;
+  readonly #deps: SharedPollsDeps;
   #waiting: Waiter[] = [];
   #calls = 0;
   #isStartScheduled = false;
   #cancelExpiry: (() => void) | undefined;
 
-  constructor(deps: SharedPollsPorts) {
+  constructor(deps: SharedPollsDeps) {
     this.#deps = deps;
   }
 
   /** Resolves to at most `maxMessages` messages, or to none after `waitMs`. Rejects if the shared call fails. */
-  poll(request: PollTerms, options: CallOptions): Promise<DeliveredMessage[]> {
+  poll(request: PollRequest, options: CallOptions): Promise<DeliveredMessage[]> {
     const { timers } = this.#deps;
     let own: Waiter | undefined;
-    return settleWithin<DeliveredMessage[]>(
+    return withDeadline<DeliveredMessage[]>(
       timers,
       options,
       (resolve, reject) => {
         const endsMs = timers.nowMs() + request.waitMs;
         const { maxMessages } = request;
-        own = { maxMessages, endsMs, resolve, reject, gone: false, leave: nothing };
+        own = { maxMessages, endsMs, resolve, reject, isCancelled: false, onCancel: noop };
         this.#waiting.push(own);
         this.#startOnNextTick();
       },
       () => {
         if (own === undefined) return;
-        own.gone = true;
-        own.leave();
+        own.isCancelled = true;
+        own.onCancel();
       },
     );
   }
@@ -115,7 +115,7 @@ export class SharedPolls {
 
   /** Dequeues as many callers as fit into one call. */
   #takeCallers(): Waiter[] {
-    const active = this.#waiting.filter((waiter) => !waiter.gone);
+    const active = this.#waiting.filter((waiter) => !waiter.isCancelled);
     let wanted = 0;
     let count = 0;
     for (const { maxMessages } of active) {
@@ -137,9 +137,9 @@ export class SharedPolls {
     }
     const abort = new AbortController();
     const onCancel = (): void => {
-      if (callers.every(({ gone: isCancelled }) => isCancelled)) abort.abort();
+      if (callers.every(({ isCancelled }) => isCancelled)) abort.abort();
     };
-    for (const caller of callers) caller.leave = onCancel;
+    for (const caller of callers) caller.onCancel = onCancel;
     this.#calls += 1;
     this.#deps.receive({ maxMessages, waitMs }, abort.signal).then(
       (messages) => {
@@ -161,8 +161,8 @@ export class SharedPolls {
     const queue = [...callers, ...this.#waiting];
     this.#waiting = [];
     for (const caller of queue) {
-      if (caller.gone) continue;
-      caller.leave = nothing;
+      if (caller.isCancelled) continue;
+      caller.onCancel = noop;
       if (left.length > 0) caller.resolve(left.splice(0, caller.maxMessages));
       else if (caller.endsMs - nowMs < WAIT_ENDS_MS) caller.resolve([]);
       else this.#waiting.push(caller);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { Spacing } from "./spacing.ts";
+import { ArrivalRate } from "./spacing.ts";
 
 function after(count: number, gapMs: number, of = 1): boolean {
-  const spacing = new Spacing();
-  for (let at = 0; at < count; at++) spacing.note(of, at * gapMs);
-  return spacing.isWide;
+  const spacing = new ArrivalRate();
+  for (let at = 0; at < count; at++) spacing.record(of, at * gapMs);
+  return spacing.isSparse;
 }
 
 test("hundreds a second come one by one, thousands together", () => {
@@ -14,9 +14,9 @@ test("hundreds a second come one by one, thousands together", () => {
 });
 
 test("a burst is soon known for one, and a pause ends it", () => {
-  const spacing = new Spacing();
-  for (let at = 0; at < 30; at++) spacing.note(1, 1_000);
-  expect(spacing.isWide).toBe(false);
-  spacing.note(1, 2_000);
-  expect(spacing.isWide).toBe(true);
+  const spacing = new ArrivalRate();
+  for (let at = 0; at < 30; at++) spacing.record(1, 1_000);
+  expect(spacing.isSparse).toBe(false);
+  spacing.record(1, 2_000);
+  expect(spacing.isSparse).toBe(true);
 });

@@ -11,18 +11,18 @@ const GAP_MAX_MS = 10;
 const SMOOTHING = 1 / 8;
 
 /** Keeps an exponential moving average of the gaps between arrivals. */
-export class Spacing {
+export class ArrivalRate {
   #lastMs = Number.NEGATIVE_INFINITY;
   #meanMs = GAP_MAX_MS;
 
   /** Records that `count` items arrived at `nowMs`. */
-  note(count: number, nowMs: number): void {
+  record(count: number, nowMs: number): void {
     const gapMs = Math.min(GAP_MAX_MS, nowMs - this.#lastMs) / count;
     this.#lastMs = nowMs;
     this.#meanMs += (gapMs - this.#meanMs) * SMOOTHING;
   }
 
-  get isWide(): boolean {
+  get isSparse(): boolean {
     return this.#meanMs >= SPARSE_GAP_MS;
   }
 }

@@ -12,7 +12,7 @@ const REPORT_INTERVAL_MS = 10_000;
 
 /** A call that can report why it is waiting. */
 export interface StuckCall {
-  why(): KQueueyError;
+  waitReason(): KQueueyError;
 }
 
 /** The waiting calls of one client. It also keeps the transport informed of their number. */
@@ -73,7 +73,7 @@ export class StuckCalls {
     }
     this.#silentUntilMs = nowMs + REPORT_INTERVAL_MS;
     try {
-      this.#listener?.(oldest[0].why());
+      this.#listener?.(oldest[0].waitReason());
     } catch (thrown) {
       // This runs in a timer, where an exception would crash the process.
       warn(thrown);

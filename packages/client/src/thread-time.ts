@@ -10,9 +10,9 @@ const SUSPENSIONS_MAX = 16;
 
 interface Suspension {
   /** The shared time by which the suspension had ended. */
-  readonly overMs: number;
+  readonly endedMs: number;
   /** The offset of the shared clock from the client's clock before the suspension. */
-  readonly aheadMs: number;
+  readonly offsetMs: number;
 }
 
 /** Tracks the offset between the two clocks across recent suspensions. */
@@ -38,9 +38,7 @@ export class ThreadTime {
   toClient(ms: number, computedAtMs: number): number {
     const offsetMs = this.#updateOffset();
     return (
-      ms -
-      (this.#suspensions.find(({ overMs: endedMs }) => computedAtMs <= endedMs)?.aheadMs ??
-        offsetMs)
+      ms - (this.#suspensions.find(({ endedMs }) => computedAtMs <= endedMs)?.offsetMs ?? offsetMs)
     );
   }
 
@@ -48,7 +46,7 @@ export class ThreadTime {
     const sharedMs = this.#sharedMs();
     const offsetMs = sharedMs - this.#timers.nowMs();
     if (offsetMs < this.#offsetMs - TOLERANCE_MS) {
-      this.#suspensions.push({ overMs: sharedMs, aheadMs: this.#offsetMs });
+      this.#suspensions.push({ endedMs: sharedMs, offsetMs: this.#offsetMs });
       if (this.#suspensions.length > SUSPENSIONS_MAX) this.#suspensions.shift();
     }
     this.#offsetMs = offsetMs;

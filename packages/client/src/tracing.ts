@@ -5,7 +5,7 @@
  */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { isRecord } from "./arguments.ts";
-import { UnfitMessage } from "./data.ts";
+import { InvalidMessage } from "./data.ts";
 import type { NewMessage } from "./new-message.ts";
 import { isPromiseLike } from "./promise-like.ts";
 import { isAbort } from "./running.ts";
@@ -51,7 +51,7 @@ export interface OpenTelemetry {
 }
 
 /** A collection of messages to send. */
-type Messages = Iterable<NewMessage> | AsyncIterable<NewMessage | UnfitMessage>;
+type Messages = Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>;
 
 /** The string attributes that carry a message's trace context. */
 type TraceHeaders = Readonly<Record<string, string>>;
@@ -173,11 +173,11 @@ function* withHeadersSync(
 }
 
 async function* withHeadersAsync(
-  messages: AsyncIterable<NewMessage | UnfitMessage>,
+  messages: AsyncIterable<NewMessage | InvalidMessage>,
   headers: TraceHeaders,
-): AsyncGenerator<NewMessage | UnfitMessage> {
+): AsyncGenerator<NewMessage | InvalidMessage> {
   for await (const message of messages) {
-    yield message instanceof UnfitMessage ? message : withHeaders(message, headers);
+    yield message instanceof InvalidMessage ? message : withHeaders(message, headers);
   }
 }
 

@@ -1,7 +1,7 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
 import { KQueueyError } from "@kqueuey/contract";
-import { checkMany, shown } from "./arguments.ts";
-import { type DataSchema, UnfitMessage } from "./data.ts";
+import { checkMessageCollection, describeValue } from "./arguments.ts";
+import { type DataSchema, InvalidMessage } from "./data.ts";
 import type { DeliveredMessage } from "./message.ts";
 import type { NewMessage } from "./new-message.ts";
 import type { ClientQueue } from "./queue.ts";
@@ -41,7 +41,7 @@ export class TypedQueue implements Queue {
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
     options?: SendBatchOptions,
   ): Promise<SendBatchResult> {
-    checkMany(messages);
+    checkMessageCollection(messages);
     return this.#queue.sendBatch(this.#serialiseAll(messages), options);
   }
 
@@ -90,7 +90,7 @@ export class TypedQueue implements Queue {
   async #serialise(message: NewMessage): Promise<NewMessage> {
     const isObject = typeof message === "object" && !(message instanceof Uint8Array);
     if (!isObject || message === null || message.data === undefined) {
-      const text = `${this.name} has a schema: send { data: … }, not ${shown(message)}`;
+      const text = `${this.name} has a schema: send { data: … }, not ${describeValue(message)}`;
       throw new KQueueyError("INVALID_MESSAGE", text, { details: { queue: this.name } });
     }
     const { data, ...options } = message;
@@ -99,9 +99,9 @@ export class TypedQueue implements Queue {
 
   async *#serialiseAll(
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage>,
-  ): AsyncGenerator<NewMessage | UnfitMessage> {
+  ): AsyncGenerator<NewMessage | InvalidMessage> {
     for await (const message of messages) {
-      yield await this.#serialise(message).catch((error: unknown) => new UnfitMessage(error));
+      yield await this.#serialise(message).catch((error: unknown) => new InvalidMessage(error));
     }
   }
 }

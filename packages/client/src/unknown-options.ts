@@ -11,7 +11,7 @@ const WRONG_LETTERS_MAX = 2;
 const warned = new Set<string>();
 
 /** Warns about properties of `given` that are not in `known`. `owner` names the call or object, such as "work". */
-export function tellUnknown(owner: string, given: object, known: object): void {
+export function warnUnknownOptions(owner: string, given: object, known: object): void {
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
     const problem = `${owner} has no option ${name}`;

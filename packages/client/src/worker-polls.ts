@@ -8,66 +8,66 @@
 
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
-import type { FetchAhead } from "./fetch-ahead.ts";
-import { GROUP_POLLS_MAX, type GroupPolls } from "./group-polls.ts";
-import type { GroupTurns } from "./group-turns.ts";
-import type { KeeperParts } from "./leases.ts";
+import type { PrefetchTuner } from "./fetch-ahead.ts";
+import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-polls.ts";
+import type { GroupSequencer } from "./group-turns.ts";
+import type { LeaseManagerDeps } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
-import { nothing } from "./nothing.ts";
-import { PollPauses, pauseAfterEmpty } from "./poll-pauses.ts";
+import { noop } from "./nothing.ts";
+import { PollBackoff, pauseAfterEmpty } from "./poll-pauses.ts";
 import type { Receiver } from "./receiver.ts";
-import { Spacing } from "./spacing.ts";
-import type { Settings } from "./worker-settings.ts";
+import { ArrivalRate } from "./spacing.ts";
+import type { WorkerSettings } from "./worker-settings.ts";
 
 /** The maximum number of concurrent polls while messages arrive one at a time. */
 const POLLS_MAX = 3;
 /** A worker whose capacity is below this uses a single poll. */
 const CONCURRENT_POLLS_MIN_CAPACITY = 10;
 
-interface PollerDeps extends Pick<KeeperParts, "timers"> {
+interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
   readonly receiver: Pick<Receiver, "receive">;
 }
 
 /** The worker as the poller sees it: its current load, and the callbacks for poll results. */
 interface PollTarget {
-  readonly ahead: FetchAhead;
+  readonly ahead: PrefetchTuner;
   /** Set for FIFO queues only. */
-  readonly turns: GroupTurns | undefined;
-  readonly groupPolls: GroupPolls;
+  readonly groups: GroupSequencer | undefined;
+  readonly groupPrefetch: GroupPrefetch;
   running(): number;
   waiting(): number;
   /** Returns the total number of handlers that have finished, successfully or not. */
   done(): number;
-  hasLastTry(): boolean;
+  hasLastAttempt(): boolean;
   firstLeaseMs(): number | undefined;
   deliver(messages: readonly DeliveredMessage[], requested: number): void;
   failed(error: unknown): void;
 }
 
 /** Keeps one worker supplied with messages, up to its concurrency plus its prefetch count. */
-export class WorkerPolls {
-  readonly #settings: Settings;
+export class Poller {
+  readonly #settings: WorkerSettings;
   readonly #deps: PollerDeps;
   readonly #worker: PollTarget;
   readonly #abort = new AbortController();
-  readonly #arrivals = new Spacing();
-  readonly #backoff = new PollPauses();
+  readonly #arrivals = new ArrivalRate();
+  readonly #backoff = new PollBackoff();
   /** The number of polls in flight, and the total number of messages that they requested. */
   #polls = 0;
   #requested = 0;
   #isTrafficSparse = false;
   /** True during the pause after a poll that failed or returned empty immediately. */
   #isPausing = false;
-  #cancelPause: () => void = nothing;
+  #cancelPause: () => void = noop;
   #isStopped = false;
 
-  constructor(settings: Settings, deps: PollerDeps, worker: PollTarget) {
+  constructor(settings: WorkerSettings, deps: PollerDeps, worker: PollTarget) {
     this.#settings = settings;
     this.#deps = deps;
     this.#worker = worker;
     // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each
     // time.
-    whenAborted(this.#abort.signal, nothing);
+    whenAborted(this.#abort.signal, noop);
   }
 
   /** Starts polls for the worker's free capacity. */
@@ -81,9 +81,9 @@ export class WorkerPolls {
     // A concurrent poll has already reported the same problem.
     if (this.#isPausing) return false;
     this.#isTrafficSparse = false;
-    const { pauseMs, isNews } = this.#backoff.after(error, this.#deps.timers.nowMs());
+    const { pauseMs, shouldReport } = this.#backoff.after(error, this.#deps.timers.nowMs());
     this.#pause(pauseMs);
-    return isNews;
+    return shouldReport;
   }
 
   /** Cancels the polls in flight and starts no more. */
@@ -96,7 +96,7 @@ export class WorkerPolls {
   /** The number of polls that may run concurrently right now. */
   get #pollsMax(): number {
     if (!this.#isTrafficSparse) return 1;
-    const { turns: groups, ahead } = this.#worker;
+    const { groups, ahead } = this.#worker;
     if (groups !== undefined) return GROUP_POLLS_MAX;
     return this.#settings.concurrency + ahead.count >= CONCURRENT_POLLS_MIN_CAPACITY
       ? POLLS_MAX
@@ -114,20 +114,26 @@ export class WorkerPolls {
     const plenty = waiting > (capacity - concurrency) / 2;
     if (held >= capacity || plenty) return 0;
     // This scans every held message, so it is checked last.
-    const avoidsPrefetch = worker.hasLastTry();
+    const avoidsPrefetch = worker.hasLastAttempt();
     if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;
     return Math.ceil(((avoidsPrefetch ? concurrency : capacity) - held) / freePolls);
   }
 
   /** Like `#pollSize`, for a FIFO queue. */
-  #fifoPollSize({ behind }: GroupTurns): number {
+  #fifoPollSize({ blocked }: GroupSequencer): number {
     const { concurrency, prefetch } = this.#settings;
     const worker = this.#worker;
     const heads = worker.running() + worker.waiting();
     const polls = { polls: this.#polls, asked: this.#requested };
     const ahead = { ahead: worker.ahead.count, isTold: prefetch !== undefined };
-    const wanted = worker.groupPolls.wanted({ concurrency, heads, behind, ...ahead, ...polls });
-    if (wanted === 0 || !worker.hasLastTry()) return wanted;
+    const wanted = worker.groupPrefetch.nextPollSize({
+      concurrency,
+      heads,
+      blocked,
+      ...ahead,
+      ...polls,
+    });
+    if (wanted === 0 || !worker.hasLastAttempt()) return wanted;
     return heads + this.#polls < concurrency ? 1 : 0;
   }
 
@@ -135,7 +141,7 @@ export class WorkerPolls {
   #pollOnce(freePolls: number): boolean {
     if (this.#isStopped || this.#isPausing) return false;
     const worker = this.#worker;
-    const { turns: groups } = worker;
+    const { groups } = worker;
     const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);
     if (wanted === 0) return false;
     const { waitMs } = this.#settings;
@@ -157,7 +163,7 @@ export class WorkerPolls {
         this.#backoff.reset();
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        worker.ahead.look(worker.done(), nowMs);
+        worker.ahead.update(worker.done(), nowMs);
         if (received.length === 0) this.#pause(pauseAfterEmpty(startedMs, nowMs));
         worker.deliver(received, maxMessages);
         this.fill();
@@ -171,9 +177,9 @@ export class WorkerPolls {
   }
 
   #isSparse(received: number, requested: number): boolean {
-    if (this.#worker.turns !== undefined) return received > 0;
-    if (received > 0) this.#arrivals.note(received, this.#deps.timers.nowMs());
-    return received === 1 && requested > 1 && this.#arrivals.isWide;
+    if (this.#worker.groups !== undefined) return received > 0;
+    if (received > 0) this.#arrivals.record(received, this.#deps.timers.nowMs());
+    return received === 1 && requested > 1 && this.#arrivals.isSparse;
   }
 
   #pause(pauseMs: number): void {

@@ -1,6 +1,6 @@
 /** Validates a worker's options and fills in the defaults. */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import { check } from "./arguments.ts";
+import { checkRange } from "./arguments.ts";
 import { failureText } from "./failure-text.ts";
 import { BLOCKED_MAX_MS } from "./leases.ts";
 import { retryDelaysOf } from "./retry-delays.ts";
@@ -10,7 +10,7 @@ import { warn } from "./warning.ts";
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** The effective settings of a worker. See `WorkOptions` for their meanings. */
-export interface Settings {
+export interface WorkerSettings {
   readonly concurrency: number;
   /** Undefined means that the prefetch count is tuned automatically. */
   readonly prefetch: number | undefined;
@@ -27,22 +27,28 @@ export interface Settings {
 }
 
 /** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
-export function settingsOf(options: WorkOptions, random: () => number): Settings {
-  const concurrency = check("concurrency", options.concurrency ?? 10, 1, 10_000);
+export function settingsOf(options: WorkOptions, random: () => number): WorkerSettings {
+  const concurrency = checkRange("concurrency", options.concurrency ?? 10, 1, 10_000);
   const { prefetch } = options;
-  if (prefetch !== undefined) check("prefetch", prefetch, 0, 10_000);
+  if (prefetch !== undefined) checkRange("prefetch", prefetch, 0, 10_000);
   const { visibilityTimeoutMs, handlerTimeoutMs } = options;
   const { receiveWaitMs, visibilityTimeoutMs: visibility } = RELAXED_LIMITS;
   if (visibilityTimeoutMs !== undefined) {
-    check("visibilityTimeoutMs", visibilityTimeoutMs, 1_000, visibility.max);
+    checkRange("visibilityTimeoutMs", visibilityTimeoutMs, 1_000, visibility.max);
   }
-  if (handlerTimeoutMs !== undefined) check("handlerTimeoutMs", handlerTimeoutMs, 1, TIMER_MAX_MS);
-  const blocked = check("blockedMaxMs", options.blockedMaxMs ?? BLOCKED_MAX_MS, 0, TIMER_MAX_MS);
+  if (handlerTimeoutMs !== undefined)
+    checkRange("handlerTimeoutMs", handlerTimeoutMs, 1, TIMER_MAX_MS);
+  const blocked = checkRange(
+    "blockedMaxMs",
+    options.blockedMaxMs ?? BLOCKED_MAX_MS,
+    0,
+    TIMER_MAX_MS,
+  );
   return {
     concurrency,
     prefetch,
     visibilityTimeoutMs,
-    waitMs: check("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max),
+    waitMs: checkRange("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max),
     handlerTimeoutMs,
     // A handler may not block the event loop for longer than it may run.
     blockedMaxMs: Math.min(blocked, handlerTimeoutMs ?? blocked),
@@ -51,6 +57,6 @@ export function settingsOf(options: WorkOptions, random: () => number): Settings
     errorText: options.errorText ?? failureText,
     onError: options.onError ?? warn,
     signal: options.signal,
-    stopTimeoutMs: check("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
+    stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
   };
 }

@@ -10,23 +10,23 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { whenAborted } from "./abort-listeners.ts";
 import { DeadLetter, type DeadLetters, finalReason } from "./dead-letters.ts";
-import { FailedWork } from "./failed-work.ts";
-import { FetchAhead, SURPLUS_MS } from "./fetch-ahead.ts";
-import { GroupPolls } from "./group-polls.ts";
-import { GroupTurns } from "./group-turns.ts";
+import { FailurePolicy } from "./failed-work.ts";
+import { PrefetchTuner, SURPLUS_MS } from "./fetch-ahead.ts";
+import { GroupPrefetch } from "./group-polls.ts";
+import { GroupSequencer } from "./group-turns.ts";
 import type { Leased } from "./lease-batch.ts";
-import { type KeeperParts, LeaseKeeper } from "./leases.ts";
+import { LeaseManager, type LeaseManagerDeps } from "./leases.ts";
 import type { DeliveredMessage } from "./message.ts";
-import { nothing } from "./nothing.ts";
+import { noop } from "./nothing.ts";
 import { isPromiseLike } from "./promise-like.ts";
 import type { Receipts } from "./receipts.ts";
 import type { Receiver } from "./receiver.ts";
-import { isAbort, Running, RunningHandlers } from "./running.ts";
+import { ActiveHandler, ActiveHandlers, isAbort } from "./running.ts";
 import { Settlements } from "./settlements.ts";
 import type { Handler, Message, Worker, WorkerStats, WorkOptions } from "./types.ts";
 import { warn } from "./warning.ts";
-import { WorkerPolls } from "./worker-polls.ts";
-import { type Settings, settingsOf } from "./worker-settings.ts";
+import { Poller } from "./worker-polls.ts";
+import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /**
  * How long a redelivered message is held while its earlier handler still runs. An immediate release would bring it
@@ -43,7 +43,7 @@ export const LAST_POLL_MS = 1_000;
 const INTERRUPTED = "the worker stopped while processing this message";
 
 /** The collaborators of a worker. */
-export interface WorkerParts extends KeeperParts {
+export interface WorkerDeps extends LeaseManagerDeps {
   readonly receipts: Receipts;
   readonly receiver: Pick<Receiver, "receive" | "quiet">;
   readonly deadLetters: DeadLetters;
@@ -59,53 +59,53 @@ export interface WorkerParts extends KeeperParts {
 export class QueueWorker implements Worker {
   readonly finished: Promise<void>;
   readonly #handler: Handler;
-  readonly #settings: Settings;
-  readonly #deps: WorkerParts;
-  readonly #leases: LeaseKeeper;
-  readonly #poller: WorkerPolls;
-  readonly #running = new RunningHandlers();
+  readonly #settings: WorkerSettings;
+  readonly #deps: WorkerDeps;
+  readonly #leases: LeaseManager;
+  readonly #poller: Poller;
+  readonly #running = new ActiveHandlers();
   /** The running handlers that have lost their lease or timed out. */
-  readonly #overdue = new Set<Running>();
-  readonly #failurePolicy: FailedWork;
+  readonly #overdue = new Set<ActiveHandler>();
+  readonly #failurePolicy: FailurePolicy;
   readonly #settlements: Settlements;
   /** The messages that can start as soon as a handler is free. */
   #waiting: DeliveredMessage[] = [];
   #isPruneScheduled = false;
   /** Set for FIFO queues only. */
-  readonly #groups: GroupTurns | undefined;
-  readonly #groupPrefetch = new GroupPolls();
+  readonly #groups: GroupSequencer | undefined;
+  readonly #groupPrefetch = new GroupPrefetch();
   /** The messages that are held back, each with the function that cancels its timer. */
   readonly #heldBack = new Map<DeliveredMessage, () => void>();
   #completed = 0;
   #failed = 0;
   #lost = 0;
-  readonly #prefetchTuner: FetchAhead;
+  readonly #prefetchTuner: PrefetchTuner;
   #cancelSurplus: (() => void) | undefined;
   /** True during `stop` while the cancelled poll may still deliver messages. */
   #awaitsLastPoll = false;
   #starting = false;
   #stopping = false;
   #stopped = false;
-  #cancelAbort: () => void = nothing;
-  #cancelEnd: () => void = nothing;
-  #endSignal: () => void = nothing;
-  #finish: () => void = nothing;
+  #cancelAbort: () => void = noop;
+  #cancelEnd: () => void = noop;
+  #endSignal: () => void = noop;
+  #finish: () => void = noop;
 
-  constructor(handler: Handler, options: WorkOptions, deps: WorkerParts) {
+  constructor(handler: Handler, options: WorkOptions, deps: WorkerDeps) {
     this.#handler = handler;
     this.#settings = settingsOf(options, deps.random);
     this.#deps = deps;
-    this.#groups = deps.isFifo ? new GroupTurns() : undefined;
+    this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
     const { prefetch, concurrency } = this.#settings;
-    this.#prefetchTuner = new FetchAhead(prefetch, concurrency, deps.timers.nowMs());
+    this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
     const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
     const leaseOptions = { blockedMaxMs, cuts: visibilityTimeoutMs === undefined };
-    this.#leases = new LeaseKeeper(
+    this.#leases = new LeaseManager(
       deps,
       (message, error) => this.#onLeaseLost(message, error),
       leaseOptions,
     );
-    this.#failurePolicy = new FailedWork(this.#settings, (error, message) =>
+    this.#failurePolicy = new FailurePolicy(this.#settings, (error, message) =>
       this.#report(error, message),
     );
     this.#settlements = new Settlements({
@@ -118,14 +118,14 @@ export class QueueWorker implements Worker {
       tombstoned: (message, isDeleted) => this.#advanceGroup(message, isDeleted),
       ended: () => this.#finishIfDone(),
     });
-    this.#poller = new WorkerPolls(this.#settings, deps, {
+    this.#poller = new Poller(this.#settings, deps, {
       ahead: this.#prefetchTuner,
-      turns: this.#groups,
-      groupPolls: this.#groupPrefetch,
+      groups: this.#groups,
+      groupPrefetch: this.#groupPrefetch,
       running: () => this.#running.size,
       waiting: () => this.#waiting.length,
       done: () => this.#completed + this.#failed,
-      hasLastTry: () => this.#hasLastAttempt(),
+      hasLastAttempt: () => this.#hasLastAttempt(),
       firstLeaseMs: () => this.#leases.firstLeaseMs,
       deliver: (messages, requested) => this.#deliver(messages, requested),
       failed: (error) => this.#pollFailed(error),
@@ -145,7 +145,7 @@ export class QueueWorker implements Worker {
   stats(): WorkerStats {
     return {
       running: this.#running.size,
-      waiting: this.#waiting.length + (this.#groups?.behind ?? 0),
+      waiting: this.#waiting.length + (this.#groups?.blocked ?? 0),
       completed: this.#completed,
       failed: this.#failed,
       lost: this.#lost,
@@ -180,8 +180,9 @@ export class QueueWorker implements Worker {
     const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
     // Append all messages first, so that removing one also removes those behind it in its group.
     const groups = this.#groups;
-    const heads = groups && new Set(messages.filter((message) => groups.join(message)));
-    if (heads !== undefined) this.#groupPrefetch.note(messages.length, heads.size, requested);
+    const heads = groups && new Set(messages.filter((message) => groups.append(message)));
+    if (heads !== undefined)
+      this.#groupPrefetch.recordResponse(messages.length, heads.size, requested);
     for (const message of messages) {
       if (message.settled) continue;
       const isOverdue = overdue.size > 0 && overdue.has(message.id);
@@ -189,7 +190,7 @@ export class QueueWorker implements Worker {
       if (hasExpired(message, nowMs)) this.#releaseUnprocessed(message);
       else if (isHead && isOverdue) this.#holdBack(message);
       else if (isHead) this.#waiting.push(message);
-      else if (isOverdue || this.#deps.deadLetters.isLastTry(message))
+      else if (isOverdue || this.#deps.deadLetters.isLastAttempt(message))
         this.#releaseUnprocessed(message);
     }
     const { concurrency, visibilityTimeoutMs } = this.#settings;
@@ -200,7 +201,7 @@ export class QueueWorker implements Worker {
     }
     if (groups !== undefined && this.#groupPrefetch.isSlow) this.#releaseBlocked();
     const kept = messages.filter(({ settled }) => !settled);
-    this.#leases.keep(kept, visibilityTimeoutMs);
+    this.#leases.track(kept, visibilityTimeoutMs);
     this.#startHandlers();
     this.#watchSurplus();
   }
@@ -215,7 +216,7 @@ export class QueueWorker implements Worker {
       this.#cancelSurplus = undefined;
       const done = this.#completed + this.#failed;
       const surplus = this.#waiting.splice(this.#prefetchTuner.worthKeeping(done - before));
-      if (surplus.length > 0) this.#prefetchTuner.look(done, timers.nowMs());
+      if (surplus.length > 0) this.#prefetchTuner.update(done, timers.nowMs());
       for (const message of surplus) this.#releaseUnprocessed(message);
       this.#watchSurplus();
     });
@@ -240,8 +241,9 @@ export class QueueWorker implements Worker {
    */
   #hasLastAttempt(): boolean {
     const { deadLetters } = this.#deps;
-    for (const { message } of this.#running.all) if (deadLetters.isLastTry(message)) return true;
-    return this.#waiting.some((message) => deadLetters.isLastTry(message));
+    for (const { message } of this.#running.all)
+      if (deadLetters.isLastAttempt(message)) return true;
+    return this.#waiting.some((message) => deadLetters.isLastAttempt(message));
   }
 
   #onLeaseLost(message: Leased, error: KQueueyError): void {
@@ -267,7 +269,7 @@ export class QueueWorker implements Worker {
   /** FIFO only. If the message was deleted, starts the next one in its group. Otherwise releases those behind it. */
   #advanceGroup(message: DeliveredMessage, isDeleted: boolean): void {
     if (this.#groups === undefined) return;
-    const next = isDeleted ? this.#groups.passed(message) : undefined;
+    const next = isDeleted ? this.#groups.advanceGroup(message) : undefined;
     if (next === undefined) this.#removeFromGroup(message);
     else {
       this.#waiting.push(next);
@@ -277,11 +279,11 @@ export class QueueWorker implements Worker {
   }
 
   #releaseBlocked(): void {
-    for (const message of this.#groups?.leaveBehind() ?? []) this.#releaseUnprocessed(message);
+    for (const message of this.#groups?.removeBlocked() ?? []) this.#releaseUnprocessed(message);
   }
 
   #removeFromGroup(message: Leased): void {
-    for (const blocked of this.#groups?.leave(message) ?? []) this.#releaseUnprocessed(blocked);
+    for (const blocked of this.#groups?.remove(message) ?? []) this.#releaseUnprocessed(blocked);
   }
 
   /** Loops instead of recursing, because synchronous handlers would otherwise overflow the stack. */
@@ -301,9 +303,13 @@ export class QueueWorker implements Worker {
   }
 
   #startHandler(message: DeliveredMessage): void {
-    const running = new Running(message, this.#leases, this.#groups && this.#deps.timers.nowMs());
+    const running = new ActiveHandler(
+      message,
+      this.#leases,
+      this.#groups && this.#deps.timers.nowMs(),
+    );
     this.#running.add(running);
-    message.isBegun = true;
+    message.isStarted = true;
     if (this.#groups !== undefined) {
       message.whenSettled((isDeleted) => this.#advanceGroup(message, isDeleted));
     }
@@ -340,7 +346,7 @@ export class QueueWorker implements Worker {
     } else this.#handlerReturned(running);
   }
 
-  #handlerReturned(running: Running): void {
+  #handlerReturned(running: ActiveHandler): void {
     const { message } = running;
     // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
     // expired.
@@ -349,7 +355,7 @@ export class QueueWorker implements Worker {
     this.#handlerEnded(running);
   }
 
-  #handlerThrew(running: Running, error: unknown): void {
+  #handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message, abortReason } = running;
     const isInterrupted = this.#isInterrupted(running, error);
     // An aborted handler either has not failed or has already been reported.
@@ -371,7 +377,7 @@ export class QueueWorker implements Worker {
   }
 
   /** Whether the handler ended only because the worker is stopping, so that the message can be retried at once. */
-  #isInterrupted({ abortReason }: Running, error: unknown): boolean {
+  #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
     if (!this.#stopping || (abortReason !== undefined && abortReason.code !== "CANCELLED"))
       return false;
     return isAbort(error, abortReason ?? this.#settings.signal?.reason);
@@ -386,7 +392,7 @@ export class QueueWorker implements Worker {
   }
 
   /** The handler counts as running until the message is settled, so its lease is renewed and `stop` waits for it. */
-  #deadLetter(running: Running, reason: string, cause: unknown): void {
+  #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
     running.cancelTimeout?.();
     const { message } = running;
     this.#deps.deadLetters.prepare(message, reason).then(
@@ -405,7 +411,7 @@ export class QueueWorker implements Worker {
     );
   }
 
-  #handlerEnded(running: Running): void {
+  #handlerEnded(running: ActiveHandler): void {
     running.cancelTimeout?.();
     this.#leases.drop(running.message);
     this.#running.delete(running);
@@ -415,7 +421,7 @@ export class QueueWorker implements Worker {
       return;
     }
     if (this.#groups !== undefined) {
-      this.#groupPrefetch.took(this.#deps.timers.nowMs() - running.begunMs);
+      this.#groupPrefetch.recordDuration(this.#deps.timers.nowMs() - running.startedMs);
       if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
     }
     this.#startHandlers();
@@ -462,7 +468,7 @@ export class QueueWorker implements Worker {
     for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
     this.#releaseBlocked();
     this.#heldBack.clear();
-    this.#settlements.hurry();
+    this.#settlements.flush();
     const { timers, receiver } = this.#deps;
     const { stopTimeoutMs } = this.#settings;
     this.#awaitsLastPoll = true;
@@ -472,7 +478,7 @@ export class QueueWorker implements Worker {
       this.#finishIfDone();
     };
     const cancelDrainTimer = timers.schedule(Math.min(LAST_POLL_MS, stopTimeoutMs), onDrained);
-    void receiver.quiet().then(onDrained);
+    void receiver.drained().then(onDrained);
     const abortMs = stopTimeoutMs - Math.min(ABORT_GRACE_MS, stopTimeoutMs / 10);
     this.#cancelAbort = timers.schedule(abortMs, () => this.#abortRunning());
     // Handlers and calls that outlast the timeout are abandoned, and their leases are no longer renewed.
@@ -488,7 +494,7 @@ export class QueueWorker implements Worker {
 
   #finishIfDone(): void {
     if (!this.#stopping || this.#awaitsLastPoll) return;
-    if (this.#running.size === 0 && this.#settlements.open === 0) this.#end();
+    if (this.#running.size === 0 && this.#settlements.pending === 0) this.#end();
   }
 
   #end(): void {

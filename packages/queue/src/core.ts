@@ -8,9 +8,9 @@ import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { Catalogue } from "./remembered/catalogue.ts";
 import { ChainHash } from "./remembered/chain.ts";
-import { MoveLedger } from "./remembered/move-tasks.ts";
+import { MoveTaskTable } from "./remembered/move-tasks.ts";
 import { RequestLedger } from "./remembered/request-ledger.ts";
-import { MARK, type Unit, UnitLedger } from "./remembered/units.ts";
+import { MARK, type Unit, UnitTracker } from "./remembered/units.ts";
 
 /** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
 export class BodyCounts {
@@ -49,7 +49,7 @@ export const STEP = {
   queue: 9,
   purge: 10,
   replay: 11,
-  refuse: 12,
+  reject: 12,
   accept: 13,
   drop: 14,
   session: 15,
@@ -86,14 +86,14 @@ export class Core {
   readonly chain: ChainHash = new ChainHash();
   readonly pool: PagePool<QueueState>;
   readonly wheel: TimingWheel;
-  readonly units: UnitLedger = new UnitLedger();
+  readonly units: UnitTracker = new UnitTracker();
   readonly requests: RequestLedger = new RequestLedger(this.units, () => this.takeUnit());
   readonly catalogue: Catalogue = new Catalogue(this.units);
-  readonly moves: MoveLedger = new MoveLedger(this.units);
+  readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   /** Pages of purged messages whose memory has not been freed yet. Not replicated. */
-  doomed: QueuePage[] = [];
-  readonly births: BodyCounts = new BodyCounts();
-  readonly deaths: BodyCounts = new BodyCounts();
+  purgedPages: QueuePage[] = [];
+  readonly addedBodies: BodyCounts = new BodyCounts();
+  readonly releasedBodies: BodyCounts = new BodyCounts();
   woken: QueueState[] = [];
   /** Counts creations, updates and deletions of queues, for cache invalidation. Not replicated. */
   queueChanges = 0;

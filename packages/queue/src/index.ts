@@ -153,7 +153,7 @@ export { QueueMachine } from "./machine.ts";
 export type { ExplainView } from "./operations/explain-view.ts";
 export type { GrantOfRequest } from "./operations/grant-view.ts";
 export { leasesOf } from "./operations/grant-view.ts";
-export type { QueueFigures, QueueLoad } from "./operations/load-view.ts";
+export type { QueueLoad, QueueStats } from "./operations/load-view.ts";
 export type { MoveTaskView } from "./operations/move-view.ts";
 export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
 export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
@@ -174,7 +174,7 @@ export {
   type QueueCounts,
   readQueueCounts,
 } from "./remembered/queue-counts.ts";
-export type { RequestAge } from "./remembered/request-age.ts";
+export type { ArchivedGeneration } from "./remembered/request-age.ts";
 export { asKeyHash, withContent } from "./remembered/request-hash.ts";
-export { SETTING_MARK } from "./remembered/setting-mark.ts";
+export { SETTING_PREFIX } from "./remembered/setting-mark.ts";
 export type { CheckpointPart, CheckpointUnit } from "./remembered/units.ts";

@@ -19,12 +19,12 @@ import { findViolation } from "./invariants.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { TOP } from "./order/fair-state.ts";
 import type { FifoState } from "./order/fifo-state.ts";
-import { PLACE } from "./pages/page.ts";
+import { STATE } from "./pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import type { Key } from "./remembered/key-index.ts";
 import type { MoveTask, MoveTasks } from "./remembered/move-tasks.ts";
-import { Loader } from "./remembered/snapshot.ts";
+import { CheckpointLoader } from "./remembered/snapshot.ts";
 
 let store: UnitStore | undefined;
 
@@ -34,7 +34,7 @@ function load(): Core {
     checkpoint(lived().machine, store, { mode: "full" });
   }
   const core = new Core(groupId(0));
-  const loader = new Loader(core);
+  const loader = new CheckpointLoader(core);
   for (const [key, bytes] of store) expect(loader.unit(key, bytes)).toBeUndefined();
   expect(loader.finish()).toBeUndefined();
   return core;
@@ -53,7 +53,7 @@ function queueOf(core: Core, id: number): QueueState {
 }
 
 /** Returns the queue's messages that are in the given state, in sequence order. */
-function all(core: Core, id: number, state: keyof typeof PLACE): Found[] {
+function all(core: Core, id: number, state: keyof typeof STATE): Found[] {
   return queueOf(core, id)
     .pages.all()
     .flatMap((page) =>
@@ -63,10 +63,10 @@ function all(core: Core, id: number, state: keyof typeof PLACE): Found[] {
         reference: referenceTo(page, slot),
       })),
     )
-    .filter(({ page, slot }) => page.place(slot) === PLACE[state]);
+    .filter(({ page, slot }) => page.state(slot) === STATE[state]);
 }
 
-function first(core: Core, id: number, state: keyof typeof PLACE): Found {
+function first(core: Core, id: number, state: keyof typeof STATE): Found {
   const [found] = all(core, id, state);
   if (found === undefined) throw new Error(`no ${state} message in queue ${id}`);
   return found;
@@ -223,7 +223,7 @@ describe("queue invariants", () => {
     ["message 2 is not in the outbox", (core) => (queueOf(core, FIFO).outboxSequences[0] = 2)],
   ])("the queue check reports: %s", (...violation) => expectReported((core) => core, violation));
 
-  it.each<[keyof typeof PLACE, number]>([
+  it.each<[keyof typeof STATE, number]>([
     ["delayed", PLAIN],
     ["fresh", PLAIN],
     ["redelivered", PLAIN],
@@ -309,7 +309,7 @@ describe("fair queue invariants", () => {
   it.each<Violation<Of>>([
     ["a message group has no messages", ({ fair }) => fair.tenants.open(NEW_KEY)],
     ["a message belongs to a missing group", ({ ready }) => ready.page.setGroup(ready.slot, 9)],
-    ["group 1 has 4 messages, counted 3", ({ fair, busy }) => fair.tenants.hold(busy)],
+    ["group 1 has 4 messages, counted 3", ({ fair, busy }) => fair.tenants.retain(busy)],
     [
       "group 2 has 3 ready messages, counted 2",
       ({ fair, idle }) => fair.tenants.setWord(idle, TOP + 1, 3),
@@ -323,7 +323,7 @@ describe("fair queue invariants", () => {
     ],
     [
       "the first ready message across all groups is wrong",
-      ({ fair, busy }) => fair.putAside([busy]),
+      ({ fair, busy }) => fair.exclude([busy]),
     ],
     [
       "a page has the wrong count of grouped ready messages",
@@ -377,7 +377,7 @@ describe("FIFO queue invariants", () => {
   }
 
   it.each<Violation<Of>>([
-    ["its groups hold 8 messages, but it stores 7", ({ fifo, group }) => fifo.groups.hold(group)],
+    ["its groups hold 8 messages, but it stores 7", ({ fifo, group }) => fifo.groups.retain(group)],
     [
       "not every message is linked into its group's chain",
       ({ fifo, one, group }) => {
@@ -415,22 +415,22 @@ describe("FIFO queue invariants", () => {
     ["has no messages", ({ fifo }) => fifo.groups.open(NEW_KEY)],
     [
       "has a message count below the length of its chain",
-      ({ fifo, group }) => fifo.groups.letGo(group),
+      ({ fifo, group }) => fifo.groups.release(group),
     ],
     ["has a ready head but no ticket", ({ fifo, group }) => fifo.groups.leaveRound(group)],
     [
       "has a ticket but no ready head",
-      ({ fifo, locked }) => fifo.groups.joinRound(locked, fifo.nextTurn),
+      ({ fifo, locked }) => fifo.groups.joinRound(locked, fifo.nextTicket),
     ],
     [
       "has a ticket that has not been issued",
-      ({ fifo, next }) => (fifo.nextTurn = fifo.groups.turn(next)),
+      ({ fifo, next }) => (fifo.nextTicket = fifo.groups.ticket(next)),
     ],
     [
       "the round is not in ticket order",
       ({ fifo, group, next }) => {
         fifo.groups.leaveRound(group);
-        fifo.groups.joinRound(group, fifo.groups.turn(next));
+        fifo.groups.joinRound(group, fifo.groups.ticket(next));
       },
     ],
     ["2 groups in the round, counted 1", ({ fifo, group }) => fifo.groups.setWord(group, 9, 0)],

@@ -6,8 +6,8 @@ import type { Core } from "./core.ts";
 import { checkFair } from "./order/fair-invariants.ts";
 import { checkFifo } from "./order/fifo-invariants.ts";
 import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
-import { FLAG_LEASE, PLACE } from "./pages/page.ts";
-import { placeName, takesMessages } from "./pages/places.ts";
+import { FLAG_LEASE, STATE } from "./pages/page.ts";
+import { acceptsMessages, stateName } from "./pages/places.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
@@ -26,7 +26,7 @@ export function findViolation(core: Core): string | undefined {
     return "the id list does not contain every queue";
   if (core.stored !== stored) return `${core.stored} messages in total, counted ${stored}`;
   // Purged messages stay in the timing wheel until their pages are swept.
-  if (core.doomed.length === 0 && core.wheel.size !== timed) {
+  if (core.purgedPages.length === 0 && core.wheel.size !== timed) {
     return `the timing wheel holds ${core.wheel.size} messages, but ${timed} are leased or delayed`;
   }
   const moves = checkMoves(core);
@@ -79,7 +79,7 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
     const isOpen = page === last && !page.full;
     if (page.live === 0 && !isOpen) return "an empty page was not freed";
     // A page that is too old to accept messages can become the last page again when all later pages are freed.
-    const isNext = isOpen && takesMessages(page, Math.floor(core.now / 1_000));
+    const isNext = isOpen && acceptsMessages(page, Math.floor(core.now / 1_000));
     if (isNext && end !== queue.nextSequence)
       return "the open page does not end at the next sequence number";
     const found = checkPage(core, page, count);
@@ -87,10 +87,10 @@ function checkQueue(core: Core, queue: QueueState): string | undefined {
   }
   if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
   // Purged messages stay in these tables until their pages are swept.
-  if (core.doomed.length === 0 && queue.countsInTable.size !== count.inTable) {
+  if (core.purgedPages.length === 0 && queue.countsInTable.size !== count.inTable) {
     return `${queue.countsInTable.size} receive counts in the table, counted ${count.inTable}`;
   }
-  if (core.doomed.length === 0 && queue.failures.size !== count.failed) {
+  if (core.purgedPages.length === 0 && queue.failures.size !== count.failed) {
     return `${queue.failures.size} failure reasons in the table, counted ${count.failed}`;
   }
   const found = checkCounters(queue, count);
@@ -113,7 +113,7 @@ function checkCounters(queue: QueueState, count: Count): string | undefined {
     const sequence = queue.outboxSequences[queue.outboxHead + i] ?? 0;
     const page = queue.find(sequence);
     const slot = sequence - (page?.firstSequence ?? 0);
-    if (page === undefined || page.place(slot) !== PLACE.outbox)
+    if (page === undefined || page.state(slot) !== STATE.outbox)
       return `message ${sequence} is not in the outbox`;
     if (page.token(slot) !== queue.outboxFirst + i)
       return `message ${sequence} has the wrong outbox number`;
@@ -126,30 +126,30 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   let fresh = 0;
   let redelivered = 0;
   for (let slot = 0; slot < page.used; slot++) {
-    const state = page.place(slot);
+    const state = page.state(slot);
     const isFresh = page.isReady(slot, false);
     const isRedelivered = page.isReady(slot, true);
     // In a standard queue, ready messages with a group are in their tenant's heap instead of the bitmaps.
     const isMarked = page.queue.fifo !== undefined || page.group(slot) === 0;
-    if (isFresh !== (isMarked && state === PLACE.fresh)) {
+    if (isFresh !== (isMarked && state === STATE.fresh)) {
       return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
     }
-    if (isRedelivered !== (isMarked && state === PLACE.redelivered)) {
+    if (isRedelivered !== (isMarked && state === STATE.redelivered)) {
       return `${nameOf(page, slot)} disagrees with the redelivered bitmap`;
     }
-    if (state === PLACE.dead) continue;
+    if (state === STATE.dead) continue;
     live += 1;
     if (isFresh) fresh += 1;
     if (isRedelivered) redelivered += 1;
-    if (state === PLACE.fresh) count.fresh += 1;
-    if (state === PLACE.redelivered) count.redelivered += 1;
+    if (state === STATE.fresh) count.fresh += 1;
+    if (state === STATE.redelivered) count.redelivered += 1;
     const found = checkSlot(core, page, slot);
     if (found !== undefined) return `${nameOf(page, slot)} ${found}`;
     if (page.receiveCount(slot) >= COUNT_IN_TABLE) count.inTable += 1;
     if (page.failure(slot) !== "") count.failed += 1;
-    if (state === PLACE.leased) count.leased += 1;
-    if (state === PLACE.delayed) count.delayed += 1;
-    if (state === PLACE.outbox) count.outbox += 1;
+    if (state === STATE.leased) count.leased += 1;
+    if (state === STATE.delayed) count.delayed += 1;
+    if (state === STATE.outbox) count.outbox += 1;
   }
   if (live !== page.live) return `a page has ${page.live} live messages, counted ${live}`;
   if (fresh !== page.freshCount) return "a page has the wrong count of fresh messages";
@@ -160,11 +160,11 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
 
 /** Only called for a violation, because the check at startup may visit ten million messages. */
 function nameOf(page: QueuePage, slot: number): string {
-  return `message ${page.firstSequence + slot} (${placeName(page.place(slot))})`;
+  return `message ${page.firstSequence + slot} (${stateName(page.state(slot))})`;
 }
 
 function checkSlot(core: Core, page: QueuePage, slot: number): string | undefined {
-  const state = page.place(slot);
+  const state = page.state(slot);
   const queue = page.queue;
   if (page.entry(slot) > core.appliedIndex)
     return "refers to a log entry that has not been applied";
@@ -174,7 +174,7 @@ function checkSlot(core: Core, page: QueuePage, slot: number): string | undefine
   if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;
   if (page.receiveCount(slot) < 1) return "has a lease but a receive count of 0";
   if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
-  if (state !== PLACE.outbox && page.token(slot) >= queue.nextToken)
+  if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)
     return "has a fencing token that has not been issued";
   return undefined;
 }

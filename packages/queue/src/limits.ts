@@ -69,7 +69,7 @@ export const MOVES_RUNNING_MAX = 100;
 /** The highest rate of a move task, in messages per second. */
 export const MOVE_RATE_MAX = 100_000;
 /** The rate of a move task that was started without one, in messages per second. */
-export const MOVE_RATE_USUAL = 10_000;
+export const MOVE_RATE_DEFAULT = 10_000;
 /** The minimum interval between two steps of a move task that has used up its credit. */
 export const MOVE_STEP_MS = 100;
 /** A move task accumulates credit for at most this long, so it does not burst after a longer pause. */

@@ -22,32 +22,36 @@ import { Core, STEP } from "./core.ts";
 import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
-import { Call, refuse } from "./operations/call.ts";
+import { Call, reject } from "./operations/call.ts";
 import { originFor } from "./operations/dead-letter.ts";
 import { dispatch } from "./operations/dispatch.ts";
-import { endAllLeases, raiseNumbers } from "./operations/end-leases.ts";
+import { advanceCounters, endAllLeases } from "./operations/end-leases.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
 import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
-import { houseIsPending, keepHouse, sweepDoomed } from "./operations/housekeeping.ts";
+import {
+  isHousekeepingPending,
+  runHousekeeping,
+  sweepPurgedPages,
+} from "./operations/housekeeping.ts";
 import {
   type LoadRange,
   oldestSecondOf,
-  type QueueFigures,
   type QueueLoad,
-  viewFigures,
+  type QueueStats,
   viewLoads,
+  viewStats,
 } from "./operations/load-view.ts";
 import { type MoveTaskView, viewTasks } from "./operations/move-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
 import { findSetting, listSettings, type SettingView } from "./operations/settings-view.ts";
 import { type FairnessView, viewFairness } from "./order/fair.ts";
-import { type MemoryView, weigh } from "./pages/memory.ts";
-import { PLACE } from "./pages/page.ts";
+import { type MemoryView, measureMemory } from "./pages/memory.ts";
+import { STATE } from "./pages/page.ts";
 import type { CatalogueEntry } from "./remembered/catalogue.ts";
 import { KEY_WORDS, type Key, readKey } from "./remembered/key-index.ts";
-import { answerAgain, replay } from "./remembered/replay.ts";
-import type { RequestAge } from "./remembered/request-age.ts";
-import { HeaderUnit, Loader } from "./remembered/snapshot.ts";
+import { replay, replayOutcome } from "./remembered/replay.ts";
+import type { ArchivedGeneration } from "./remembered/request-age.ts";
+import { CheckpointLoader, HeaderUnit } from "./remembered/snapshot.ts";
 import type { CheckpointPart } from "./remembered/units.ts";
 
 /** The number of purged pages that are freed after each entry. */
@@ -99,7 +103,7 @@ export class QueueMachine {
   readonly #core: Core;
   readonly #call: Call = new Call();
   readonly #header: HeaderUnit;
-  #loader: Loader | undefined = undefined;
+  #loader: CheckpointLoader | undefined = undefined;
 
   /** A page is packed when it has at least `sparseSlots` slots per live message. This affects only memory use. */
   constructor(options: { readonly group: GroupId; readonly sparseSlots?: number }) {
@@ -133,12 +137,12 @@ export class QueueMachine {
     core.chain.number(index);
     core.chain.number(core.now);
     core.requests.advance(core.now);
-    keepHouse(core);
+    runHousekeeping(core);
     this.#call.enter(index, data, sink !== undefined);
     const operations = this.#applyCommands(header.commands, sink);
     const vector = readMatchVector(data);
     if (vector !== undefined) core.matchVector = vector;
-    if (core.doomed.length > 0) sweepDoomed(core, SWEEP_PAGES_PER_ENTRY);
+    if (core.purgedPages.length > 0) sweepPurgedPages(core, SWEEP_PAGES_PER_ENTRY);
     core.pool.packSparse();
     return operations;
   }
@@ -159,7 +163,7 @@ export class QueueMachine {
       } else {
         // After a malformed command the start of the next one is unknown, so the rest are rejected too.
         broken = true;
-        refuse(core, call, "malformed");
+        reject(core, call, "malformed");
       }
       if (sink !== undefined && call.outcome !== undefined) sink.outcome(ordinal, call.outcome);
     }
@@ -195,7 +199,7 @@ export class QueueMachine {
 
   /** Whether work that is already due was deferred to the next entry. */
   pending(): boolean {
-    return houseIsPending(this.#core);
+    return isHousekeepingPending(this.#core);
   }
 
   /** The 32-byte cluster secret, once `initCluster` has been applied. */
@@ -289,15 +293,15 @@ export class QueueMachine {
   }
 
   /** Whether the request ledger has the request id of a validated command, so that it would be treated as a retry. */
-  remembersRequest(command: Uint8Array): boolean {
+  isKnownRequest(command: Uint8Array): boolean {
     const id = requestIdBytes(command);
     return id !== undefined && this.#core.requests.find(id) !== undefined;
   }
 
   /** Whether the request ledger or the request archive has a command with this request id hash. */
-  remembersId(hash: Uint8Array): boolean {
+  isKnownRequestHash(hash: Uint8Array): boolean {
     const { requests } = this.#core;
-    return requests.findHash(hash) !== undefined || requests.late.find(hash) !== undefined;
+    return requests.findHash(hash) !== undefined || requests.archive.find(hash) !== undefined;
   }
 
   /**
@@ -305,29 +309,29 @@ export class QueueMachine {
    * that the log could execute it again. Returns undefined if the id is unknown or the command is safe to repeat. The
    * leader must call this before it proposes a command.
    */
-  answerOfLate(
+  archivedOutcome(
     command: Uint8Array,
     of: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
   ): Exclude<Outcome, GrantedOutcome> | undefined {
     const id = requestIdBytes(command);
     if (id?.[0] !== REQUEST_HASH) return undefined;
-    const record = this.#core.requests.findLate(id.subarray(1));
-    return record === undefined ? undefined : answerAgain(of, record);
+    const record = this.#core.requests.findArchived(id.subarray(1));
+    return record === undefined ? undefined : replayOutcome(of, record);
   }
 
   /** Yields the complete generations of the request archive, oldest first. They are equal on all replicas. */
-  finishedRequests(): Iterable<RequestAge> {
-    return this.#core.requests.late.finished();
+  archivedGenerations(): Iterable<ArchivedGeneration> {
+    return this.#core.requests.archive.generations();
   }
 
   /** Archives one more chunk of request records. Each entry does the same, but an idle cluster has few entries. */
-  takeOverRequests(): void {
-    this.#core.requests.late.takeOver();
+  archiveNextChunk(): void {
+    this.#core.requests.archive.archiveNextChunk();
   }
 
   /** Adds an archived generation from disk or from a peer. Returns false if it is malformed. */
-  recallRequests(generation: RequestAge): boolean {
-    return this.#core.requests.late.recall(generation);
+  restoreGeneration(generation: ArchivedGeneration): boolean {
+    return this.#core.requests.archive.restore(generation);
   }
 
   /** Returns the grant of an earlier attempt of a validated receive, if it is known and was not empty. */
@@ -346,8 +350,8 @@ export class QueueMachine {
   }
 
   /** Returns the message counts and cumulative counters of all queues, in no particular order. */
-  figures(): readonly QueueFigures[] {
-    return viewFigures(this.#core);
+  stats(): readonly QueueStats[] {
+    return viewStats(this.#core);
   }
 
   /** Lists messages without receiving them. Returns undefined if the queue does not exist. */
@@ -401,7 +405,7 @@ export class QueueMachine {
   }
 
   /** Whether a FIFO queue has a record of this receive attempt key, which makes the receive a retry. */
-  remembersAttempt(queueId: QueueId, attempt: Uint8Array): boolean {
+  isKnownAttempt(queueId: QueueId, attempt: Uint8Array): boolean {
     const fifo = this.#core.queues.get(queueId)?.fifo;
     const key: Key = new Uint32Array(KEY_WORDS);
     readKey(attempt, 0, key);
@@ -461,23 +465,23 @@ export class QueueMachine {
   }
 
   /** Reports the bodies that became referenced since the last call. An entry may be reported more than once. */
-  drainBodyBirths(each: (entry: LogIndex, count: number) => void): void {
-    this.#core.births.drain((entry, count) => each(entry as LogIndex, count));
+  drainAddedBodies(each: (entry: LogIndex, count: number) => void): void {
+    this.#core.addedBodies.drain((entry, count) => each(entry as LogIndex, count));
   }
 
   /** Reports the bodies that became unreferenced since the last call. An entry may be reported more than once. */
-  drainBodyDeaths(each: (entry: LogIndex, count: number) => void): void {
-    this.#core.deaths.drain((entry, count) => each(entry as LogIndex, count));
+  drainReleasedBodies(each: (entry: LogIndex, count: number) => void): void {
+    this.#core.releasedBodies.drain((entry, count) => each(entry as LogIndex, count));
   }
 
   /** Reports all referenced bodies, for use after a restore. An entry may be reported more than once. */
   forEachLiveBody(each: (entry: LogIndex, count: number) => void): void {
     for (const page of this.#core.pool.all()) {
-      if (page.doomed) continue;
+      if (page.purged) continue;
       let entry = 0;
       let count = 0;
       for (let slot = 0; slot < page.used; slot++) {
-        if (page.place(slot) === PLACE.dead) continue;
+        if (page.state(slot) === STATE.dead) continue;
         if (page.entry(slot) !== entry) {
           if (count > 0) each(entry as LogIndex, count);
           entry = page.entry(slot);
@@ -496,17 +500,17 @@ export class QueueMachine {
   ): void {
     for (const page of this.#core.pool.all()) {
       const owner = page.queue.id;
-      if (page.doomed) continue;
+      if (page.purged) continue;
       let first = 0;
       let last = page.used - 1;
-      while (first <= last && page.place(first) === PLACE.dead) first++;
-      while (last >= first && page.place(last) === PLACE.dead) last--;
+      while (first <= last && page.state(first) === STATE.dead) first++;
+      while (last >= first && page.state(last) === STATE.dead) last--;
       // Sent messages are in log order, so a page without moved messages can be skipped by its first and last entry.
       const sorted = page.origin === undefined;
       if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
       for (let slot = first; slot <= last; slot++) {
         const entry = page.entry(slot);
-        if (entry < range.from || entry > range.upTo || page.place(slot) === PLACE.dead) continue;
+        if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;
         visit(entry as LogIndex, page.offset(slot), owner, (page.firstSequence + slot) as Sequence);
       }
     }
@@ -514,7 +518,7 @@ export class QueueMachine {
 
   /** Frees up to `pages` pages of purged messages, and returns whether more remain. Not replicated. */
   sweep(pages: number): boolean {
-    return sweepDoomed(this.#core, pages);
+    return sweepPurgedPages(this.#core, pages);
   }
 
   /** Starts a checkpoint of the current state: either the units changed since the last successful one, or all units. */
@@ -538,7 +542,7 @@ export class QueueMachine {
    * the backup was taken. Every replica must call it before applying anything else.
    */
   raiseTokens(): void {
-    raiseNumbers(this.#core);
+    advanceCounters(this.#core);
   }
 
   /**
@@ -554,20 +558,20 @@ export class QueueMachine {
    */
   loadUnit(key: number, bytes: Uint8Array): string | undefined {
     assert(this.#core.appliedIndex === 0, "units can only be loaded into a new machine");
-    this.#loader ??= new Loader(this.#core);
+    this.#loader ??= new CheckpointLoader(this.#core);
     return this.#loader.unit(key, bytes);
   }
 
   /** Completes loading. Returns an error message if the units are inconsistent; the machine must then be discarded. */
   finishLoad(): string | undefined {
-    const loader = this.#loader ?? new Loader(this.#core);
+    const loader = this.#loader ?? new CheckpointLoader(this.#core);
     this.#loader = undefined;
     return loader.finish();
   }
 
   /** Measures the memory of the message index by visiting every page. */
   memory(): MemoryView {
-    return weigh(this.#core);
+    return measureMemory(this.#core);
   }
 
   /** Recounts the whole state and describes the first violated invariant. Returns undefined if all hold. */
@@ -584,7 +588,7 @@ function execute(core: Core, call: Call): void {
   }
   const known = core.requests.find(id);
   if (known === "expired") {
-    refuse(core, call, "session-expired");
+    reject(core, call, "session-expired");
     return;
   }
   if (known !== undefined) {

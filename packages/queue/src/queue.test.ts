@@ -31,7 +31,7 @@ function fifo(): QueueState {
   const settings = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   queue.attributes = { ...DEFAULT_ATTRIBUTES, fifo: settings };
   queue.fifo = new FifoState(core, ID);
-  queue.fifo.nextTurn = 77;
+  queue.fifo.nextTicket = 77;
   return queue;
 }
 
@@ -70,7 +70,7 @@ describe("the checkpoint unit of a queue", () => {
       acceptedThrough,
     });
     expect(decoded.stored).toBe(4_321);
-    expect(decoded.fifo?.nextTurn).toBe(queue.fifo && 77);
+    expect(decoded.fifo?.nextTicket).toBe(queue.fifo && 77);
   });
 
   it("a queue unit with more than 4,096 accept sources is rejected", () => {
@@ -103,7 +103,7 @@ describe("the checkpoint unit of a queue", () => {
     [
       "ticket",
       ({ fifo: state }) => {
-        if (state !== undefined) state.nextTurn = 0;
+        if (state !== undefined) state.nextTicket = 0;
       },
     ],
   ])("a queue unit whose next %s is 0 is rejected", (_, corrupt) => {

@@ -138,7 +138,7 @@ export class QueueState implements Unit {
       writer.u48(source);
       writer.u53(this.acceptedThrough.get(source) ?? 0);
     }
-    if (this.fifo !== undefined) writer.u48(this.fifo.nextTurn);
+    if (this.fifo !== undefined) writer.u48(this.fifo.nextTicket);
     if (this.purgedAtMs !== undefined) writer.u48(this.purgedAtMs);
   }
 }
@@ -181,8 +181,8 @@ export function decodeQueue(
   }
   if (queue.attributes.fifo !== undefined) {
     queue.fifo = new FifoState(host, id);
-    queue.fifo.nextTurn = reader.u48();
-    if (queue.fifo.nextTurn === 0) return undefined;
+    queue.fifo.nextTicket = reader.u48();
+    if (queue.fifo.nextTicket === 0) return undefined;
   }
   if (isPurged) queue.purgedAtMs = reader.u48();
   if (queue.nextSequence === 0 || queue.nextToken === 0 || queue.outboxFirst === 0)

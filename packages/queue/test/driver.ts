@@ -113,8 +113,8 @@ export class Driver {
       if (left === 0) this.bodies.delete(entry);
       else this.bodies.set(entry, left);
     };
-    this.machine.drainBodyBirths(count);
-    this.machine.drainBodyDeaths((entry, deaths) => count(entry, -deaths));
+    this.machine.drainAddedBodies(count);
+    this.machine.drainReleasedBodies((entry, deaths) => count(entry, -deaths));
   }
 }
 

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { QueueMachine, queueId } from "../src/index.ts";
 import { SESSIONS_MAX } from "../src/limits.ts";
 import { RequestLedger } from "../src/remembered/request-ledger.ts";
-import { UnitLedger } from "../src/remembered/units.ts";
+import { UnitTracker } from "../src/remembered/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { FIFO, filled, lived, PLAIN, send } from "./lived.ts";
@@ -12,7 +12,7 @@ import { FIFO, filled, lived, PLAIN, send } from "./lived.ts";
 describe("request ids", () => {
   it("are remembered for less when there are too many, and the window says so", () => {
     let units = 0;
-    const ledger = new RequestLedger(new UnitLedger(), () => ++units);
+    const ledger = new RequestLedger(new UnitTracker(), () => ++units);
     expect(ledger.windowMs).toBe(60_000);
     const id = new Uint8Array(17).fill(1);
     // A receive of scattered messages leaves the largest records.
@@ -57,28 +57,28 @@ describe("a machine", () => {
     const known = (): unknown => {
       const id = requestIdOf("sent");
       return [
-        machine.remembersRequest(encodeCommand(sent)),
-        id.kind === "hash" && machine.remembersId(id.hash),
-        machine.answerOfLate(encodeCommand(sent), about) !== undefined,
+        machine.isKnownRequest(encodeCommand(sent)),
+        id.kind === "hash" && machine.isKnownRequestHash(id.hash),
+        machine.archivedOutcome(encodeCommand(sent), about) !== undefined,
         machine.grantOfRequest(encodeCommand(received)),
       ];
     };
     expect(known()).toEqual([false, false, false, undefined]);
     driver.run([sent, received]);
     expect(known()).toEqual([true, true, false, { first: 1, count: 1 }]);
-    expect(machine.remembersRequest(encodeCommand(send(1, 1)))).toBe(false);
+    expect(machine.isKnownRequest(encodeCommand(send(1, 1)))).toBe(false);
     for (let minute = 1; minute <= 4; minute++) driver.run([], 1_000 + minute * 60_000);
     expect(known()).toEqual([false, true, true, undefined]);
-    expect(machine.answerOfLate(encodeCommand(sent), about)).toMatchObject({
+    expect(machine.archivedOutcome(encodeCommand(sent), about)).toMatchObject({
       kind: "sent",
       firstSequence: 1,
     });
-    expect(machine.answerOfLate(encodeCommand(send(1, 1)), about)).toBeUndefined();
+    expect(machine.archivedOutcome(encodeCommand(send(1, 1)), about)).toBeUndefined();
     const other = new QueueMachine({ group: groupId(0) });
-    const ages = [...machine.finishedRequests()];
+    const ages = [...machine.archivedGenerations()];
     expect(ages.length).toBeGreaterThan(0);
-    for (const age of ages) expect(other.recallRequests(age)).toBe(true);
-    expect(other.answerOfLate(encodeCommand(sent), about)).toMatchObject({ kind: "sent" });
+    for (const age of ages) expect(other.restoreGeneration(age)).toBe(true);
+    expect(other.archivedOutcome(encodeCommand(sent), about)).toMatchObject({ kind: "sent" });
   });
 
   it("answers a retry at once that the next entry could make it forget", () => {
@@ -90,7 +90,7 @@ describe("a machine", () => {
     driver.run([], 119_999);
     const about = { kind: "send", queueId: queueId(1) } as const;
     // As a leader does: what is answered here is not put into the log.
-    const answer = driver.machine.answerOfLate(encodeCommand(sent), about);
+    const answer = driver.machine.archivedOutcome(encodeCommand(sent), about);
     if (answer === undefined) driver.run([sent], 120_000);
     expect(driver.machine.available(queueId(1))).toBe(1);
   });
@@ -99,10 +99,10 @@ describe("a machine", () => {
     const driver = lived();
     const { machine } = driver;
     const knows = (attempt: string): boolean =>
-      machine.remembersAttempt(queueId(FIFO), keyOf(attempt));
+      machine.isKnownAttempt(queueId(FIFO), keyOf(attempt));
     driver.run([{ op: "receive", queue: FIFO, limit: 1, attempt: "one" }]);
     expect([knows("one"), knows("two")]).toEqual([true, false]);
-    expect(machine.remembersAttempt(queueId(PLAIN), keyOf("one"))).toBe(false);
+    expect(machine.isKnownAttempt(queueId(PLAIN), keyOf("one"))).toBe(false);
     driver.run([], driver.timeMs + 300_000);
     expect(knows("one")).toBe(false);
   });

@@ -105,7 +105,7 @@ function lookAtMany({ name, words, values }: ScriptCommand, seen: Seen): string 
       return describe(machine.describe(queueId(idOf(words[0]))));
     case "figures":
       return machine
-        .figures()
+        .stats()
         .map(({ id, name: named, available, inFlight, delayed, ...rest }) => {
           const { deadLetterQueue, taken, granted, gone } = rest;
           const now = `available=${available} in-flight=${inFlight} delayed=${delayed}`;

@@ -1,11 +1,15 @@
 import { groupId, monotonic, must, type NodeId, nodeId } from "@kqueuey/base";
-import { QueueMachine, type RequestAge } from "@kqueuey/queue";
+import { type ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { AgeExchange } from "./age-exchange.ts";
 import { type AgeMessage, decodeAgeMessage, encodeAgeMessage } from "./wire/age-message.ts";
 
 /** Records of one request each. */
-function ageOf(startedAt: number, chunks: number, of: RequestAge["of"] = "calls"): RequestAge {
+function ageOf(
+  startedAt: number,
+  chunks: number,
+  of: ArchivedGeneration["of"] = "calls",
+): ArchivedGeneration {
   const record = (n: number): Uint8Array => {
     const bytes = new Uint8Array(14).fill(startedAt % 251);
     bytes.set([n, of === "keys" ? 1 : 0], 0);
@@ -45,12 +49,12 @@ class Nodes {
     this.#exchanges.get(id)?.beginAnew();
   }
 
-  give(id: number, ...ages: readonly RequestAge[]): void {
-    for (const age of ages) this.#machine(nodeId(id)).recallRequests(age);
+  give(id: number, ...ages: readonly ArchivedGeneration[]): void {
+    for (const age of ages) this.#machine(nodeId(id)).restoreGeneration(age);
   }
 
-  known(id: number): RequestAge[] {
-    return [...this.#machine(nodeId(id)).finishedRequests()];
+  known(id: number): ArchivedGeneration[] {
+    return [...this.#machine(nodeId(id)).archivedGenerations()];
   }
 
   /** Node 1 is called at `nowMs`, and whatever comes of it arrives; gives what was said. */

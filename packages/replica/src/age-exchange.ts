@@ -96,7 +96,7 @@ export class AgeExchange {
   }
 
   #known(): AgeOutline[] {
-    return Array.from(this.#machine().finishedRequests(), ({ chunks, ...age }) => ({
+    return Array.from(this.#machine().archivedGenerations(), ({ chunks, ...age }) => ({
       ...age,
       chunks: chunks.length,
     }));
@@ -120,7 +120,7 @@ export class AgeExchange {
 
   #give(to: NodeId, { age, chunk }: Extract<AgeMessage, { kind: "want" }>): void {
     let records = new Uint8Array(0);
-    for (const known of this.#machine().finishedRequests()) {
+    for (const known of this.#machine().archivedGenerations()) {
       if (nameOf(known) === nameOf(age)) records = new Uint8Array(known.chunks[chunk] ?? records);
     }
     this.#outside.sendAges(to, { kind: "chunk", age, chunk, records });
@@ -138,7 +138,7 @@ export class AgeExchange {
     if (isGone || fetch.chunks.length === fetch.age.chunks) {
       this.#fetches.shift();
       if (isGone) this.#askOthers(from);
-      else this.#machine().recallRequests({ ...fetch.age, chunks: fetch.chunks });
+      else this.#machine().restoreGeneration({ ...fetch.age, chunks: fetch.chunks });
     }
     this.#want();
   }

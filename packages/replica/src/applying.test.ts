@@ -156,14 +156,14 @@ describe("committed entries", () => {
 
   test("wait for a snapshot that comes in, which takes the place of all that were to come", () => {
     const age = { of: "calls", startedAt: 1, endedAt: 2, chunks: [new Uint8Array(0)] } as const;
-    machine.recallRequests(age);
+    machine.restoreGeneration(age);
     commit([undefined, undefined]);
     applying.isInstalling = true;
     expect(run()).toBeUndefined();
     const installed = new QueueMachine({ group: groupId(0) });
     installed.skip(logIndex(10));
     applying.replaceMachine(installed, term(7));
-    expect([...installed.finishedRequests()]).toEqual([age]);
+    expect([...installed.archivedGenerations()]).toEqual([age]);
     expect(applying.machine).toBe(installed);
     expect(applying.lastTerm).toBe(7);
     last = 10;

@@ -87,7 +87,7 @@ export class Applying {
 
   /** The state of an installed snapshot. */
   replaceMachine(machine: QueueMachine, lastTerm: Term): void {
-    for (const age of this.#machine.finishedRequests()) machine.recallRequests(age);
+    for (const age of this.#machine.archivedGenerations()) machine.restoreGeneration(age);
     this.#machine = machine;
     this.#lastTerm = lastTerm;
     this.#committed.clear();
@@ -121,9 +121,9 @@ export class Applying {
       last = entry.index;
     }
     if (last === undefined) return undefined;
-    this.#machine.drainBodyBirths((entry, count) => this.#store.bodiesBorn(entry, count));
+    this.#machine.drainAddedBodies((entry, count) => this.#store.bodiesBorn(entry, count));
     for (const { pending, outcome } of this.#outcomes.splice(0)) pending.settled(outcome);
-    this.#machine.drainBodyDeaths((entry, count) => this.#store.bodiesDied(entry, count));
+    this.#machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
     this.#raft.applied(last);
     return last;
   }

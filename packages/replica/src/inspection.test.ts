@@ -16,7 +16,7 @@ import {
   NO_REQUEST_ID,
   QueueMachine,
   queueId,
-  SETTING_MARK,
+  SETTING_PREFIX,
 } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import { type NodeStorage, openNodeStorage, type StoragePorts } from "@kqueuey/storage";
@@ -67,7 +67,7 @@ class StoppedNode {
         if (kind === "commands") machine.apply(index, data, undefined);
         else machine.skip(index);
       }
-      machine.drainBodyBirths((entry, count) => store.bodiesBorn(entry, count));
+      machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
       const membership = { index: none, membership: foundingMembers([nodeId(1)]) };
       const meta = { index: machine.appliedIndex, term: one };
       const bytes = encodeGroupMeta({ membership, recorded: [] });
@@ -181,7 +181,7 @@ describe("the directory of a node that does not run", () => {
     const { found, progress } = node.inspect();
     expect(found).toMatchObject({ ...read, queues: [orders, empty] });
     expect(progress).toEqual([1]);
-    node.run([creationOf(queueId(2), `${SETTING_MARK}x`), send("c"), "noop"]);
+    node.run([creationOf(queueId(2), `${SETTING_PREFIX}x`), send("c"), "noop"]);
     const queues = [{ ...orders, messages: 3 }, empty];
     expect(node.inspect().found).toMatchObject({ ...read, queues });
   });

@@ -9,7 +9,7 @@ import {
   newerEntry,
   type QueueId,
   type QueueMachine,
-  SETTING_MARK,
+  SETTING_PREFIX,
 } from "@kqueuey/queue";
 import {
   decodeNodeMeta,
@@ -138,8 +138,8 @@ export class Inspection {
         if (kind === "commands") machine.apply(index, data, undefined);
         else machine.skip(index);
       }
-      machine.drainBodyBirths((entry, count) => store.bodiesBorn(entry, count));
-      machine.drainBodyDeaths((entry, count) => store.bodiesDied(entry, count));
+      machine.drainAddedBodies((entry, count) => store.bodiesBorn(entry, count));
+      machine.drainReleasedBodies((entry, count) => store.bodiesDied(entry, count));
       this.#apply(store, machine);
     });
   }
@@ -187,7 +187,7 @@ export class Inspection {
       const messages = queue.available + queue.inFlight + queue.delayed + queue.outbox;
       return { name: queue.name, messages, damaged: damaged.get(id) ?? 0 };
     });
-    const own = queues.filter(({ name }) => !name.startsWith(SETTING_MARK));
+    const own = queues.filter(({ name }) => !name.startsWith(SETTING_PREFIX));
     const parts = { storage, store, machine, nodeId: nodeId(this.#nodeId) };
     const salvage = new Salvage(parts, this.#ports);
     this.#end({ kind: "read", node: this.#nodeId, queues: own, salvage });

@@ -1,22 +1,26 @@
 import { crc32 } from "node:zlib";
 import { groupId, toHex } from "@kqueuey/base";
-import { encodePurgeQueue, QueueMachine, queueId, type RequestAge } from "@kqueuey/queue";
+import { type ArchivedGeneration, encodePurgeQueue, QueueMachine, queueId } from "@kqueuey/queue";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { describe, expect, test } from "vitest";
 import { encodeAge, KeptRequests } from "./kept-requests.ts";
 import { creationOf, encoded, HandLog } from "./testing/hand-log.ts";
 
 /** So many records of one request each, a chunk for each. */
-function ageOf(startedAt: number, chunks: number, of: RequestAge["of"] = "calls"): RequestAge {
+function ageOf(
+  startedAt: number,
+  chunks: number,
+  of: ArchivedGeneration["of"] = "calls",
+): ArchivedGeneration {
   const record = (n: number): Uint8Array =>
     Uint8Array.of(n, startedAt, ...new Array(10).fill(5), 1, 9);
   const endedAt = startedAt + 60_000;
   return { of, startedAt, endedAt, chunks: Array.from({ length: chunks }, (_, n) => record(n)) };
 }
 
-function machineWith(...ages: readonly RequestAge[]): QueueMachine {
+function machineWith(...ages: readonly ArchivedGeneration[]): QueueMachine {
   const machine = new QueueMachine({ group: groupId(0) });
-  for (const age of ages) machine.recallRequests(age);
+  for (const age of ages) machine.restoreGeneration(age);
   return machine;
 }
 
@@ -30,7 +34,10 @@ function keepAll(kept: KeptRequests, disk: MemoryDisk, machine: QueueMachine): v
 }
 
 /** What a start takes in from the disk, and the files' keeper from then on. */
-function restart(disk: MemoryDisk): { readonly known: RequestAge[]; readonly kept: KeptRequests } {
+function restart(disk: MemoryDisk): {
+  readonly known: ArchivedGeneration[];
+  readonly kept: KeptRequests;
+} {
   const machine = machineWith();
   const kept = new KeptRequests({ disk, crc32 }, groupId(0));
   let isDone = false;
@@ -39,7 +46,7 @@ function restart(disk: MemoryDisk): { readonly known: RequestAge[]; readonly kep
   });
   disk.run();
   expect(isDone).toBe(true);
-  return { known: [...machine.finishedRequests()], kept };
+  return { known: [...machine.archivedGenerations()], kept };
 }
 
 function namesOn(disk: MemoryDisk): string[] {
@@ -206,10 +213,10 @@ describe("earlier requests", () => {
       const kept = new KeptRequests({ disk, crc32 }, groupId(0));
       kept.recall(machine, () => undefined);
       disk.run();
-      const chunks = [...machine.finishedRequests()].flatMap((known) => known.chunks);
+      const chunks = [...machine.archivedGenerations()].flatMap((known) => known.chunks);
       expect(chunks, "what is whole counts until then").toEqual(age.chunks.slice(0, 1));
-      machine.recallRequests(age);
-      expect([...machine.finishedRequests()]).toContainEqual(age);
+      machine.restoreGeneration(age);
+      expect([...machine.archivedGenerations()]).toContainEqual(age);
       keepAll(kept, disk, machine);
       expect(restart(disk).known).toContainEqual(age);
     }

@@ -10,7 +10,7 @@
  */
 import type { Crc32, GroupId } from "@kqueuey/base";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import type { QueueMachine, RequestAge } from "@kqueuey/queue";
+import type { ArchivedGeneration, QueueMachine } from "@kqueuey/queue";
 import type { Disk, StepDone } from "@kqueuey/storage";
 import { FileAppender, readWholeFile, renameDurably, runSteps } from "@kqueuey/storage";
 
@@ -74,7 +74,7 @@ export class KeptRequests {
             const { startedAt, endedAt, chunks, isWhole } = age;
             // A part goes by a name that no age has: by its own it would pass for the whole, which others may have.
             const knownAs = isWhole ? startedAt : startedAt + 1;
-            machine.recallRequests({ of, startedAt: knownAs, endedAt, chunks });
+            machine.restoreGeneration({ of, startedAt: knownAs, endedAt, chunks });
           }
           this.#kept.add(name);
           if (age?.isWhole !== true) this.#damaged.add(name);
@@ -87,10 +87,10 @@ export class KeptRequests {
 
   /** Writes down the next age that is not on disk, or removes one that nobody asks for any more. */
   keep(machine: QueueMachine): void {
-    for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) machine.takeOverRequests();
+    for (let chunk = 0; chunk < TAKEN_OVER_AT_A_LOOK; chunk++) machine.archiveNextChunk();
     if (this.#isBusy) return;
     const past = new Set(this.#kept);
-    for (const age of machine.finishedRequests()) {
+    for (const age of machine.archivedGenerations()) {
       const path = pathOfAge(this.#group, age);
       if (!past.delete(path) || this.#damaged.has(path)) {
         this.#write(age);
@@ -108,7 +108,7 @@ export class KeptRequests {
     }
   }
 
-  #write(age: RequestAge): void {
+  #write(age: ArchivedGeneration): void {
     this.#isBusy = true;
     const { disk, crc32 } = this.#ports;
     const path = pathOfAge(this.#group, age);
@@ -141,7 +141,7 @@ export class KeptRequests {
     runSteps(steps, finish);
   }
 
-  #kindOf(name: string): RequestAge["of"] | undefined {
+  #kindOf(name: string): ArchivedGeneration["of"] | undefined {
     const [prefix, group, startedAt = ""] = name.split("-");
     if (group !== String(this.#group) || !/^\d{1,15}$/.test(startedAt)) return undefined;
     if (prefix === PREFIXES.calls) return "calls";
@@ -150,16 +150,16 @@ export class KeptRequests {
 }
 
 /** The name of an age's file in a node's directory. */
-export function pathOfAge(group: GroupId, { of, startedAt }: RequestAge): string {
+export function pathOfAge(group: GroupId, { of, startedAt }: ArchivedGeneration): string {
   return `${PREFIXES[of]}-${group}-${startedAt}`;
 }
 
 /** The whole file of an age. */
-export function encodeAge(age: RequestAge, crc32: Crc32): readonly Uint8Array[] {
+export function encodeAge(age: ArchivedGeneration, crc32: Crc32): readonly Uint8Array[] {
   return [encodeHead(age, crc32), ...framed(age.chunks, crc32)];
 }
 
-function encodeHead(age: RequestAge, crc32: Crc32): Uint8Array {
+function encodeHead(age: ArchivedGeneration, crc32: Crc32): Uint8Array {
   const writer = new ByteWriter();
   writer.u32(MAGIC);
   writer.u8(VERSION);
@@ -182,7 +182,7 @@ function framed(chunks: readonly Uint8Array[], crc32: Crc32): Uint8Array[] {
 function decodeAge(
   bytes: Uint8Array,
   crc32: Crc32,
-): (Omit<RequestAge, "of"> & { readonly isWhole: boolean }) | undefined {
+): (Omit<ArchivedGeneration, "of"> & { readonly isWhole: boolean }) | undefined {
   const reader = new ByteReader(bytes);
   const isKnown = reader.u32() === MAGIC && reader.u8() === VERSION;
   const startedAt = reader.u48();

@@ -138,10 +138,10 @@ export class Receives {
     const coming = request.waitMs > 0 ? this.#waiters.coming(queue) : 0;
     const isLeft = !this.#outside.paused.has(queue) && !this.#isForOthers(queue);
     const available = isLeft ? machine.receivable(queue) + coming : 0;
-    const isKnown = machine.remembersRequest(command);
+    const isKnown = machine.isKnownRequest(command);
     const before = isKnown ? machine.grantOfRequest(command) : undefined;
     if (before !== undefined) this.#handOvers.share(queue, before, machine);
-    const isRetry = isKnown || (attempt !== undefined && machine.remembersAttempt(queue, attempt));
+    const isRetry = isKnown || (attempt !== undefined && machine.isKnownAttempt(queue, attempt));
     // A retry goes through the log although nothing is available: what it was granted is in flight.
     if (available > this.#waiters.promised(queue) || isRetry) {
       this.#keep(receive);

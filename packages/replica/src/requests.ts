@@ -135,7 +135,7 @@ export class Requests {
       ticket.reply({ kind: "outcome", outcome: { kind: "refused", reason: "wrong-state" } });
       return;
     }
-    const before = this.#outside.machine().answerOfLate(command, { kind: valid.kind, queueId });
+    const before = this.#outside.machine().archivedOutcome(command, { kind: valid.kind, queueId });
     if (before !== undefined) {
       ticket.reply({ kind: "outcome", outcome: before });
       return;
@@ -145,7 +145,7 @@ export class Requests {
     if (!isNodes && this.#throttled(ticket, command.length)) return;
     if (this.#toldOtherwise(ticket, queueId, request)) return;
     // A retry stores nothing: it is told what became of its first try.
-    const stores = SENDS.has(valid.kind) && !this.#outside.machine().remembersRequest(command);
+    const stores = SENDS.has(valid.kind) && !this.#outside.machine().isKnownRequest(command);
     if (stores && this.#outside.isStorageFull()) {
       // The same send may be among those, and must not be called refused. They are few: no more are taken.
       const isSure = this.#storing === 0;

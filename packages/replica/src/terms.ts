@@ -29,5 +29,5 @@ export function isMisjudged(
   const attributes = machine.attributes(queue);
   if (attributes === undefined) return false;
   const terms = call.kind === "receive" ? receiveTerms(attributes) : sendTerms(attributes);
-  return terms !== call.terms && !machine.remembersRequest(call.command);
+  return terms !== call.terms && !machine.isKnownRequest(call.command);
 }

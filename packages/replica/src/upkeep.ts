@@ -82,7 +82,7 @@ export class Upkeep {
   run(nowMs: MonotonicMs, context: UpkeepContext): void {
     this.#nextLookMs = nowMs + LOOK_EVERY_MS;
     context.machine.sweep(SWEEP_PAGES);
-    context.machine.drainBodyDeaths((entry, count) => this.#store.bodiesDied(entry, count));
+    context.machine.drainReleasedBodies((entry, count) => this.#store.bodiesDied(entry, count));
     this.#giveUpLog(context, nowMs);
     this.#keptRequests.keep(context.machine);
     const stats = this.#store.stats();

@@ -25,9 +25,9 @@ export type {
 } from "./config/spec.ts";
 export { CONFIG_FIELDS } from "./config/spec.ts";
 export { LOST_AND_FOUND } from "./host/directory-draft.ts";
-export { findUser } from "./host/directory-lock.ts";
-export { paceRuntime } from "./host/runtime-pace.ts";
-export { joinCluster, readPlace } from "./members/join.ts";
+export { findLockHolder } from "./host/directory-lock.ts";
+export { tuneV8 } from "./host/runtime-pace.ts";
+export { joinCluster, readJoinedNode } from "./members/join.ts";
 export { isMarkedRemoved } from "./members/removed.ts";
 export type { LogFields, Logger, LogOptions, RootLogger } from "./observe/log.ts";
 export { createLogger } from "./observe/log.ts";

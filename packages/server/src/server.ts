@@ -34,9 +34,9 @@ import { NodeMonitor } from "./lifecycle/node-monitor.ts";
 import { NodeTls } from "./lifecycle/node-tls.ts";
 import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
 import { drainNode, type ShutdownSteps } from "./lifecycle/shutdown.ts";
-import { forgetOldNodes } from "./members/after-restore.ts";
-import { Draining } from "./members/draining.ts";
-import { SelfPortrait } from "./members/node-info.ts";
+import { clearRestoredMemberRecords } from "./members/after-restore.ts";
+import { DrainController } from "./members/draining.ts";
+import { NodeInfoReporter } from "./members/node-info.ts";
 import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed.ts";
 import { OwnZone } from "./members/zones.ts";
 import { CallLog } from "./observe/call-log.ts";
@@ -108,7 +108,7 @@ class ServerNode implements RunningServer {
   readonly #driver: Driver;
   readonly #engine: NodeEngine;
   readonly #settings: ReplicatedSettings;
-  readonly #draining: Draining;
+  readonly #draining: DrainController;
   readonly #peers: Transport;
   readonly #clients: ClientPort;
   readonly #disk: NodeDisk;
@@ -149,7 +149,7 @@ class ServerNode implements RunningServer {
       conditions: this.#conditions,
       logger,
     });
-    this.#draining = new Draining(config.nodeId, {
+    this.#draining = new DrainController(config.nodeId, {
       engine: this.#engine,
       settings: this.#settings,
     });
@@ -194,7 +194,8 @@ class ServerNode implements RunningServer {
     if (isMarkedRemoved(storageDirectory)) {
       throw configInvalid(`node ${id} cannot start from ${storageDirectory}: ${REMOVED_TEXT}`);
     }
-    if (await this.#startReserve.makeRoom()) this.#conditions.set("disk.full", true, DISK_FULL);
+    if (await this.#startReserve.releaseIfFull())
+      this.#conditions.set("disk.full", true, DISK_FULL);
     this.#releaseLock = await lockDirectory(storageDirectory, () =>
       this.#fatal("another process took over the data directory"),
     );
@@ -210,7 +211,7 @@ class ServerNode implements RunningServer {
     await this.#peers.open();
     this.#clientPort = await this.#clients.open();
     this.#monitor.start();
-    void forgetOldNodes({
+    void clearRestoredMemberRecords({
       directory: storageDirectory,
       settings: this.#settings,
       logger: this.#logger,
@@ -246,7 +247,7 @@ class ServerNode implements RunningServer {
   // --- components -------------------------------------------------------------------------------
 
   #makeEngine(): NodeEngine {
-    const reporter = new SelfPortrait(this.#config.storageDirectory, () => ({
+    const reporter = new NodeInfoReporter(this.#config.storageDirectory, () => ({
       version: this.#version,
       certificateEndsAtMs: this.#encryption.expiresAtMs,
     }));

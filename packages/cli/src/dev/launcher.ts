@@ -7,7 +7,7 @@
  */
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { KQueueyError } from "@kqueuey/contract";
-import { findUser } from "@kqueuey/server";
+import { findLockHolder } from "@kqueuey/server";
 import { CommandExit } from "../cluster/cluster-command.ts";
 import { whenAborted } from "../commands/node/serve.ts";
 import type { CliContext } from "../environment.ts";
@@ -119,7 +119,7 @@ async function removeData(plan: DevPlan): Promise<void> {
 }
 
 async function requireUnused(dataDirectory: string): Promise<void> {
-  const pid = existsSync(dataDirectory) ? await findUser(dataDirectory) : undefined;
+  const pid = existsSync(dataDirectory) ? await findLockHolder(dataDirectory) : undefined;
   if (pid === undefined) return;
   throw new KQueueyError(
     "CONFIG_INVALID",

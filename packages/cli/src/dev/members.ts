@@ -1,7 +1,7 @@
 /** Detects, from their data directories, the nodes that joined or left a `dev` cluster after it was bootstrapped. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { isMarkedRemoved, readPlace } from "@kqueuey/server";
+import { isMarkedRemoved, readJoinedNode } from "@kqueuey/server";
 import type { DevPlan, PlannedNode } from "./plan.ts";
 
 /** Returns the plan with joined nodes added and removed nodes left out. */
@@ -22,7 +22,7 @@ export function joinedNodes(plan: DevPlan, logLevel: string): readonly PlannedNo
 
 function joinedNode(directory: string, name: string, logLevel: string): readonly PlannedNode[] {
   const dataDirectory = join(directory, name);
-  const joined = readPlace(dataDirectory);
+  const joined = readJoinedNode(dataDirectory);
   if (joined === undefined) return [];
   const { clientListen, nodeId: id, peerListen } = joined;
   const flags = {

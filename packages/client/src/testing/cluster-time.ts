@@ -6,7 +6,7 @@
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
 import type { Timers } from "../transport.ts";
-import { StillWatch } from "./still-watch.ts";
+import { HangDetector } from "./still-watch.ts";
 
 /** The real timer functions, captured at load time because a test may install fake timers. */
 const host = { setImmediate, setTimeout, clearTimeout };
@@ -21,7 +21,7 @@ const ITERATIONS_MAX = 1_000;
 export class ClusterTime implements Timers {
   readonly #cluster: MemoryCluster;
   readonly #isNeeded: () => boolean;
-  readonly #hangDetector: StillWatch;
+  readonly #hangDetector: HangDetector;
   /** Counts the events that may trigger further work. */
   #events = 0;
   #isMoving = false;
@@ -32,7 +32,7 @@ export class ClusterTime implements Timers {
   constructor(cluster: MemoryCluster, isNeeded: () => boolean) {
     this.#cluster = cluster;
     this.#isNeeded = isNeeded;
-    this.#hangDetector = new StillWatch(
+    this.#hangDetector = new HangDetector(
       { schedule: scheduleUnref },
       () => this.#events + this.nowMs(),
       (text) => process.emitWarning(text, "KQueueyTestWarning"),
@@ -49,7 +49,7 @@ export class ClusterTime implements Timers {
   }
 
   /** Records traffic between the cluster and a client, and advances time if a call needs it. */
-  noted(): void {
+  onActivity(): void {
     this.#events += 1;
     if (this.#isMoving || this.nowMs() >= this.#endMs) return;
     this.#isMoving = true;

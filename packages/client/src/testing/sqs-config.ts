@@ -2,7 +2,7 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
-import { nothing } from "../nothing.ts";
+import { noop } from "../nothing.ts";
 
 /** A request as the AWS SDK passes it to a request handler. */
 export interface SdkRequest {
@@ -76,9 +76,9 @@ export function sqsConfig(
           onActivity();
         }
       },
-      updateHttpClientConfig: nothing,
+      updateHttpClientConfig: noop,
       httpHandlerConfigs: () => ({}),
-      destroy: nothing,
+      destroy: noop,
     },
   };
 }
@@ -120,12 +120,12 @@ function sdkResponse({ status, headers, body }: PlainResponse): SdkResponse {
 
 /** Subscribes to a signal. The SDK's own signals have only `onabort`, whereas native signals emit events. */
 function onAbort(signal: SdkSignal | undefined, run: () => void): () => void {
-  if (signal === undefined) return nothing;
+  if (signal === undefined) return noop;
   if (signal.aborted) run();
   if (signal instanceof AbortSignal) {
     signal.addEventListener("abort", run, { once: true });
     return () => signal.removeEventListener("abort", run);
   }
   Object.assign(signal, { onabort: run });
-  return nothing;
+  return noop;
 }

@@ -141,7 +141,7 @@ class RunningCluster implements LocalCluster {
       faults: rates,
       seed,
       onEvent: (what) => this.#record(what),
-      onCall: () => this.#time.noted(),
+      onCall: () => this.#time.onActivity(),
       onFault: (error) => process.emitWarning(`KQueuey's test cluster failed: ${String(error)}`),
     });
     this.transport = {
@@ -150,11 +150,11 @@ class RunningCluster implements LocalCluster {
       connect: (url, events) => this.#connect(url, events),
       stuckCalls: (change) => {
         this.#stuck += change;
-        this.#time.noted();
+        this.#time.onActivity();
       },
     };
     this.sqs = sqsConfig(this.#memoryEndpoints, "http://kqueuey.test:9324", () =>
-      this.#time.noted(),
+      this.#time.onActivity(),
     );
   }
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { ManualTime } from "./manual-time.ts";
-import { StillWatch } from "./still-watch.ts";
+import { HangDetector } from "./still-watch.ts";
 
 test("a test that hangs is told once that time stands still; one that goes on is not", async () => {
   const host = new ManualTime();
   const warnings: string[] = [];
   let state = 0;
-  new StillWatch(
+  new HangDetector(
     host,
     () => state,
     (text) => warnings.push(text),

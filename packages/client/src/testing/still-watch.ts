@@ -9,7 +9,7 @@ const CHECK_INTERVAL_MS = 1_000;
 const IDLE_CHECKS = 3;
 
 /** Watches a test cluster for inactivity in real time. */
-export class StillWatch {
+export class HangDetector {
   readonly #timers: Pick<Timers, "schedule">;
   readonly #state: () => number;
   readonly #warn: (text: string) => void;

@@ -10,7 +10,7 @@ import {
   REQUEST_ID_WINDOW_MS,
 } from "@kqueuey/contract";
 import type { NewQueueAttributes, QueueAttributes } from "../client-types.ts";
-import { nothing } from "../nothing.ts";
+import { noop } from "../nothing.ts";
 import type { Timers } from "../transport.ts";
 import { TestQueue } from "./test-queue.ts";
 
@@ -45,7 +45,7 @@ export class TestBroker {
   readonly #moves: TestMove[] = [];
   readonly #polls = new Set<Poll>();
   readonly #remembered = new Map<string, Remembered>();
-  #cancelWake: () => void = nothing;
+  #cancelWake: () => void = noop;
 
   constructor(timers: Timers) {
     this.#timers = timers;
@@ -162,7 +162,7 @@ export class TestBroker {
     const waitMs = options.waitMs ?? queue.attributes.receiveWaitMs;
     if (now.length > 0 || waitMs === 0) {
       answer(now);
-      return nothing;
+      return noop;
     }
     const cancelTimer = this.#timers.schedule(waitMs, () => this.#end(poll, []));
     const poll: Poll = { queue, maxMessages, leaseMs, answer, end: cancelTimer };
@@ -181,7 +181,7 @@ export class TestBroker {
       if (messages.length > 0) this.#end(poll, messages);
     }
     this.#cancelWake();
-    this.#cancelWake = nothing;
+    this.#cancelWake = noop;
     const nowMs = this.#timers.nowMs();
     const due = [...this.#polls].flatMap(({ queue }) => queue.nextVisibleMs(nowMs) ?? []);
     if (due.length === 0) return;

@@ -17,7 +17,7 @@ import {
   StreamWelcomeSchema,
   WireWriter,
 } from "@kqueuey/contract";
-import { nothing } from "../nothing.ts";
+import { noop } from "../nothing.ts";
 import type { SocketEvents, StreamSocket } from "../transport.ts";
 import { type ServeParts, serve } from "./test-serve.ts";
 
@@ -115,7 +115,7 @@ export class TestNode {
 /** A connection that cannot be made. */
 export function refuse(events: SocketEvents, reason: string): StreamSocket {
   queueMicrotask(() => events.closed(reason));
-  return { send: nothing, ping: nothing, terminate: nothing, bufferedBytes: () => 0 };
+  return { send: noop, ping: noop, terminate: noop, bufferedBytes: () => 0 };
 }
 
 interface LinkHooks {

@@ -48,7 +48,7 @@ import {
   type WireWriter,
 } from "@kqueuey/contract";
 import type { ClusterStatus, NewQueueAttributes } from "../client-types.ts";
-import { nothing } from "../nothing.ts";
+import { noop } from "../nothing.ts";
 import type { Timers } from "../transport.ts";
 import type { TestBroker, TestMove } from "./test-broker.ts";
 import type { TestQueue } from "./test-queue.ts";
@@ -131,7 +131,7 @@ function serveReceive(frame: Frame, { broker, timers }: ServeParts, answer: Answ
       const held = broker.queue(queue).stillHeld(grant.handles, timers.nowMs());
       if (held.length > 0) {
         answer((writer) => encodeReceiveResponse(writer, held));
-        return nothing;
+        return noop;
       }
       return broker.receive(queue, request, (messages) => {
         grant.handles = messages.map(({ receiptHandle }) => receiptHandle);
@@ -347,7 +347,7 @@ function at(head: { readonly queue: string; readonly requestId: string }, act: (
     head: { queue, requestId },
     run: () => {
       act();
-      return nothing;
+      return noop;
     },
   };
 }

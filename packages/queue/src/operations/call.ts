@@ -33,7 +33,7 @@ export class Call {
   /** The log index of the entry. */
   index = 0;
   /** Whether a caller is waiting for the outcome. */
-  wanted = false;
+  needsOutcome = false;
   /** Whether the entry lacks `FLAG_WIDE_WINDOW`, so that the request ledger uses its smaller size limit. */
   isNarrow = false;
   kind: CommandKind = "send";
@@ -54,7 +54,7 @@ export class Call {
     this.index = index;
     this.data = data;
     this.#view = new DataView(data.buffer, data.byteOffset, data.byteLength);
-    this.wanted = needsOutcome;
+    this.needsOutcome = needsOutcome;
     this.isNarrow = ((data[1] ?? 0) & FLAG_WIDE_WINDOW) === 0;
   }
 
@@ -123,16 +123,16 @@ export class Call {
   }
 
   /** Starts the record from which retries get their outcome. Returns undefined if the command has no request id. */
-  remember(): ByteWriter | undefined {
+  beginRecord(): ByteWriter | undefined {
     if (this.requestId === undefined) return undefined;
-    this.record.u8(rememberedKind(this.kind));
+    this.record.u8(recordedKind(this.kind));
     this.record.u48(this.queueId);
     return this.record;
   }
 }
 
 /** Returns the kind byte for a retry record. Sends with and without message groups count as the same action. */
-export function rememberedKind(kind: CommandKind): number {
+export function recordedKind(kind: CommandKind): number {
   return COMMAND[kind === "sendGrouped" ? "send" : kind];
 }
 
@@ -154,21 +154,21 @@ const REASON_CODES: Readonly<Record<RejectionReason, number>> = {
 };
 
 /** Rejects the command, which must not have changed anything. */
-export function refuse(core: Core, call: Call, reason: RejectionReason): void {
-  core.chain.mix(STEP.refuse);
+export function reject(core: Core, call: Call, reason: RejectionReason): void {
+  core.chain.mix(STEP.reject);
   core.chain.mix(REASON_CODES[reason]);
-  if (call.wanted) call.outcome = { kind: "refused", reason };
+  if (call.needsOutcome) call.outcome = { kind: "refused", reason };
 }
 
 /** Completes a command whose outcome is `done`. */
 export function finish(call: Call, changed: boolean): void {
-  call.remember()?.u8(changed ? 1 : 0);
-  if (call.wanted) call.outcome = { kind: "done", changed, replayed: false };
+  call.beginRecord()?.u8(changed ? 1 : 0);
+  if (call.needsOutcome) call.outcome = { kind: "done", changed, replayed: false };
 }
 
 /** Returns the command's queue. If it does not exist, rejects the command and returns undefined. */
 export function queueOf(core: Core, call: Call): QueueState | undefined {
   const queue = core.queues.get(call.queueId);
-  if (queue === undefined) refuse(core, call, "queue-not-found");
+  if (queue === undefined) reject(core, call, "queue-not-found");
   return queue;
 }

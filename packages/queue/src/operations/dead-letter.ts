@@ -14,11 +14,11 @@ import { joinGroup } from "../order/fifo.ts";
 import { FLAG_ORIGIN, type Origin } from "../pages/page.ts";
 import {
   appendMessage,
-  forget,
-  noteSecond,
   openPage,
   putOutbox,
   putReady,
+  removeMessage,
+  trackEnqueueSecond,
 } from "../pages/places.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
@@ -44,20 +44,21 @@ function policyOf(core: Core, queue: QueueState): DeadLetter | undefined {
 }
 
 /** Whether the queue currently has a usable dead-letter queue. */
-export function hasDeadLetters(core: Core, queue: QueueState): boolean {
+export function hasDeadLetterQueue(core: Core, queue: QueueState): boolean {
   return policyOf(core, queue) !== undefined;
 }
 
 /** Whether the message has reached its maximum receive count and must not be granted again. */
-export function exhausted(core: Core, page: QueuePage, slot: number): boolean {
+export function isExhausted(core: Core, page: QueuePage, slot: number): boolean {
   if (page.queue.attributes.deadLetter === undefined) return false;
   const policy = policyOf(core, page.queue);
   return policy !== undefined && page.receivesHere(slot) >= policy.maximumReceives;
 }
 
 /** Makes a detached message ready again, or dead-letters it if it has reached its maximum receive count. */
-export function comeBack(core: Core, page: QueuePage, slot: number): void {
-  if (movesAtOnce(page) && exhausted(core, page, slot)) moveAway(core, page, slot);
+export function requeue(core: Core, page: QueuePage, slot: number): void {
+  if (deadLettersImmediately(page) && isExhausted(core, page, slot))
+    moveToDeadLetterQueue(core, page, slot);
   else putReady(core, page, slot);
 }
 
@@ -65,12 +66,12 @@ export function comeBack(core: Core, page: QueuePage, slot: number): void {
  * False for FIFO queues, which preserve order by dead-lettering a message only when a receive finds it at the head of
  * its group.
  */
-export function movesAtOnce(page: QueuePage): boolean {
+export function deadLettersImmediately(page: QueuePage): boolean {
   return page.queue.fifo === undefined;
 }
 
 /** Moves a detached message to its queue's dead-letter queue, or to the outbox if that is in another Raft group. */
-export function moveAway(core: Core, page: QueuePage, slot: number): void {
+export function moveToDeadLetterQueue(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const policy = policyOf(core, queue);
   assert(policy !== undefined, "dead-lettering requires a usable dead-letter policy");
@@ -105,8 +106,8 @@ export function relocate(
     offset: page.offset(slot),
     sizeClass: page.sizeClass(slot),
   };
-  forget(core, page, slot);
-  arrive(core, target, body, arrival);
+  removeMessage(core, page, slot);
+  appendMovedMessage(core, target, body, arrival);
 }
 
 /** The metadata that a moved message keeps. */
@@ -118,7 +119,7 @@ export interface Arrival {
 }
 
 /** Appends a moved message to a queue and makes it ready. */
-export function arrive(
+export function appendMovedMessage(
   core: Core,
   queue: QueueState,
   body: { entry: number; offset: number; sizeClass: number },
@@ -130,12 +131,12 @@ export function arrive(
   // The retention period restarts in a FIFO queue and continues in a standard queue.
   const second = Math.floor(core.now / 1_000);
   page.setOrigin(slot, queue.fifo === undefined ? origin : { ...origin, enqueuedSecond: second });
-  noteSecond(core, queue, queue.fifo === undefined ? origin.enqueuedSecond : second);
+  trackEnqueueSecond(core, queue, queue.fifo === undefined ? origin.enqueuedSecond : second);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, origin.groupKey ?? NO_GROUP_KEY);
   else if (origin.groupKey !== undefined) joinTenant(core, page, slot, origin.groupKey);
   const count = arrival.origin.countOnArrival;
   if (count > 0) {
-    core.pool.needLease(page);
+    core.pool.ensureLeasePlane(page);
     page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
   if (arrival.failure !== "") page.setFailure(slot, arrival.failure);

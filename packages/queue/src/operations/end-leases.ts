@@ -4,7 +4,7 @@
  * consumers may still hold its ids, receipts and tokens, so the counters skip ahead and no number is issued twice.
  */
 import type { Core } from "../core.ts";
-import { FLAG_SHOWN_AGAIN, PLACE } from "../pages/page.ts";
+import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { closeTail } from "../pages/places.ts";
 import { undoLease } from "./settle.ts";
 
@@ -18,7 +18,7 @@ const SEQUENCE_GAP = 2 ** 33;
 const QUEUE_ID_GAP = 2 ** 24;
 
 /** Advances the queue id, sequence and token counters past all values issued since the backup. */
-export function raiseNumbers(core: Core): void {
+export function advanceCounters(core: Core): void {
   core.catalogue.nextQueueId += QUEUE_ID_GAP;
   for (const queue of core.queues.values()) {
     core.touch(queue);
@@ -32,11 +32,11 @@ export function raiseNumbers(core: Core): void {
 export function endAllLeases(core: Core): void {
   // Iterate over a copy, because dead-lettering a message may allocate a page in another queue.
   for (const page of [...core.pool.all()]) {
-    if (page.doomed) continue;
+    if (page.purged) continue;
     core.touch(page.queue);
     for (let slot = 0; slot < page.used && page.live > 0; slot++) {
-      if (page.place(slot) !== PLACE.leased) continue;
-      page.clearFlag(slot, FLAG_SHOWN_AGAIN);
+      if (page.state(slot) !== STATE.leased) continue;
+      page.clearFlag(slot, FLAG_REISSUED);
       undoLease(core, page, slot);
     }
   }

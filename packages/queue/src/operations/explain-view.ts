@@ -4,7 +4,7 @@ import type { Core } from "../core.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import { noisyTenants } from "../order/fair.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { isReady, type MessageView, viewMessage } from "./peek-view.ts";
@@ -72,7 +72,7 @@ function findById(core: Core, queue: QueueState, id: Uint8Array): Found | undefi
   const page = own === undefined ? undefined : queue.find(own);
   if (own !== undefined && page !== undefined) {
     const slot = own - page.firstSequence;
-    if (page.place(slot) !== PLACE.dead && page.originQueue(slot) === 0) return { page, slot };
+    if (page.state(slot) !== STATE.dead && page.originQueue(slot) === 0) return { page, slot };
   }
   return findMoved(queue, (origin, from) =>
     sequenceOfId(secret, id, { queue: origin, from, end: from + BLOCK }),
@@ -108,7 +108,7 @@ function findMoved(
     left -= page.used;
     for (let slot = 0; slot < page.used; slot++) {
       const origin = page.originQueue(slot);
-      if (origin === 0 || page.place(slot) === PLACE.dead) continue;
+      if (origin === 0 || page.state(slot) === STATE.dead) continue;
       const sequence = page.originSequence(slot);
       if (sequenceNear(origin, sequence) === sequence) return { page, slot };
     }
@@ -133,7 +133,7 @@ function explainFound(core: Core, { page, slot }: Found): ExplainView {
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
   const isNoisy = noisy.has(of.page.group(of.slot));
-  const isRedelivered = of.page.place(of.slot) === PLACE.redelivered;
+  const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
   let ahead = 0;
   let left = SCAN_MAX;
   for (let at = 0; ; at++) {
@@ -143,13 +143,13 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
     if (page === of.page || page.groupedReady > 0) {
       left -= page.used;
       for (let slot = 0; slot < page.used; slot++) {
-        const state = page.place(slot);
+        const state = page.state(slot);
         if (!isReady(state)) continue;
         if (noisy.has(page.group(slot)) !== isNoisy) {
           if (isNoisy) ahead += 1;
           continue;
         }
-        const wasReceived = state === PLACE.redelivered;
+        const wasReceived = state === STATE.redelivered;
         const isEarlier = isBefore || (page === of.page && slot < of.slot);
         if (wasReceived === isRedelivered ? isEarlier : wasReceived) ahead += 1;
       }
@@ -172,7 +172,7 @@ function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): 
   for (; reference !== NO_REFERENCE && ahead < AHEAD_MAX; ahead++) {
     const before = core.pool.pageOf(reference);
     const at = slotOf(reference);
-    if (!isReady(before.place(at))) {
+    if (!isReady(before.state(at))) {
       return { ...found, ahead, blocker: viewMessage(before, at), isFull };
     }
     reference = before.previous(at);

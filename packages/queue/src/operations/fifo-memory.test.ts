@@ -9,7 +9,7 @@ import { QueueState } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
 import { WindowLog } from "../remembered/window-log.ts";
 import { Call } from "./call.ts";
-import { rememberAttempt } from "./receive-fifo.ts";
+import { recordAttempt } from "./receive-fifo.ts";
 
 const MIB = 1_024 * 1_024;
 
@@ -37,7 +37,7 @@ test("a FIFO queue keeps only the newest 16 MiB of receive attempt records", () 
   const call = new Call();
   call.pages.push(page);
   call.slots.push(0);
-  rememberAttempt(core, call, { fifo, key: keyOf(999), grant: { grantFirst: 1, leaseMs: 5 } });
+  recordAttempt(core, call, { fifo, key: keyOf(999), grant: { grantFirst: 1, leaseMs: 5 } });
   expect(fifo.attempts.bytes).toBeLessThanOrEqual(16 * MIB);
   expect(fifo.attempts.bytes).toBeGreaterThan(16 * MIB - 62_000);
   const known = [1, 300, 999].map((n) => fifo.attempts.find(keyOf(n), 0) !== undefined);

@@ -3,7 +3,7 @@ import { ByteReader, type ClusterTimeMs, clusterTime } from "@kqueuey/base";
 import { COMMAND, COMMAND_HEADER_BYTES, requestIdBytes } from "../commands/command.ts";
 import type { Core } from "../core.ts";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { hasToken } from "./granting.ts";
 
 const QUEUE_ID_BYTES = 6;
@@ -55,8 +55,8 @@ export function grantedAt(
   const page = core.queues.get(queueId)?.find(lease.sequence);
   if (page === undefined) return undefined;
   const slot = lease.sequence - page.firstSequence;
-  const state = page.place(slot);
-  if (state === PLACE.dead || state === PLACE.outbox || state === PLACE.delayed) return undefined;
+  const state = page.state(slot);
+  if (state === STATE.dead || state === STATE.outbox || state === STATE.delayed) return undefined;
   // An expired lease keeps its deadline, so its start can still be computed.
   if (!hasToken(page, slot, lease.token)) return undefined;
   const began = page.visibleAt(slot) - page.leaseMs(slot);

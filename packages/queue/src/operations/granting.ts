@@ -4,11 +4,11 @@ import { assert, type ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { ID_END } from "../ids.ts";
 import { FLAG_LEASE } from "../pages/page.ts";
-import { putLeased, takeOut } from "../pages/places.ts";
+import { detach, putLeased } from "../pages/places.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { QueuePage } from "../queue.ts";
 import type { Call } from "./call.ts";
-import { exhausted, moveAway } from "./dead-letter.ts";
+import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 
 /** The remaining budget of a receive. */
 export interface Allowance {
@@ -30,8 +30,8 @@ export interface Grant {
  */
 export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number): void {
   core.touch(page);
-  core.pool.needLease(page);
-  takeOut(core, page, slot);
+  core.pool.ensureLeasePlane(page);
+  detach(core, page, slot);
   const queue = page.queue;
   const token = queue.nextToken;
   assert(token < ID_END - 1, "the queue has run out of fencing tokens");
@@ -59,12 +59,12 @@ export function takeReady(
   },
 ): boolean {
   const { page, slot, allowance } = of;
-  if (of.redelivered && exhausted(core, page, slot)) {
+  if (of.redelivered && isExhausted(core, page, slot)) {
     if (allowance.moves === 0) return false;
     allowance.moves -= 1;
     core.touch(page);
-    takeOut(core, page, slot);
-    moveAway(core, page, slot);
+    detach(core, page, slot);
+    moveToDeadLetterQueue(core, page, slot);
     return true;
   }
   const bytes = sizeOfClass(page.sizeClass(slot));

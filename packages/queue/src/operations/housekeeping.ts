@@ -13,25 +13,25 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { referenceTo, slotOf } from "../pages/page-pool.ts";
-import { kill, putReady, takeOut } from "../pages/places.ts";
+import { deleteMessage, detach, putReady } from "../pages/places.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { MARK } from "../remembered/units.ts";
-import { comeBack } from "./dead-letter.ts";
+import { requeue } from "./dead-letter.ts";
 import { stepMoves } from "./move.ts";
 
 /** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
 const UNLINKED = 0xffff_fffe;
 
 /** Performs the transitions that are due at `core.now`. */
-export function keepHouse(core: Core): void {
+export function runHousekeeping(core: Core): void {
   const left = expireDeadlines(core, HOUSEKEEPING_STEPS_MAX);
   stepMoves(core, enforceRetention(core, left));
 }
 
 /** Whether work that is already due was deferred to the next entry. */
-export function houseIsPending(core: Core): boolean {
+export function isHousekeepingPending(core: Core): boolean {
   if (core.wheel.due(core.now) >= 0) return true;
   if (core.retentionSecond < Math.floor(core.now / 1_000)) return true;
   return (core.moves.nextStep() ?? Number.POSITIVE_INFINITY) <= core.now;
@@ -64,12 +64,12 @@ function expireDeadlines(core: Core, steps: number): number {
 function expireDeadline(core: Core, page: QueuePage, slot: number): void {
   core.touch(page.queue);
   core.touch(page);
-  const wasLeased = page.place(slot) === PLACE.leased;
+  const wasLeased = page.state(slot) === STATE.leased;
   core.chain.mix(wasLeased ? STEP.expire : STEP.appear);
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + slot);
-  takeOut(core, page, slot);
-  if (wasLeased) comeBack(core, page, slot);
+  detach(core, page, slot);
+  if (wasLeased) requeue(core, page, slot);
   else putReady(core, page, slot);
 }
 
@@ -78,7 +78,7 @@ function dropPurged(core: Core, references: readonly number[]): number[] {
   const alive: number[] = [];
   for (const reference of references) {
     const page = core.pool.pageOf(reference);
-    if (page.doomed) unlinkPurged(core, page, slotOf(reference));
+    if (page.purged) unlinkPurged(core, page, slotOf(reference));
     else alive.push(reference);
   }
   return alive;
@@ -173,10 +173,10 @@ function enforcePageRetention(
   let left = task.steps;
   let oldest = Number.POSITIVE_INFINITY;
   for (let slot = 0; slot < page.used; slot++) {
-    const place = page.place(slot);
-    if (place === PLACE.dead) continue;
+    const place = page.state(slot);
+    if (place === STATE.dead) continue;
     const second = page.enqueuedSecond(slot);
-    if (second >= task.before || place === PLACE.outbox) {
+    if (second >= task.before || place === STATE.outbox) {
       oldest = Math.min(oldest, second);
       continue;
     }
@@ -187,8 +187,8 @@ function enforcePageRetention(
     core.chain.mix(STEP.retire);
     core.chain.number(page.queue.id);
     core.chain.number(page.firstSequence + slot);
-    takeOut(core, page, slot);
-    kill(core, page, slot);
+    detach(core, page, slot);
+    deleteMessage(core, page, slot);
     if (page.live === 0) break;
   }
   page.oldestSecond = oldest;
@@ -198,22 +198,22 @@ function enforcePageRetention(
 /**
  * Frees up to `pages` purged pages, stopping at one that a running checkpoint still needs. Returns whether more remain.
  */
-export function sweepDoomed(core: Core, pages: number): boolean {
+export function sweepPurgedPages(core: Core, pages: number): boolean {
   for (let i = 0; i < pages; i++) {
-    const page = core.doomed.at(-1);
+    const page = core.purgedPages.at(-1);
     if (page === undefined || page.mark === MARK.leaving) break;
-    core.doomed.pop();
+    core.purgedPages.pop();
     sweepPage(core, page);
   }
-  return core.doomed.length > 0;
+  return core.purgedPages.length > 0;
 }
 
 function sweepPage(core: Core, page: QueuePage): void {
   for (let slot = 0; slot < page.used; slot++) {
-    const state = page.place(slot);
-    if (state === PLACE.dead) continue;
-    core.deaths.add(page.entry(slot), 1);
-    if (state !== PLACE.delayed && state !== PLACE.leased) continue;
+    const state = page.state(slot);
+    if (state === STATE.dead) continue;
+    core.releasedBodies.add(page.entry(slot), 1);
+    if (state !== STATE.delayed && state !== STATE.leased) continue;
     const next = page.lease?.[page.row(slot) * LEASE_WORDS + NEXT_WORD];
     if (next !== UNLINKED) unlinkPurged(core, page, slot);
   }

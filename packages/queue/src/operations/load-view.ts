@@ -1,8 +1,8 @@
 /** Cheap per-queue message counts and cumulative counters, for monitoring many queues at once. */
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
-import { PLACE } from "../pages/page.ts";
-import { SETTING_MARK } from "../remembered/setting-mark.ts";
+import { STATE } from "../pages/page.ts";
+import { SETTING_PREFIX } from "../remembered/setting-mark.ts";
 
 /** The current message counts of a queue. */
 export interface QueueLoad {
@@ -14,7 +14,7 @@ export interface QueueLoad {
 }
 
 /** A queue's counts plus its counters since creation. Rates are computed from two samples. */
-export interface QueueFigures extends QueueLoad {
+export interface QueueStats extends QueueLoad {
   /** 0 if the queue has no dead-letter queue. */
   readonly deadLetterQueue: QueueId | 0;
   /** The number of messages that were enqueued. */
@@ -26,11 +26,11 @@ export interface QueueFigures extends QueueLoad {
 }
 
 /** Returns the statistics of all queues, excluding those that store cluster settings. */
-export function viewFigures({ queues }: Core): QueueFigures[] {
-  const stats: QueueFigures[] = [];
+export function viewStats({ queues }: Core): QueueStats[] {
+  const stats: QueueStats[] = [];
   for (const queue of queues.values()) {
     const { id, name, available, inFlight, delayed, nextSequence, nextToken, stored } = queue;
-    if (name.startsWith(SETTING_MARK)) continue;
+    if (name.startsWith(SETTING_PREFIX)) continue;
     const taken = nextSequence - 1;
     const counts = { taken, granted: nextToken - 1, gone: taken - stored };
     const deadLetterQueue = queue.attributes.deadLetter?.queueId ?? 0;
@@ -52,7 +52,7 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
     if (loads.length >= max) break;
     if (id <= after) continue;
     const queue = queues.get(id);
-    if (queue === undefined || queue.name.startsWith(SETTING_MARK)) continue;
+    if (queue === undefined || queue.name.startsWith(SETTING_PREFIX)) continue;
     const { name, available, inFlight, delayed } = queue;
     loads.push({ id, name, available, inFlight, delayed });
   }
@@ -68,7 +68,7 @@ export function oldestSecondOf(core: Core, queueId: QueueId): number | undefined
     const page = pages?.at(position);
     if (page === undefined) return undefined;
     for (let slot = 0; slot < page.used; slot++) {
-      if (page.place(slot) !== PLACE.dead) return page.enqueuedSecond(slot);
+      if (page.state(slot) !== STATE.dead) return page.enqueuedSecond(slot);
     }
   }
 }

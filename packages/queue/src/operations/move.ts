@@ -10,14 +10,14 @@
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { FIFO_GROUPS_MAX, MOVE_DURATION_MS_MAX, MOVES_RUNNING_MAX } from "../limits.ts";
-import { seekFirsts } from "../order/fifo.ts";
-import type { ReadyFirsts } from "../order/ready-firsts.ts";
-import { PLACE } from "../pages/page.ts";
+import { refreshReadyHeads } from "../order/fifo.ts";
+import type { ReadyHeads } from "../order/ready-firsts.ts";
+import { STATE } from "../pages/page.ts";
 import { referenceTo } from "../pages/page-pool.ts";
-import { takeOut } from "../pages/places.ts";
+import { detach } from "../pages/places.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import {
-  CREDIT_OF_ONE,
+  CREDIT_PER_MESSAGE,
   creditMax,
   MOVE_FAILURES,
   MOVE_STATUSES,
@@ -29,7 +29,7 @@ import {
   rateOf,
   TASK_ID_BYTES,
 } from "../remembered/move-tasks.ts";
-import { type Call, queueOf, refuse } from "./call.ts";
+import { type Call, queueOf, reject } from "./call.ts";
 import { originFor, relocate } from "./dead-letter.ts";
 
 /** Applies `startMove`. */
@@ -47,11 +47,11 @@ export function applyStartMove(core: Core, call: Call): void {
     return;
   }
   if (known?.running !== undefined) {
-    refuse(core, call, "task-running");
+    reject(core, call, "task-running");
     return;
   }
   if (core.moves.running.length >= MOVES_RUNNING_MAX) {
-    refuse(core, call, "limit-reached");
+    reject(core, call, "limit-reached");
     return;
   }
   const task: MoveTask = {
@@ -81,7 +81,7 @@ export function applyCancelMove(core: Core, call: Call): void {
   const tasks = core.moves.of(source.id);
   const task = tasks?.find(id);
   if (tasks === undefined || task === undefined || task.status !== "running") {
-    refuse(core, call, "task-not-found");
+    reject(core, call, "task-not-found");
     return;
   }
   core.moves.touch(tasks);
@@ -95,10 +95,10 @@ function readTaskId(call: Call): Uint8Array {
 }
 
 function completeWithTask(call: Call, task: MoveTask): void {
-  const record = call.remember();
+  const record = call.beginRecord();
   record?.raw(task.id);
   record?.u48(task.moved);
-  if (call.wanted) {
+  if (call.needsOutcome) {
     call.outcome = { kind: "move", taskId: task.id.slice(), moved: task.moved, replayed: false };
   }
 }
@@ -131,21 +131,21 @@ function stepTask(
     return steps;
   }
   const { fifo } = source;
-  if (fifo !== undefined) seekFirsts(core.pool, fifo, source.nextSequence);
-  const cursor = fifo?.firsts ?? { from: 0 };
+  if (fifo !== undefined) refreshReadyHeads(core.pool, fifo, source.nextSequence);
+  const cursor = fifo?.readyHeads ?? { from: 0 };
   for (let left = steps; ; left--) {
     const next = nextMovable(source, cursor, task.horizon);
     if (next === undefined) {
       endTask(core, tasks, "completed", "none");
       return left;
     }
-    if (left === 0 || task.credit < CREDIT_OF_ONE) return left;
+    if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
     const failure = moveOne(core, task, next);
     if (failure !== undefined) {
       endTask(core, tasks, "failed", failure);
       return left;
     }
-    task.credit -= CREDIT_OF_ONE;
+    task.credit -= CREDIT_PER_MESSAGE;
     task.moved += 1;
   }
 }
@@ -156,7 +156,7 @@ interface Found {
 }
 
 /** The scan position of a step. Earlier messages are either not movable or tracked in `ReadyHeads`. */
-type Cursor = Pick<ReadyFirsts, "from">;
+type Cursor = Pick<ReadyHeads, "from">;
 
 /**
  * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the head of a group
@@ -165,7 +165,7 @@ type Cursor = Pick<ReadyFirsts, "from">;
 function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
   const tracked = oldestTrackedHead(queue);
   if (tracked !== undefined) return isBelow(tracked, horizon) ? tracked : undefined;
-  for (let position = queue.pages.placeAfter(cursor.from - 1); ; position++) {
+  for (let position = queue.pages.positionAfter(cursor.from - 1); ; position++) {
     const page = queue.pages.at(position);
     if (page === undefined || page.firstSequence >= horizon) return undefined;
     let slot = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
@@ -183,7 +183,9 @@ function isBelow({ page, slot }: Found, horizon: number): boolean {
 
 /** In a FIFO queue, returns the oldest message before the cursor that has become a ready head since it was scanned. */
 function oldestTrackedHead(queue: QueueState): Found | undefined {
-  const sequence = queue.fifo?.firsts.least((each) => findReadyHead(queue, each) !== undefined);
+  const sequence = queue.fifo?.readyHeads.oldest(
+    (each) => findReadyHead(queue, each) !== undefined,
+  );
   return sequence === undefined ? undefined : findReadyHead(queue, sequence);
 }
 
@@ -195,8 +197,8 @@ function findReadyHead(queue: QueueState, sequence: number): Found | undefined {
 }
 
 function isReady(page: QueuePage, slot: number): boolean {
-  const state = page.place(slot);
-  return state === PLACE.fresh || state === PLACE.redelivered;
+  const state = page.state(slot);
+  return state === STATE.fresh || state === STATE.redelivered;
 }
 
 /** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
@@ -233,7 +235,7 @@ function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + slot);
   core.chain.number(target.id);
-  takeOut(core, page, slot);
+  detach(core, page, slot);
   const enqueuedSecond = Math.floor(core.now / 1_000);
   const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
   relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
@@ -247,7 +249,7 @@ function canTakeFrom(target: QueueState, source: QueueState): boolean {
 
 function endTask(core: Core, tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
   core.moves.end(tasks, status, failure);
-  core.queues.get(tasks.source)?.fifo?.firsts.reset();
+  core.queues.get(tasks.source)?.fifo?.readyHeads.reset();
   hashTaskStatus(core, tasks.source, status);
   core.chain.mix(MOVE_FAILURES.indexOf(failure));
 }

@@ -9,11 +9,11 @@ import { queueId } from "../ids.ts";
 import { joinTenant } from "../order/fair.ts";
 import {
   appendMessage,
+  detach,
   openPage,
   putDelayed,
   putLeased,
   putReady,
-  takeOut,
 } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { QueueState } from "../queue.ts";
@@ -71,8 +71,8 @@ test("one peek finds the next messages to be received among 200,000 grouped mess
   send(2);
   queue.attributes = { ...queue.attributes, fairness: { inFlightMin: 1, inFlightPercent: 1 } };
   const page = must(queue.find(1), "the first page");
-  core.pool.needLease(page);
-  takeOut(core, page, 0);
+  core.pool.ensureLeasePlane(page);
+  detach(core, page, 0);
   page.setLease(0, { token: 1, leaseMs: 1_000, firstReceived: 1, count: 1 });
   putLeased(core, page, 0, 1_000);
   expect(next()).toEqual([200_001, 2, 3]);

@@ -8,11 +8,11 @@ import type { QueueId, Sequence } from "../ids.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
 import type { FifoState } from "../order/fifo-state.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../pages/page-pool.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { exhausted } from "./dead-letter.ts";
+import { isExhausted } from "./dead-letter.ts";
 
 /** The maximum number of slots and pages that one peek visits, which takes about a millisecond. */
 const STEPS_MAX = 200_000;
@@ -101,7 +101,7 @@ class PeekCollector {
 
 /** Builds the view of the live message in `slot`. */
 export function viewMessage(page: QueuePage, slot: number): MessageView {
-  const state = stateOf(page.place(slot));
+  const state = stateOf(page.state(slot));
   const count = page.receiveCount(slot);
   const origin = page.originQueue(slot);
   const source = page.sourceQueue(slot);
@@ -123,14 +123,14 @@ export function viewMessage(page: QueuePage, slot: number): MessageView {
 }
 
 function stateOf(slotState: number): MessageState {
-  if (slotState === PLACE.delayed) return "delayed";
-  if (slotState === PLACE.leased) return "in-flight";
-  return slotState === PLACE.outbox ? "moving" : "ready";
+  if (slotState === STATE.delayed) return "delayed";
+  if (slotState === STATE.leased) return "in-flight";
+  return slotState === STATE.outbox ? "moving" : "ready";
 }
 
 /** Whether a slot state is one of the two ready states, fresh or redelivered. */
 export function isReady(slotState: number): boolean {
-  return slotState === PLACE.fresh || slotState === PLACE.redelivered;
+  return slotState === STATE.fresh || slotState === STATE.redelivered;
 }
 
 function readyIn(page: QueuePage): number {
@@ -142,7 +142,7 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
   const collector = new PeekCollector(limit);
   const { messages } = collector;
   let steps = STEPS_MAX;
-  for (let at = queue.pages.placeAfter(after); ; at++) {
+  for (let at = queue.pages.positionAfter(after); ; at++) {
     const page = queue.pages.at(at);
     if (page === undefined) return { messages, nextAfter: undefined };
     steps -= 1;
@@ -151,8 +151,8 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
     if (wanted === 0) continue;
     for (let slot = Math.max(0, after + 1 - page.firstSequence); slot < page.used; slot++) {
       steps -= 1;
-      const slotState = page.place(slot);
-      if (slotState === PLACE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
+      const slotState = page.state(slot);
+      if (slotState === STATE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
       if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
       collector.add(page, slot);
     }
@@ -169,7 +169,7 @@ function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollect
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
     // A receive would dead-letter an exhausted message instead of delivering it.
-    if (!exhausted(core, page, slot)) collector.add(page, slot);
+    if (!isExhausted(core, page, slot)) collector.add(page, slot);
   }
 }
 
@@ -233,7 +233,7 @@ function* readyOfGroups(core: Core, { groups }: FifoState): Iterable<number> {
     while (reference !== NO_REFERENCE) {
       const page = core.pool.pageOf(reference);
       const slot = slotOf(reference);
-      if (!isReady(page.place(slot))) break;
+      if (!isReady(page.state(slot))) break;
       yield reference;
       reference = page.next(slot);
     }

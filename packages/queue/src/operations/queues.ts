@@ -19,15 +19,15 @@ import { ACCEPT_SOURCES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
 import { rejoinGroup } from "../order/fifo.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
-import { PLACE } from "../pages/page.ts";
-import { kill, noteSecond, putReady, takeOutbox } from "../pages/places.ts";
+import { STATE } from "../pages/page.ts";
+import { deleteMessage, putReady, takeOutbox, trackEnqueueSecond } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { QueueState } from "../queue.ts";
 import type { CatalogueRecord, Creation } from "../remembered/catalogue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 import { STATES } from "../remembered/replay.ts";
-import { type Call, finish, queueOf, refuse } from "./call.ts";
-import { arrive } from "./dead-letter.ts";
+import { type Call, finish, queueOf, reject } from "./call.ts";
+import { appendMovedMessage } from "./dead-letter.ts";
 
 function hashQueueCommand(core: Core, call: Call, id: number): void {
   core.chain.mix(STEP.queue);
@@ -53,7 +53,7 @@ export function applyCreate(core: Core, call: Call): void {
     return;
   }
   if (core.deletedQueues.includes(id)) {
-    refuse(core, call, "queue-deleted");
+    reject(core, call, "queue-deleted");
     return;
   }
   const placement = call.u32();
@@ -84,11 +84,11 @@ export function applySet(core: Core, call: Call): void {
   call.at = reader.position;
   const expected = call.hasMore ? decodeTexts(reader) : undefined;
   if (expected !== undefined && !hasTexts(queue, expected)) {
-    refuse(core, call, "not-as-expected");
+    reject(core, call, "not-as-expected");
     return;
   }
   if (extra === undefined || tags === undefined) {
-    refuse(core, call, "limit-reached");
+    reject(core, call, "limit-reached");
     return;
   }
   core.touch(queue);
@@ -99,7 +99,7 @@ export function applySet(core: Core, call: Call): void {
   queue.extra = extra;
   queue.tags = tags;
   queue.modifiedAtMs = core.wall;
-  if (queue.stored > 0) noteSecond(core, queue, queue.oldestSecond);
+  if (queue.stored > 0) trackEnqueueSecond(core, queue, queue.oldestSecond);
   hashQueueCommand(core, call, queue.id);
   finish(call, true);
 }
@@ -134,7 +134,7 @@ export function applyPurge(core: Core, call: Call): void {
   const intervalMs = call.hasMore ? call.u32() : undefined;
   const { purgedAtMs = Number.NEGATIVE_INFINITY } = queue;
   if (intervalMs !== undefined && core.now - purgedAtMs < intervalMs) {
-    refuse(core, call, "purged-recently");
+    reject(core, call, "purged-recently");
     return;
   }
   const had = queue.stored > 0;
@@ -149,16 +149,16 @@ export function applyPurge(core: Core, call: Call): void {
 /** Removes all messages from the queue immediately. Their memory is freed incrementally by later sweeps. */
 function removeAllMessages(core: Core, queue: QueueState): void {
   for (const page of queue.pages.takeAll()) {
-    page.doomed = true;
+    page.purged = true;
     core.units.remove(page);
-    core.doomed.push(page);
+    core.purgedPages.push(page);
   }
   if (queue.fifo !== undefined) {
-    const { nextTurn } = queue.fifo;
+    const { nextTicket } = queue.fifo;
     queue.fifo.drop();
     // The deduplication and attempt records are dropped too, so an earlier deduplication id is accepted again.
     queue.fifo = new FifoState(core, queue.id);
-    queue.fifo.nextTurn = nextTurn;
+    queue.fifo.nextTicket = nextTicket;
   }
   queue.fair?.tenants.drop();
   queue.fair = undefined;
@@ -177,7 +177,7 @@ function removeAllMessages(core: Core, queue: QueueState): void {
 /** Applies `reserveQueue`. If the name already has a catalogue entry, the outcome describes that entry. */
 export function applyReserve(core: Core, call: Call): void {
   if (core.group !== 0) {
-    refuse(core, call, "wrong-group");
+    reject(core, call, "wrong-group");
     return;
   }
   const group = groupId(call.u16());
@@ -189,13 +189,13 @@ export function applyReserve(core: Core, call: Call): void {
 }
 
 function completeReserve(call: Call, record: CatalogueRecord, created: boolean): void {
-  const retryRecord = call.remember();
+  const retryRecord = call.beginRecord();
   retryRecord?.u48(record.queueId);
   retryRecord?.u16(record.group);
   retryRecord?.u32(record.placement);
   retryRecord?.u8(STATES.indexOf(record.state));
   retryRecord?.u8(created ? 1 : 0);
-  if (!call.wanted) return;
+  if (!call.needsOutcome) return;
   call.outcome = {
     kind: "reserved",
     queueId: record.queueId,
@@ -210,7 +210,7 @@ function completeReserve(call: Call, record: CatalogueRecord, created: boolean):
 /** Applies `confirmQueue`, `markDeleting` or `forgetQueue`. All three are idempotent. */
 export function applyCatalogueStep(core: Core, call: Call): void {
   if (core.group !== 0) {
-    refuse(core, call, "wrong-group");
+    reject(core, call, "wrong-group");
     return;
   }
   const record = core.catalogue.byId(call.queueId as QueueId);
@@ -219,14 +219,14 @@ export function applyCatalogueStep(core: Core, call: Call): void {
       finish(call, false);
       return;
     }
-    refuse(core, call, "queue-not-found");
+    reject(core, call, "queue-not-found");
     return;
   }
   hashQueueCommand(core, call, record.queueId);
   core.queueChanges += 1;
   if (call.kind === "confirmQueue") {
     if (record.state === "deleting") {
-      refuse(core, call, "wrong-state");
+      reject(core, call, "wrong-state");
       return;
     }
     const changed = record.state === "reserved";
@@ -241,7 +241,7 @@ export function applyCatalogueStep(core: Core, call: Call): void {
     return;
   }
   if (record.state !== "deleting") {
-    refuse(core, call, "wrong-state");
+    reject(core, call, "wrong-state");
     return;
   }
   core.catalogue.remove(record);
@@ -253,8 +253,8 @@ export function applyOpenSession(core: Core, call: Call): void {
   const sessionId = core.requests.openSession(call.index);
   core.chain.mix(STEP.session);
   core.chain.number(sessionId);
-  call.remember()?.u48(sessionId);
-  if (call.wanted) call.outcome = { kind: "session", sessionId, replayed: false };
+  call.beginRecord()?.u48(sessionId);
+  if (call.needsOutcome) call.outcome = { kind: "session", sessionId, replayed: false };
 }
 
 /** Applies `initCluster`. Only the first one sets the secret. */
@@ -286,11 +286,11 @@ export function applyAccept(core: Core, call: Call): void {
   const through = queue.acceptedThrough.get(source) ?? 0;
   const duplicate = outboxSequence <= through;
   if (!duplicate && (queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) {
-    refuse(core, call, "limit-reached");
+    reject(core, call, "limit-reached");
     return;
   }
   if (!duplicate && through === 0 && queue.acceptedThrough.size >= ACCEPT_SOURCES_MAX) {
-    refuse(core, call, "limit-reached");
+    reject(core, call, "limit-reached");
     return;
   }
   core.chain.mix(STEP.accept);
@@ -301,7 +301,7 @@ export function applyAccept(core: Core, call: Call): void {
     queue.acceptedThrough.set(source, outboxSequence);
     acceptMessage(core, call, queue, source);
   }
-  if (call.wanted) call.outcome = { kind: "accepted", duplicate };
+  if (call.needsOutcome) call.outcome = { kind: "accepted", duplicate };
 }
 
 function acceptMessage(core: Core, call: Call, queue: QueueState, source: number): void {
@@ -326,8 +326,8 @@ function acceptMessage(core: Core, call: Call, queue: QueueState, source: number
     groupKey: hasGroup ? groupKey : undefined,
   };
   const body = { entry: call.index, offset, sizeClass: sizeClassOf(length) };
-  arrive(core, queue, body, { origin, firstReceived, failure: "" });
-  core.births.add(call.index, 1);
+  appendMovedMessage(core, queue, body, { origin, firstReceived, failure: "" });
+  core.addedBodies.add(call.index, 1);
 }
 
 /** Applies `dropOutbox`. */
@@ -357,7 +357,7 @@ function dropOne(core: Core, queue: QueueState, returned: Map<number, number> | 
   core.chain.number(queue.id);
   core.chain.number(sequence);
   if (returned === undefined) {
-    kill(core, page, slot);
+    deleteMessage(core, page, slot);
     return;
   }
   // The target no longer exists. Remove a policy that still names it, or the message would be sent there again.
@@ -370,7 +370,7 @@ function dropOne(core: Core, queue: QueueState, returned: Map<number, number> | 
     firstReceived: page.firstReceived(slot),
     count: page.receiveCount(slot),
   });
-  page.setPlace(slot, PLACE.dead);
+  page.setState(slot, STATE.dead);
   rejoinGroup(core, page, slot, returned);
   putReady(core, page, slot);
 }

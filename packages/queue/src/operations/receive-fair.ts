@@ -7,7 +7,7 @@
 import type { Core } from "../core.ts";
 import { noisyTenants } from "../order/fair.ts";
 import type { FairState } from "../order/fair-state.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo, slotOf } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
@@ -24,12 +24,12 @@ export interface FairChoice {
 export function chooseFairly(core: Core, call: Call, from: FairChoice): void {
   const { queue, fair, allowance } = from;
   const noisy = noisyTenants(queue);
-  fair.putAside(noisy);
+  fair.exclude(noisy);
   const more = takeAll(core, call, allowance, () =>
     earlier(fair, firstUngrouped(queue), fair.firstOfAll()),
   );
   if (more) takeAll(core, call, allowance, () => firstOf(fair, noisy));
-  fair.putAside([]);
+  fair.exclude([]);
 }
 
 /** Grants the messages that `next` returns until there are none. Returns false if the allowance runs out first. */
@@ -37,7 +37,7 @@ function takeAll(core: Core, call: Call, allowance: Allowance, next: () => numbe
   for (let reference = next(); reference !== NO_REFERENCE; reference = next()) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    const redelivered = page.place(slot) === PLACE.redelivered;
+    const redelivered = page.state(slot) === STATE.redelivered;
     if (!takeReady(core, call, { page, slot, redelivered, allowance })) return false;
   }
   return true;

@@ -7,14 +7,14 @@ import { type ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { ATTEMPT_BYTES_MAX, COMMAND_OPERATIONS_MAX, FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import type { FifoState } from "../order/fifo-state.ts";
-import { FLAG_SHOWN_AGAIN, PLACE } from "../pages/page.ts";
+import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
-import { putLeased, takeOut } from "../pages/places.ts";
+import { detach, putLeased } from "../pages/places.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
 import type { QueueState } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
 import type { Call } from "./call.ts";
-import { exhausted, moveAway } from "./dead-letter.ts";
+import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 import { type Allowance, type Grant, grant, hasToken, writeRuns } from "./granting.ts";
 
 /** Grants messages to the call from the groups in the round. */
@@ -43,15 +43,15 @@ function chooseFrom(
   while (reference !== NO_REFERENCE) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    const state = page.place(slot);
-    if (state !== PLACE.fresh && state !== PLACE.redelivered) return true;
+    const state = page.state(slot);
+    if (state !== STATE.fresh && state !== STATE.redelivered) return true;
     reference = page.next(slot);
-    if (state === PLACE.redelivered && exhausted(core, page, slot)) {
+    if (state === STATE.redelivered && isExhausted(core, page, slot)) {
       if (allowance.moves === 0) return false;
       allowance.moves -= 1;
       core.touch(page);
-      takeOut(core, page, slot);
-      moveAway(core, page, slot);
+      detach(core, page, slot);
+      moveToDeadLetterQueue(core, page, slot);
       continue;
     }
     const bytes = sizeOfClass(page.sizeClass(slot));
@@ -60,7 +60,7 @@ function chooseFrom(
     allowance.messages -= 1;
     allowance.bytes -= bytes;
     grant(core, page, slot, allowance.leaseMs);
-    page.clearFlag(slot, FLAG_SHOWN_AGAIN);
+    page.clearFlag(slot, FLAG_REISSUED);
     call.pages.push(page);
     call.slots.push(slot);
   }
@@ -70,7 +70,7 @@ function chooseFrom(
 const scratch = new ByteWriter(256);
 
 /** Records the call's grant under a receive attempt key. */
-export function rememberAttempt(
+export function recordAttempt(
   core: Core,
   call: Call,
   attempt: { readonly fifo: FifoState; readonly key: Key; readonly grant: Grant },
@@ -112,13 +112,13 @@ export function repeatAttempt(
     if (page === undefined) continue;
     const slot = call.slots[i] ?? 0;
     core.touch(page);
-    takeOut(core, page, slot);
-    page.setFlag(slot, FLAG_SHOWN_AGAIN);
+    detach(core, page, slot);
+    page.setFlag(slot, FLAG_REISSUED);
     page.setLeaseMs(slot, leaseMs);
     putLeased(core, page, slot, core.now + leaseMs);
   }
   const repeated = { grantFirst, leaseMs };
-  rememberAttempt(core, call, { fifo, key, grant: repeated });
+  recordAttempt(core, call, { fifo, key, grant: repeated });
   return repeated;
 }
 
@@ -140,7 +140,7 @@ function findUntouched(
       const page = queue.find(sequence);
       if (page === undefined) return false;
       const slot = sequence - page.firstSequence;
-      if (page.place(slot) !== PLACE.leased || page.visibleAt(slot) !== deadline) return false;
+      if (page.state(slot) !== STATE.leased || page.visibleAt(slot) !== deadline) return false;
       if (!hasToken(page, slot, token)) return false;
       call.pages.push(page);
       call.slots.push(slot);

@@ -9,11 +9,11 @@ import { FLAG_ORIGIN } from "../pages/page.ts";
 import type { QueueState } from "../queue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 import type { Call } from "./call.ts";
-import { queueOf, refuse } from "./call.ts";
-import { comeBack } from "./dead-letter.ts";
+import { queueOf, reject } from "./call.ts";
+import { requeue } from "./dead-letter.ts";
 import { type Allowance, type Grant, takeReady, writeRuns } from "./granting.ts";
 import { chooseFairly } from "./receive-fair.ts";
-import { chooseFromGroups, rememberAttempt, repeatAttempt } from "./receive-fifo.ts";
+import { chooseFromGroups, recordAttempt, repeatAttempt } from "./receive-fifo.ts";
 
 const attemptKey: Key = new Uint32Array(KEY_WORDS);
 
@@ -38,7 +38,7 @@ export function applyReceive(core: Core, call: Call): void {
   // A FIFO queue has its own in-flight limit, at which a receive returns nothing instead of being rejected.
   const capacity = fifo === undefined ? inFlightMax - queue.inFlight : Number.POSITIVE_INFINITY;
   if (capacity <= 0) {
-    refuse(core, call, "in-flight-limit");
+    reject(core, call, "in-flight-limit");
     return;
   }
   const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity);
@@ -58,7 +58,7 @@ export function applyReceive(core: Core, call: Call): void {
   }
   const grant = { grantFirst, leaseMs };
   if (hasAttempt && leaseMs > 0 && call.pages.length > 0) {
-    rememberAttempt(core, call, { fifo, key: attemptKey, grant });
+    recordAttempt(core, call, { fifo, key: attemptKey, grant });
   }
   endReceive(core, call, queue, { repeated: false, grantFirst, leaseMs });
 }
@@ -76,7 +76,7 @@ function endReceive(
   core.chain.number(grantFirst);
   core.chain.mix(count);
   if (count > 0) recordGrant(call, { grantFirst, leaseMs });
-  if (call.wanted) {
+  if (call.needsOutcome) {
     call.outcome = grantedOutcome(core, call, queue, {
       grantFirst: count === 0 ? 0 : grantFirst,
       grantCount: count,
@@ -88,7 +88,7 @@ function endReceive(
   if (leaseMs === 0) {
     for (let i = 0; i < count; i++) {
       const page = call.pages[i];
-      if (page !== undefined) comeBack(core, page, call.slots[i] ?? 0);
+      if (page !== undefined) requeue(core, page, call.slots[i] ?? 0);
     }
   }
 }
@@ -115,7 +115,7 @@ function choose(
 
 /** Writes the retry record: the tokens, the lease duration and the runs of sequence numbers. */
 function recordGrant(call: Call, grant: { grantFirst: number; leaseMs: number }): void {
-  const record = call.remember();
+  const record = call.beginRecord();
   if (record === undefined) return;
   const count = call.pages.length;
   record.u48(grant.grantFirst);

@@ -11,7 +11,7 @@ import { appendMessage, openPage, putDelayed, putReady } from "../pages/places.t
 import { sizeClassOf } from "../pages/size-class.ts";
 import type { QueueState } from "../queue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
-import { type Call, queueOf, refuse } from "./call.ts";
+import { type Call, queueOf, reject } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 const deduplicationKey: Key = new Uint32Array(KEY_WORDS);
@@ -23,7 +23,7 @@ export function applySendFifo(core: Core, call: Call): void {
   if (queue === undefined) return;
   const { fifo } = queue;
   if (fifo === undefined) {
-    refuse(core, call, "wrong-kind");
+    reject(core, call, "wrong-kind");
     return;
   }
   const count = call.u16();
@@ -31,7 +31,7 @@ export function applySendFifo(core: Core, call: Call): void {
     fifo.groups.count + count > FIFO_GROUPS_MAX ||
     fifo.deduplications.bytes > DEDUPLICATION_BYTES_MAX;
   if (full) {
-    refuse(core, call, "limit-reached");
+    reject(core, call, "limit-reached");
     return;
   }
   core.touch(queue);
@@ -41,7 +41,7 @@ export function applySendFifo(core: Core, call: Call): void {
     sequences[i] = sendOne(core, call, { queue, fifo, expected: count - i });
   }
   const stored = queue.nextSequence - first;
-  if (stored > 0) core.births.add(call.index, stored);
+  if (stored > 0) core.addedBodies.add(call.index, stored);
   core.chain.mix(STEP.send);
   core.chain.number(queue.id);
   core.chain.number(first);
@@ -95,11 +95,11 @@ function completeSend(call: Call, queue: QueueState, sequences: Float64Array): v
   const count = sequences.length;
   const first = sequences[0] ?? 0;
   const isRun = sequences.every((sequence, i) => sequence === first + i);
-  const record = call.remember();
+  const record = call.beginRecord();
   record?.u48(first);
   record?.u16(count);
   if (!isRun) for (const sequence of sequences) record?.u48(sequence);
-  if (!call.wanted) return;
+  if (!call.needsOutcome) return;
   call.outcome = {
     kind: "sent",
     queueId: queue.id,

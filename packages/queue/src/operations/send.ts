@@ -6,12 +6,12 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import type { Sequence } from "../ids.ts";
 import { joinTenant } from "../order/fair.ts";
-import { noteSecond, openPage, putDelayed, putReady } from "../pages/places.ts";
+import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
 import { takeSequence } from "../queue.ts";
 import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 import type { Call } from "./call.ts";
-import { queueOf, refuse } from "./call.ts";
+import { queueOf, reject } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);
 
@@ -20,7 +20,7 @@ export function applySend(core: Core, call: Call): void {
   const queue = queueOf(core, call);
   if (queue === undefined) return;
   if (queue.fifo !== undefined) {
-    refuse(core, call, "wrong-kind");
+    reject(core, call, "wrong-kind");
     return;
   }
   core.touch(queue);
@@ -49,17 +49,17 @@ export function applySend(core: Core, call: Call): void {
       putReady(core, page, slot);
     }
   }
-  noteSecond(core, queue, second);
+  trackEnqueueSecond(core, queue, second);
   core.stored += count;
-  core.births.add(index, count);
+  core.addedBodies.add(index, count);
   core.chain.mix(STEP.send);
   core.chain.number(queue.id);
   core.chain.number(first);
   core.chain.mix(count);
-  const record = call.remember();
+  const record = call.beginRecord();
   record?.u48(first);
   record?.u16(count);
-  if (!call.wanted) return;
+  if (!call.needsOutcome) return;
   call.outcome = {
     kind: "sent",
     queueId: queue.id,

@@ -4,7 +4,7 @@
  * any other queue.
  */
 import type { Core } from "../core.ts";
-import { SETTING_MARK } from "../remembered/setting-mark.ts";
+import { SETTING_PREFIX } from "../remembered/setting-mark.ts";
 
 /** The name of the extra attribute that holds a setting's value. */
 export const SETTING_TEXT = "value";
@@ -17,16 +17,16 @@ export interface SettingView {
 
 /** Returns the value of a setting, or undefined if it is not set. `name` does not include `SETTING_PREFIX`. */
 export function findSetting({ catalogue, queues }: Core, name: string): string | undefined {
-  const entry = catalogue.byName(SETTING_MARK + name);
+  const entry = catalogue.byName(SETTING_PREFIX + name);
   if (entry?.state !== "active") return undefined;
   return queues.get(entry.queueId)?.extra.get(SETTING_TEXT);
 }
 
 /** Lists the settings whose names start with `prefix`, sorted by name. */
 export function listSettings(core: Core, prefix: string): readonly SettingView[] {
-  const named = { prefix: SETTING_MARK + prefix, after: "", limit: Number.POSITIVE_INFINITY };
+  const named = { prefix: SETTING_PREFIX + prefix, after: "", limit: Number.POSITIVE_INFINITY };
   return core.catalogue.list(named).flatMap(({ queueId, name }) => {
     const value = core.queues.get(queueId)?.extra.get(SETTING_TEXT);
-    return value === undefined ? [] : [{ name: name.slice(SETTING_MARK.length), value }];
+    return value === undefined ? [] : [{ name: name.slice(SETTING_PREFIX.length), value }];
   });
 }

@@ -5,12 +5,18 @@ import { SETTLED } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { LEASE_TOTAL_MS_MAX } from "../limits.ts";
-import { FLAG_LEASE, FLAG_SHOWN_AGAIN, PLACE } from "../pages/page.ts";
-import { kill, putDelayed, putLeased, takeOut } from "../pages/places.ts";
+import { FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
+import { deleteMessage, detach, putDelayed, putLeased } from "../pages/places.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf } from "./call.ts";
-import { comeBack, exhausted, hasDeadLetters, moveAway, movesAtOnce } from "./dead-letter.ts";
+import {
+  deadLettersImmediately,
+  hasDeadLetterQueue,
+  isExhausted,
+  moveToDeadLetterQueue,
+  requeue,
+} from "./dead-letter.ts";
 import { hasToken } from "./granting.ts";
 
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
@@ -35,11 +41,11 @@ export function applySettle(core: Core, call: Call, kind: SettleKind): void {
     if (result !== SETTLED.ok) allOk = false;
     core.chain.mix(sequence * 8 + result);
   }
-  const record = call.remember();
+  const record = call.beginRecord();
   record?.u16(count);
   record?.u8(allOk ? 1 : 0);
   if (!allOk) record?.raw(call.results.subarray(0, count));
-  if (!call.wanted) return;
+  if (!call.needsOutcome) return;
   const results = call.results.slice(0, count);
   call.outcome = { kind: "settled", queueId: queue.id, results, replayed: false };
 }
@@ -56,8 +62,8 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
   const page = queue.find(lease.sequence);
   if (page === undefined) return SETTLED.gone;
   const slot = lease.sequence - page.firstSequence;
-  const state = page.place(slot);
-  if (state === PLACE.dead || state === PLACE.outbox) return SETTLED.gone;
+  const state = page.state(slot);
+  if (state === STATE.dead || state === STATE.outbox) return SETTLED.gone;
   if (!hasToken(page, slot, lease.token)) return SETTLED.stale;
   switch (lease.kind) {
     case "tombstone":
@@ -65,11 +71,11 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
       // because the group may have moved on.
       if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
       core.touch(page);
-      takeOut(core, page, slot);
-      kill(core, page, slot);
+      detach(core, page, slot);
+      deleteMessage(core, page, slot);
       return SETTLED.ok;
     case "undelivered":
-      if ((page.flags(slot) & FLAG_SHOWN_AGAIN) !== 0) return SETTLED.stale;
+      if ((page.flags(slot) & FLAG_REISSUED) !== 0) return SETTLED.stale;
       return undoLease(core, page, slot);
     case "extend": {
       const revives = lease.ms >= EXTEND_REVIVES;
@@ -92,12 +98,12 @@ function settle(core: Core, queue: QueueState, lease: Lease): number {
 }
 
 function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
-  return page.place(slot) !== PLACE.leased || page.visibleAt(slot) <= core.now;
+  return page.state(slot) !== STATE.leased || page.visibleAt(slot) <= core.now;
 }
 
 /** Whether an expired lease may be revived. In a FIFO queue it may not, because the group may have moved on. */
 function isRevivable(page: QueuePage, slot: number): boolean {
-  return page.queue.fifo === undefined && page.place(slot) !== PLACE.delayed;
+  return page.queue.fifo === undefined && page.state(slot) !== STATE.delayed;
 }
 
 function extend(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
@@ -107,7 +113,7 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);
-  takeOut(core, page, slot);
+  detach(core, page, slot);
   page.setLeaseMs(slot, leaseMs);
   putLeased(core, page, slot, core.now + ms);
   core.chain.mix(ms);
@@ -117,9 +123,10 @@ function extend(core: Core, page: QueuePage, change: { slot: number; ms: number 
 function release(core: Core, page: QueuePage, change: { slot: number; ms: number }): number {
   const { slot, ms } = change;
   core.touch(page);
-  takeOut(core, page, slot);
-  if (ms === 0) comeBack(core, page, slot);
-  else if (movesAtOnce(page) && exhausted(core, page, slot)) moveAway(core, page, slot);
+  detach(core, page, slot);
+  if (ms === 0) requeue(core, page, slot);
+  else if (deadLettersImmediately(page) && isExhausted(core, page, slot))
+    moveToDeadLetterQueue(core, page, slot);
   else putDelayed(core, page, slot, core.now + ms);
   core.chain.mix(ms);
   return SETTLED.ok;
@@ -134,10 +141,10 @@ function setFailure(core: Core, page: QueuePage, slot: number, failure: string):
 
 /** Dead-letters a message that its consumer rejected permanently. Without a dead-letter queue, releases it instead. */
 function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
-  if (!hasDeadLetters(core, page.queue)) return release(core, page, { slot, ms: 0 });
+  if (!hasDeadLetterQueue(core, page.queue)) return release(core, page, { slot, ms: 0 });
   core.touch(page);
-  takeOut(core, page, slot);
-  moveAway(core, page, slot);
+  detach(core, page, slot);
+  moveToDeadLetterQueue(core, page, slot);
   return SETTLED.ok;
 }
 
@@ -146,11 +153,11 @@ export function undoLease(core: Core, page: QueuePage, slot: number): number {
   const count = page.receiveCount(slot) - 1;
   assert(count >= 0, "a leased message must have a receive count of at least 1");
   core.touch(page);
-  const delayed = page.place(slot) === PLACE.delayed;
-  if (!delayed) takeOut(core, page, slot);
+  const delayed = page.state(slot) === STATE.delayed;
+  if (!delayed) detach(core, page, slot);
   const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
   page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count });
   if (count === 0) page.clearFlag(slot, FLAG_LEASE);
-  if (!delayed) comeBack(core, page, slot);
+  if (!delayed) requeue(core, page, slot);
   return SETTLED.ok;
 }

@@ -3,7 +3,7 @@
  */
 
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../limits.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import { noisyTenants } from "./fair.ts";
@@ -25,8 +25,8 @@ export function checkFair(queue: QueueState, fair: FairState): string | undefine
   if (tenants.count !== counted.size) return "a message group has no messages";
   for (const [tenant, { held, ready, inFlight, first }] of counted) {
     const name = `group ${tenant}`;
-    if (tenants.held(tenant) !== held)
-      return `${name} has ${tenants.held(tenant)} messages, counted ${held}`;
+    if (tenants.messageCount(tenant) !== held)
+      return `${name} has ${tenants.messageCount(tenant)} messages, counted ${held}`;
     if (fair.ready(tenant) !== ready)
       return `${name} has ${fair.ready(tenant)} ready messages, counted ${ready}`;
     if (fair.inFlight(tenant) !== inFlight) return `${name} has the wrong in-flight count`;
@@ -40,15 +40,15 @@ function countTenants(queue: QueueState, fair: FairState): Map<number, Tenant> |
   for (const page of queue.pages.all()) {
     let grouped = 0;
     for (let slot = 0; slot < page.used; slot++) {
-      const state = page.place(slot);
+      const state = page.state(slot);
       const group = page.group(slot);
-      if (state === PLACE.dead || group === 0) continue;
+      if (state === STATE.dead || group === 0) continue;
       if (!fair.tenants.has(group)) return "a message belongs to a missing group";
       const tenant = counted.get(group) ?? { held: 0, ready: 0, inFlight: 0, first: NO_REFERENCE };
       counted.set(group, tenant);
       tenant.held += 1;
-      if (state === PLACE.leased) tenant.inFlight += 1;
-      if (state !== PLACE.fresh && state !== PLACE.redelivered) continue;
+      if (state === STATE.leased) tenant.inFlight += 1;
+      if (state !== STATE.fresh && state !== STATE.redelivered) continue;
       tenant.ready += 1;
       grouped += 1;
       tenant.first = earlier(fair, tenant.first, referenceTo(page, slot));

@@ -5,7 +5,7 @@ import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
@@ -51,9 +51,9 @@ function toggleReady(fair: FairState, message: Message, wasReceived: boolean): v
   const { page, slot, reference, tenant } = message;
   if (!message.isReady) {
     message.wasReceived = wasReceived;
-    page.setPlace(slot, wasReceived ? PLACE.redelivered : PLACE.fresh);
+    page.setState(slot, wasReceived ? STATE.redelivered : STATE.fresh);
   }
-  fair.change(tenant, reference, message.isReady ? -1 : 1);
+  fair.changeReady(tenant, reference, message.isReady ? -1 : 1);
   message.isReady = !message.isReady;
 }
 
@@ -75,7 +75,7 @@ describe("FairState", () => {
         inFlight.set(tenant, held + by);
         if (random.chance(1, 6)) {
           excluded = tenants.filter(() => random.chance(1, 3));
-          fair.putAside(excluded);
+          fair.exclude(excluded);
         }
         const ready = messages.filter(({ isReady }) => isReady);
         const inOrder = [
@@ -106,10 +106,10 @@ describe("FairState", () => {
     const [message] = messages;
     if (message === undefined) throw new Error("no message");
     toggleReady(fair, message, false);
-    fair.putAside([message.tenant]);
+    fair.exclude([message.tenant]);
     toggleReady(fair, message, false);
-    for (const { tenant } of messages) fair.tenants.letGo(tenant);
-    fair.putAside([]);
+    for (const { tenant } of messages) fair.tenants.release(tenant);
+    fair.exclude([]);
     expect(fair.firstOfAll()).toBe(NO_REFERENCE);
   });
 

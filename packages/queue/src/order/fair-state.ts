@@ -8,7 +8,7 @@
  * them; they use the ready bitmaps of their pages, as in any other queue.
  */
 import { Heap } from "@kqueuey/base";
-import { PLACE, TREE_WORDS } from "../pages/page.ts";
+import { STATE, TREE_WORDS } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
 import type { Unit } from "../remembered/units.ts";
 import type { WindowHost } from "../remembered/window-log.ts";
@@ -85,14 +85,14 @@ export class FairState {
   }
 
   /** Excludes these tenants from `firstOfAll`, replacing the previous exclusion. */
-  putAside(tenants: readonly number[]): void {
+  exclude(tenants: readonly number[]): void {
     for (const tenant of this.#excluded) this.#addReadyTenant(tenant);
     for (const tenant of tenants) this.#removeReadyTenant(tenant);
     this.#excluded = tenants;
   }
 
   /** Adds a message to the tenant's ready messages (`by` is 1) or removes it (-1). */
-  change(tenant: number, reference: number, by: 1 | -1): void {
+  changeReady(tenant: number, reference: number, by: 1 | -1): void {
     const { tenants, messages } = this;
     const before = this.first(tenant);
     const after = (by === 1 ? insertNode : removeNode)(messages, before, reference);
@@ -218,8 +218,8 @@ class MessageNodes implements HeapNodes {
   isBefore(a: number, b: number): boolean {
     const pageA = this.#pool.pageOf(a);
     const pageB = this.#pool.pageOf(b);
-    const isRedeliveredA = pageA.place(slotOf(a)) === PLACE.redelivered;
-    const isRedeliveredB = pageB.place(slotOf(b)) === PLACE.redelivered;
+    const isRedeliveredA = pageA.state(slotOf(a)) === STATE.redelivered;
+    const isRedeliveredB = pageB.state(slotOf(b)) === STATE.redelivered;
     if (isRedeliveredA !== isRedeliveredB) return isRedeliveredA;
     return pageA.firstSequence + slotOf(a) < pageB.firstSequence + slotOf(b);
   }

@@ -14,14 +14,14 @@ export function joinTenant(core: Core, page: QueuePage, slot: number, key: Key):
   // When all group numbers are in use, the message stays ungrouped: it is delivered but counts for no tenant.
   if (tenants.count >= FIFO_GROUPS_MAX && tenants.find(key) === 0) return;
   page.setGroup(slot, tenants.open(key));
-  holdForTenant(queue.fair, page, slot);
+  retainTenant(queue.fair, page, slot);
 }
 
 /** Counts a message towards its tenant, which must exist. */
-export function holdForTenant(fair: FairState, page: QueuePage, slot: number): void {
+export function retainTenant(fair: FairState, page: QueuePage, slot: number): void {
   const tenant = page.group(slot);
-  if (fair.tenants.held(tenant) === 0) fair.tenants.setWord(tenant, TOP, NO_REFERENCE);
-  fair.tenants.hold(tenant);
+  if (fair.tenants.messageCount(tenant) === 0) fair.tenants.setWord(tenant, TOP, NO_REFERENCE);
+  fair.tenants.retain(tenant);
 }
 
 /** Whether the message is in a standard queue and has a group. */
@@ -32,13 +32,13 @@ export function isOfTenant(page: QueuePage, slot: number): boolean {
 /** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
 export function tenantReady(page: QueuePage, slot: number): void {
   page.groupedReady += 1;
-  page.queue.fair?.change(page.group(slot), referenceTo(page, slot), 1);
+  page.queue.fair?.changeReady(page.group(slot), referenceTo(page, slot), 1);
 }
 
 /** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
 export function tenantNotReady(page: QueuePage, slot: number): void {
   page.groupedReady -= 1;
-  page.queue.fair?.change(page.group(slot), referenceTo(page, slot), -1);
+  page.queue.fair?.changeReady(page.group(slot), referenceTo(page, slot), -1);
 }
 
 /** The fairness statistics of a queue. */

@@ -3,7 +3,7 @@ import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { appendMessage, openPage, putDelayed, putReady } from "../pages/places.ts";
 import { QueueState } from "../queue.ts";
 import { HeaderUnit } from "../remembered/snapshot.ts";
@@ -24,7 +24,7 @@ function setUp(...deadlines: readonly number[]) {
   // Make the page reuse memory that still contains the delayed messages of a freed page.
   const start = { number: 1, queue, size: 16, firstSequence: 1, baseSecond: 0 };
   const before = core.pool.allocate(start);
-  before.base.fill(PLACE.delayed);
+  before.base.fill(STATE.delayed);
   core.pool.free(before);
   const page = openPage(core, queue, 1, 1);
   for (const until of [...deadlines, 0]) {

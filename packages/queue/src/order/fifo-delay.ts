@@ -1,7 +1,7 @@
 /** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
 import type { Core } from "../core.ts";
-import { PLACE } from "../pages/page.ts";
-import { putDelayed, takeOut } from "../pages/places.ts";
+import { STATE } from "../pages/page.ts";
+import { detach, putDelayed } from "../pages/places.ts";
 import type { QueueState } from "../queue.ts";
 
 /** Shifts the end of every initial delay by `changeMs`, but not into the past. */
@@ -11,10 +11,10 @@ export function changeDelays(core: Core, queue: QueueState, changeMs: number): v
   for (const page of queue.pages.all()) {
     for (let slot = 0; slot < page.used; slot++) {
       // A message that was released with a delay keeps that delay.
-      if (page.place(slot) !== PLACE.delayed || page.receivesHere(slot) > 0) continue;
+      if (page.state(slot) !== STATE.delayed || page.receivesHere(slot) > 0) continue;
       core.touch(page);
       const time = Math.max(core.now, page.visibleAt(slot) + changeMs);
-      takeOut(core, page, slot);
+      detach(core, page, slot);
       putDelayed(core, page, slot, time);
     }
   }

@@ -2,7 +2,7 @@
 import type { ByteReader } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { checkAttempt } from "../operations/receive-fifo.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
 import type { QueueState } from "../queue.ts";
 import type { FifoState } from "./fifo-state.ts";
@@ -12,7 +12,7 @@ export function checkFifo(core: Core, queue: QueueState, fifo: FifoState): strin
   let held = 0;
   let chained = 0;
   for (const group of fifo.groups.all()) {
-    held += fifo.groups.held(group);
+    held += fifo.groups.messageCount(group);
     const found = checkGroup(core, fifo, group);
     if (typeof found === "string") return `group ${group} ${found}`;
     chained += found;
@@ -34,8 +34,8 @@ function checkGroup(core: Core, fifo: FifoState, group: number): number | string
   for (let reference = first; reference !== NO_REFERENCE; ) {
     const page = core.pool.pageOf(reference);
     const slot = slotOf(reference);
-    const state = page.place(slot);
-    if (state === PLACE.dead || state === PLACE.outbox)
+    const state = page.state(slot);
+    if (state === STATE.dead || state === STATE.outbox)
       return "links to a deleted or outbox message";
     if (page.group(slot) !== group) return "links to a message of another group";
     if (page.previous(slot) !== previous) return "has a broken backward link";
@@ -46,16 +46,17 @@ function checkGroup(core: Core, fifo: FifoState, group: number): number | string
     count += 1;
   }
   if (groups.last(group) !== previous) return "has the wrong last message";
-  if (groups.held(group) === 0) return "has no messages";
-  if (groups.held(group) < count) return "has a message count below the length of its chain";
+  if (groups.messageCount(group) === 0) return "has no messages";
+  if (groups.messageCount(group) < count)
+    return "has a message count below the length of its chain";
   const page = first === NO_REFERENCE ? undefined : core.pool.pageOf(first);
-  const state = page?.place(slotOf(first));
-  const isReady = state === PLACE.fresh || state === PLACE.redelivered;
-  if (isReady !== groups.turn(group) > 0)
+  const state = page?.state(slotOf(first));
+  const isReady = state === STATE.fresh || state === STATE.redelivered;
+  if (isReady !== groups.ticket(group) > 0)
     return isReady ? "has a ready head but no ticket" : "has a ticket but no ready head";
-  const isMissed = page !== undefined && !fifo.firsts.has(page.firstSequence + slotOf(first));
+  const isMissed = page !== undefined && !fifo.readyHeads.has(page.firstSequence + slotOf(first));
   if (isReady && isMissed) return "has a ready head that move tasks would miss";
-  return groups.turn(group) >= fifo.nextTurn ? "has a ticket that has not been issued" : count;
+  return groups.ticket(group) >= fifo.nextTicket ? "has a ticket that has not been issued" : count;
 }
 
 function checkRound(fifo: FifoState): string | undefined {
@@ -63,12 +64,12 @@ function checkRound(fifo: FifoState): string | undefined {
   let ticket = 0;
   let count = 0;
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
-    if (groups.turn(group) <= ticket) return "the round is not in ticket order";
-    ticket = groups.turn(group);
+    if (groups.ticket(group) <= ticket) return "the round is not in ticket order";
+    ticket = groups.ticket(group);
     count += 1;
   }
   if (count !== groups.inRound) return `${groups.inRound} groups in the round, counted ${count}`;
-  for (const group of groups.all()) if (groups.turn(group) > 0) count -= 1;
+  for (const group of groups.all()) if (groups.ticket(group) > 0) count -= 1;
   return count === 0 ? undefined : "a group with a ticket is not in the round";
 }
 

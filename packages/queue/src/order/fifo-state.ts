@@ -10,15 +10,15 @@
 import type { Unit } from "../remembered/units.ts";
 import { FIFO_UNIT, type WindowHost, WindowLog } from "../remembered/window-log.ts";
 import { GroupTable } from "./group-table.ts";
-import { ReadyFirsts } from "./ready-firsts.ts";
+import { ReadyHeads } from "./ready-firsts.ts";
 
 /** The message groups, deduplication log and receive attempt log of one FIFO queue. */
 export class FifoState {
   readonly groups: GroupTable;
   /** The ticket of the next group that joins the round. */
-  nextTurn = 1;
+  nextTicket = 1;
   /** Used by a move task that is draining this queue. */
-  readonly firsts: ReadyFirsts = new ReadyFirsts();
+  readonly readyHeads: ReadyHeads = new ReadyHeads();
   readonly deduplications: WindowLog;
   readonly attempts: WindowLog;
 

@@ -1,7 +1,7 @@
 /** Maintains the group chains and the round of a FIFO queue as its messages change state. See fifo-state.ts. */
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
@@ -29,7 +29,7 @@ export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, slot:
   if (last === NO_REFERENCE) groups.setFirst(group, reference);
   else pool.pageOf(last).setNext(slotOf(last), reference);
   groups.setLast(group, reference);
-  groups.hold(group);
+  groups.retain(group);
 }
 
 /** Removes a message from its group's chain. It still counts towards the group. */
@@ -53,8 +53,8 @@ export function unlink(core: Core, page: QueuePage, slot: number): void {
 export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = page.group(slot);
-  if (page.place(slot) !== PLACE.outbox) unlink(core, page, slot);
-  fifo.groups.letGo(group);
+  if (page.state(slot) !== STATE.outbox) unlink(core, page, slot);
+  fifo.groups.release(group);
 }
 
 /**
@@ -90,7 +90,7 @@ export function rejoinGroup(
     return;
   }
   // The new head is still detached, so the group must leave the round if the previous head was ready.
-  if (groups.turn(group) > 0) groups.leaveRound(group);
+  if (groups.ticket(group) > 0) groups.leaveRound(group);
   groups.setFirst(group, reference);
 }
 
@@ -111,27 +111,31 @@ export function groupReady(core: Core, page: QueuePage, slot: number): void {
 }
 
 /** Updates the round after the message was detached from its state. */
-export function groupTakenOut(page: QueuePage, slot: number): void {
+export function groupDetached(page: QueuePage, slot: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
-  page.setPlace(slot, PLACE.dead);
+  page.setState(slot, STATE.dead);
   const group = page.group(slot);
   const isFirst = fifo.groups.first(group) === referenceTo(page, slot);
-  if (isFirst && fifo.groups.turn(group) > 0) fifo.groups.leaveRound(group);
+  if (isFirst && fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);
 }
 
 /**
  * Before a step of a move task, rebuilds the set of ready heads from the round if that is cheap, so that the step skips
  * blocked messages.
  */
-export function seekFirsts(pool: PagePool, { groups, firsts }: FifoState, end: number): void {
+export function refreshReadyHeads(
+  pool: PagePool,
+  { groups, readyHeads }: FifoState,
+  end: number,
+): void {
   // With many groups, rebuild only when most of the tracked heads are stale.
-  if (groups.inRound > ROUND_SCAN_MAX && firsts.size <= 2 * groups.inRound) return;
+  if (groups.inRound > ROUND_SCAN_MAX && readyHeads.size <= 2 * groups.inRound) return;
   const sequences: number[] = [];
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
     const first = groups.first(group);
     sequences.push(pool.pageOf(first).firstSequence + slotOf(first));
   }
-  firsts.gather(sequences, end);
+  readyHeads.rebuild(sequences, end);
 }
 
 /** Adds the group to the round if its head is ready. Called when the head, or the head's state, changes. */
@@ -139,11 +143,11 @@ function joinRoundIfReady(core: Core, fifo: FifoState, page: QueuePage, group: n
   const { groups } = fifo;
   const first = groups.first(group);
   const pageOfFirst = core.pool.pageOf(first);
-  const state = pageOfFirst.place(slotOf(first));
-  const isReady = state === PLACE.fresh || state === PLACE.redelivered;
-  if (!isReady || groups.turn(group) > 0) return;
-  fifo.firsts.note(pageOfFirst.firstSequence + slotOf(first));
-  groups.joinRound(group, fifo.nextTurn);
-  fifo.nextTurn += 1;
+  const state = pageOfFirst.state(slotOf(first));
+  const isReady = state === STATE.fresh || state === STATE.redelivered;
+  if (!isReady || groups.ticket(group) > 0) return;
+  fifo.readyHeads.add(pageOfFirst.firstSequence + slotOf(first));
+  groups.joinRound(group, fifo.nextTicket);
+  fifo.nextTicket += 1;
   core.wake(page.queue);
 }

@@ -16,7 +16,7 @@ interface Group {
   readonly number: number;
   held: number;
   /** 0 if the group is not in the round. */
-  turn: number;
+  ticket: number;
 }
 
 /** A table together with a model of it, and the units that its checkpoints have produced. */
@@ -37,14 +37,19 @@ class TableWithModel {
   hold(key: number): void {
     const number = this.table.open(this.keyOf(key));
     const group = this.groups.get(key) ?? this.#begin(key, number);
-    this.table.hold(number);
+    this.table.retain(number);
     group.held += 1;
   }
 
   /** Checks that a new group has the lowest free number and no leftover data from a previous group. */
   #begin(key: number, number: number): Group {
     const { table, groups } = this;
-    const words = [table.first(number), table.last(number), table.held(number), table.turn(number)];
+    const words = [
+      table.first(number),
+      table.last(number),
+      table.messageCount(number),
+      table.ticket(number),
+    ];
     expect([number, ...words, table.word(number, WORDS - 1)]).toEqual([
       ...[this.#lowestFree(), NO_REFERENCE, NO_REFERENCE],
       ...[0, 0, 0],
@@ -65,23 +70,23 @@ class TableWithModel {
   }
 
   letGo(key: number, group: Group): void {
-    if (group.held === 1 && group.turn > 0) this.turn(group);
-    this.table.letGo(group.number);
+    if (group.held === 1 && group.ticket > 0) this.turn(group);
+    this.table.release(group.number);
     group.held -= 1;
     if (group.held === 0) this.groups.delete(key);
   }
 
   /** Toggles whether the group is in the round. */
   turn(group: Group): void {
-    if (group.turn > 0) this.table.leaveRound(group.number);
+    if (group.ticket > 0) this.table.leaveRound(group.number);
     else this.table.joinRound(group.number, this.nextTurn);
-    group.turn = group.turn > 0 ? 0 : this.nextTurn++;
+    group.ticket = group.ticket > 0 ? 0 : this.nextTurn++;
   }
 
   /** Returns the expected group numbers of the round, in order. */
   round(): number[] {
-    const waiting = [...this.groups.values()].filter(({ turn }) => turn > 0);
-    return waiting.sort((a, b) => a.turn - b.turn).map(({ number }) => number);
+    const waiting = [...this.groups.values()].filter(({ ticket }) => ticket > 0);
+    return waiting.sort((a, b) => a.ticket - b.ticket).map(({ number }) => number);
   }
 
   checkpoint(): void {
@@ -112,10 +117,10 @@ class TableWithModel {
     expect(roundOf(table)).toEqual(round);
     const found = [...table.all()].map((number) => {
       const key = table.keyOf(number);
-      return [...key, table.find(key), table.turn(number)].join();
+      return [...key, table.find(key), table.ticket(number)].join();
     });
-    const expected = groups.map(([key, { number, turn }]) => {
-      return [...this.keyOf(key), number, turn].join();
+    const expected = groups.map(([key, { number, ticket }]) => {
+      return [...this.keyOf(key), number, ticket].join();
     });
     expect(found).toEqual(expected);
   }
@@ -149,7 +154,7 @@ describe("GroupTable", () => {
       fixture.expectSame(fixture.restored());
       const words = [...groups.values()].map(({ number }) => {
         return [
-          table.held(number),
+          table.messageCount(number),
           table.first(number),
           table.last(number),
           table.word(number, WORDS - 1),
@@ -188,7 +193,7 @@ describe("GroupTable", () => {
       false,
       false,
     ]);
-    fixture.table.letGo(1);
+    fixture.table.release(1);
     expect([1, 2].map((group) => fixture.table.has(group))).toEqual([false, true]);
   });
 

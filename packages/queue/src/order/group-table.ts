@@ -34,7 +34,7 @@ const HIGH = 0x1_0000_0000;
 class GroupChunk implements Unit {
   readonly key: number;
   /** The chunk's index in the table. Slot i holds the group with number `index * 256 + i + 1`. */
-  readonly place: number;
+  readonly index: number;
   readonly #queueId: number;
   /** The number of words per group. */
   readonly stride: number;
@@ -51,7 +51,7 @@ class GroupChunk implements Unit {
     of: { readonly index: number; readonly queueId: number; readonly stride: number },
   ) {
     this.key = unitKey(UNIT_KIND.fifo, number);
-    this.place = of.index;
+    this.index = of.index;
     this.#queueId = of.queueId;
     this.stride = of.stride;
     this.words = new Uint32Array(CHUNK_GROUPS * of.stride);
@@ -79,7 +79,7 @@ class GroupChunk implements Unit {
 
   encode(writer: ByteWriter): void {
     encodeFifoUnit(writer, FIFO_UNIT.groups, this.#queueId);
-    writer.u32(this.place);
+    writer.u32(this.index);
     writer.u16(this.count);
     for (let slot = 0; slot < CHUNK_GROUPS; slot++) {
       if (!this.isTaken(slot)) continue;
@@ -148,7 +148,7 @@ export class GroupTable implements KeyOwner {
     const slot = chunk.free();
     this.#touch(chunk);
     this.#put(chunk, slot, key);
-    return chunk.place * CHUNK_GROUPS + slot + 1;
+    return chunk.index * CHUNK_GROUPS + slot + 1;
   }
 
   #put(chunk: GroupChunk, slot: number, key: Key): void {
@@ -159,7 +159,7 @@ export class GroupTable implements KeyOwner {
     chunk.words[at + FIRST] = NO_REFERENCE;
     chunk.words[at + LAST] = NO_REFERENCE;
     this.#count += 1;
-    this.#index.set(key, chunk.place * CHUNK_GROUPS + slot);
+    this.#index.set(key, chunk.index * CHUNK_GROUPS + slot);
   }
 
   #chunkWithFreeSlot(): GroupChunk {
@@ -186,9 +186,9 @@ export class GroupTable implements KeyOwner {
     this.#index.remove(this.keyOf(group), group - 1);
     chunk.setTaken(at / this.#stride, false);
     this.#count -= 1;
-    this.#firstFreeChunk = Math.min(this.#firstFreeChunk, chunk.place);
+    this.#firstFreeChunk = Math.min(this.#firstFreeChunk, chunk.index);
     if (chunk.count > 0) return;
-    this.#chunks[chunk.place] = undefined;
+    this.#chunks[chunk.index] = undefined;
     this.#host.units.remove(chunk);
   }
 
@@ -218,23 +218,23 @@ export class GroupTable implements KeyOwner {
     this.setWord(group, LAST, reference);
   }
 
-  held(group: number): number {
+  messageCount(group: number): number {
     return this.word(group, MESSAGE_COUNT);
   }
 
   /** Increments the group's message count. */
-  hold(group: number): void {
-    this.setWord(group, MESSAGE_COUNT, this.held(group) + 1);
+  retain(group: number): void {
+    this.setWord(group, MESSAGE_COUNT, this.messageCount(group) + 1);
   }
 
   /** Decrements the group's message count, and removes the group when it reaches 0. */
-  letGo(group: number): void {
-    const messageCount = this.held(group) - 1;
+  release(group: number): void {
+    const messageCount = this.messageCount(group) - 1;
     this.setWord(group, MESSAGE_COUNT, messageCount);
     if (messageCount === 0) this.#close(group);
   }
 
-  turn(group: number): number {
+  ticket(group: number): number {
     return this.word(group, TICKET) + this.word(group, TICKET + 1) * HIGH;
   }
 
@@ -280,7 +280,7 @@ export class GroupTable implements KeyOwner {
     for (const chunk of this.#chunks) {
       if (chunk === undefined) continue;
       for (let slot = 0; slot < CHUNK_GROUPS; slot++) {
-        if (chunk.isTaken(slot)) yield chunk.place * CHUNK_GROUPS + slot + 1;
+        if (chunk.isTaken(slot)) yield chunk.index * CHUNK_GROUPS + slot + 1;
       }
     }
   }
@@ -329,8 +329,8 @@ export class GroupTable implements KeyOwner {
 
   /** Rebuilds the round from the tickets after loading. */
   link(): void {
-    const waiting = [...this.all()].filter((group) => this.turn(group) > 0);
-    waiting.sort((a, b) => this.turn(a) - this.turn(b));
+    const waiting = [...this.all()].filter((group) => this.ticket(group) > 0);
+    waiting.sort((a, b) => this.ticket(a) - this.ticket(b));
     for (const group of waiting) this.#append(group);
   }
 

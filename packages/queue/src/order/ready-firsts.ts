@@ -6,7 +6,7 @@
 import { Heap } from "@kqueuey/base";
 
 /** The scan cursor of a move task, and the ready heads before that cursor. */
-export class ReadyFirsts {
+export class ReadyHeads {
   /** The scan cursor. Every ready head with a lower sequence number is tracked. */
   from = 0;
   readonly #tracked: Set<number> = new Set();
@@ -24,14 +24,14 @@ export class ReadyFirsts {
   }
 
   /** Records that the message has become a ready head. */
-  note(sequence: number): void {
+  add(sequence: number): void {
     if (this.has(sequence)) return;
     this.#tracked.add(sequence);
     this.#order.push(sequence);
   }
 
   /** Returns the lowest tracked sequence number that is still a ready head, discarding stale ones on the way. */
-  least(isReadyHead: (sequence: number) => boolean): number | undefined {
+  oldest(isReadyHead: (sequence: number) => boolean): number | undefined {
     for (;;) {
       const sequence = this.#order.peek();
       if (sequence === undefined || isReadyHead(sequence)) return sequence;
@@ -41,12 +41,12 @@ export class ReadyFirsts {
   }
 
   /** Rebuilds from the complete list of ready heads. `end` is the queue's next sequence number. */
-  gather(sequences: Iterable<number>, end: number): void {
+  rebuild(sequences: Iterable<number>, end: number): void {
     const scanned = this.from;
     this.reset();
     this.from = end;
     for (const sequence of sequences) {
-      if (sequence < scanned) this.note(sequence);
+      if (sequence < scanned) this.add(sequence);
       else this.from = Math.min(this.from, sequence);
     }
   }

@@ -19,7 +19,7 @@ function setUp(slots: number) {
       firstSequence: first,
       baseSecond: 0,
     });
-    core.pool.needLease(page);
+    core.pool.ensureLeasePlane(page);
     for (let slot = 0; slot < 512; slot++) {
       page.append(1, 16, { sizeClass: 1, second: 0 });
       references.push(referenceTo(page, slot));

@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
-import { type MemoryView, weigh } from "./memory.ts";
+import { type MemoryView, measureMemory } from "./memory.ts";
 
 const OBJECTS = 320 + 2 * 272;
 const ORIGIN = { queue: 1, sequence: 1, source: 1, enqueuedSecond: 1, countOnArrival: 0 };
@@ -26,13 +26,13 @@ describe("measureMemory", () => {
     ["that was only sent", () => undefined, {}],
     [
       "that was leased",
-      (page, core) => core.pool.needLease(page),
+      (page, core) => core.pool.ensureLeasePlane(page),
       { planeBytes: 16 * 44, objectBytes: OBJECTS + 272 },
     ],
     [
       "with widely separated tokens and times",
       (page, core) => {
-        core.pool.needLease(page);
+        core.pool.ensureLeasePlane(page);
         for (const far of [1, 2 ** 40])
           page.setLease(0, { token: far, leaseMs: 1, firstReceived: far, count: 1 });
       },
@@ -70,6 +70,6 @@ describe("measureMemory", () => {
     // The timing wheel, one entry in the pool's table, and a page list of one page.
     const tables = { tableBytes: 405_632 + 8 + 32, spareBytes: 0 };
     const expected = { ...plain, objectBytes: OBJECTS, ...tables, ...more };
-    expect(weigh(core)).toMatchObject(expected);
+    expect(measureMemory(core)).toMatchObject(expected);
   });
 });

@@ -31,7 +31,7 @@ export interface MemoryView {
 }
 
 /** Adds up the memory of the index by visiting every page. */
-export function weigh(core: Core): MemoryView {
+export function measureMemory(core: Core): MemoryView {
   let planeBytes = 0;
   let bitmapBytes = 0;
   let originBytes = 0;

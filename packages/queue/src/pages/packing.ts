@@ -4,7 +4,7 @@
  * neither slots, sequence numbers nor the checkpoint encoding.
  */
 import { LEASE_WORDS } from "./lease-plane.ts";
-import { BASE_WORDS, ORIGIN_WORDS, type Page, PLACE, TREE_WORDS } from "./page.ts";
+import { BASE_WORDS, ORIGIN_WORDS, type Page, STATE, TREE_WORDS } from "./page.ts";
 
 /** By default, a page is packed when it has at least this many slots per live message. */
 export const SPARSE_SLOTS = 8;
@@ -21,7 +21,7 @@ export function packPage(page: Page): void {
   /** The old row for each new row. */
   const from = [0];
   for (let slot = 0; slot < page.used; slot++) {
-    if (page.place(slot) === PLACE.dead) continue;
+    if (page.state(slot) === STATE.dead) continue;
     rows[slot] = from.length;
     from.push(page.row(slot));
   }

@@ -7,7 +7,7 @@ import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { QueueState } from "../queue.ts";
 import type { Page } from "./page.ts";
-import { isMostlyGone, PageList } from "./page-list.ts";
+import { PageList, shouldCompact } from "./page-list.ts";
 
 setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
@@ -120,6 +120,6 @@ describe("PageList", () => {
     [64, 129, false],
     [65, 129, true],
   ])("shouldCompact with %i of %i elements removed is %s", (removed, length, expected) => {
-    expect(isMostlyGone(removed, length)).toBe(expected);
+    expect(shouldCompact(removed, length)).toBe(expected);
   });
 });

@@ -8,7 +8,7 @@ import type { Page, PageOwner } from "./page.ts";
 /**
  * Whether an array's removed prefix is worth compacting: it has at least 64 elements and is at least half of the array.
  */
-export function isMostlyGone(removed: number, length: number): boolean {
+export function shouldCompact(removed: number, length: number): boolean {
   return removed >= 64 && removed * 2 >= length;
 }
 
@@ -38,7 +38,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   }
 
   /** Returns the position of the first page that may hold a message after `sequence`. */
-  placeAfter(sequence: number): number {
+  positionAfter(sequence: number): number {
     let low = 0;
     let high = this.length;
     while (low < high) {
@@ -86,7 +86,7 @@ export class PageList<Owner extends PageOwner = PageOwner> {
       // Drop the reference, or the page's memory could stay reachable for as long as the queue exists.
       this.#pages[position] = undefined;
       this.#head += 1;
-      if (isMostlyGone(this.#head, this.#pages.length)) this.#compact();
+      if (shouldCompact(this.#head, this.#pages.length)) this.#compact();
       return;
     }
     this.#pages.splice(position, 1);

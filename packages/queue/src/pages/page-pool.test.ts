@@ -32,7 +32,7 @@ describe("PagePool", () => {
   it("the next page reuses a freed page's index and memory, with cleared ready bitmaps", () => {
     const { pool, allocate } = setUp();
     const [first, second] = [allocate(64), allocate(64)];
-    pool.needLease(first);
+    pool.ensureLeasePlane(first);
     const { lease } = first;
     for (let slot = 0; slot < 64; slot++) first.setReady(slot, slot % 2 === 1);
     pool.free(first);
@@ -42,7 +42,7 @@ describe("PagePool", () => {
     const next = allocate(64);
     expect([next.index, next.base === first.base]).toEqual([first.index, true]);
     expect([next.nextReady(0, false), next.nextReady(0, true)]).toEqual([-1, -1]);
-    pool.needLease(next);
+    pool.ensureLeasePlane(next);
     expect(next.lease === lease).toBe(true);
     expect(pool.tableBytes).toBe(2 * 8);
     expect(pool.spareBytes).toBe(0);
@@ -53,7 +53,7 @@ describe("PagePool", () => {
     const page = allocate(512);
     const { base } = page;
     page.live = 1;
-    pool.noteSparse(page);
+    pool.schedulePacking(page);
     pool.packSparse();
     expect([page.base === base, allocate(512).base === base]).toEqual([false, true]);
   });
@@ -61,9 +61,9 @@ describe("PagePool", () => {
   it("a page's lease plane is allocated only once", () => {
     const { pool, allocate } = setUp();
     const page = allocate(16);
-    pool.needLease(page);
+    pool.ensureLeasePlane(page);
     const { lease } = page;
-    pool.needLease(page);
+    pool.ensureLeasePlane(page);
     expect(page.lease === lease).toBe(true);
     expect(lease?.byteLength).toBe(16 * 20);
   });
@@ -72,7 +72,7 @@ describe("PagePool", () => {
     const { pool, allocate } = setUp();
     const pages = Array.from({ length: 70 }, () => allocate(32));
     pages.push(allocate(16));
-    for (const page of pages) pool.needLease(page);
+    for (const page of pages) pool.ensureLeasePlane(page);
     for (const page of pages) pool.free(page);
     // A slot has 24 base bytes and 20 lease bytes, and a page has one bitmap each for fresh and redelivered messages.
     expect(pool.spareBytes).toBe(64 * (32 * 44 + 2 * 4) + (16 * 44 + 2 * 4));

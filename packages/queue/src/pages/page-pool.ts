@@ -49,21 +49,21 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   }
 
   /** Allocates the page's lease plane if it has none. Its contents are undefined until written. */
-  needLease(page: Page<Owner>): void {
+  ensureLeasePlane(page: Page<Owner>): void {
     if (page.lease !== undefined) return;
     const spare = page.rows === undefined ? this.#spareFor(page.size).leases.pop() : undefined;
     page.lease = spare ?? new Uint32Array(page.rowCount * LEASE_WORDS);
   }
 
   /** Called when a page stops accepting messages, which makes it eligible for packing. */
-  noteClosed(page: Page<Owner>): void {
+  onClosed(page: Page<Owner>): void {
     if (page.rows !== undefined) return;
     page.packAt = firstPackedAt(page.size, this.#sparseSlots);
-    if (page.live <= page.packAt) this.noteSparse(page);
+    if (page.live <= page.packAt) this.schedulePacking(page);
   }
 
   /** Schedules a sparse page for packing. */
-  noteSparse(page: Page<Owner>): void {
+  schedulePacking(page: Page<Owner>): void {
     page.packAt = 0;
     this.#sparse.push(page);
   }
@@ -72,7 +72,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   packSparse(): void {
     if (this.#sparse.length === 0) return;
     for (const page of this.#sparse) {
-      if (page.live === 0 || page.doomed) continue;
+      if (page.live === 0 || page.purged) continue;
       this.#recyclePlanes(page);
       packPage(page);
     }

@@ -6,7 +6,7 @@ import { queueId } from "../ids.ts";
 import { QueueState } from "../queue.ts";
 import type { Lease } from "./lease-plane.ts";
 import { packPage } from "./packing.ts";
-import { FLAG_SHOWN_AGAIN, type Origin, type Page, PLACE } from "./page.ts";
+import { FLAG_REISSUED, type Origin, type Page, STATE } from "./page.ts";
 
 const SLOTS = 16;
 const HALF = 0x8000_0000;
@@ -18,7 +18,7 @@ function pageOf(slots: number): Page {
   const queue = new QueueState(queueId(1));
   const start = { number: 1, queue, size: slots, firstSequence: 1, baseSecond: 0 };
   const page = core.pool.allocate(start);
-  core.pool.needLease(page);
+  core.pool.ensureLeasePlane(page);
   page.lease?.fill(0xdead_beef);
   for (let slot = 0; slot < slots; slot++) page.append(1, 16, { sizeClass: 1, second: 0 });
   return page;
@@ -131,7 +131,7 @@ interface Slot {
 function slotIn(page: Page, slot: number): Slot {
   const isMoved = page.originQueue(slot) > 0;
   return {
-    state: page.place(slot),
+    state: page.state(slot),
     entry: page.entry(slot),
     offset: page.offset(slot),
     sizeClass: page.sizeClass(slot),
@@ -140,7 +140,7 @@ function slotIn(page: Page, slot: number): Slot {
     next: page.next(slot),
     previous: page.previous(slot),
     visibleAt: page.visibleAt(slot),
-    reissued: (page.flags(slot) & FLAG_SHOWN_AGAIN) !== 0,
+    reissued: (page.flags(slot) & FLAG_REISSUED) !== 0,
     failure: page.failure(slot),
     origin: isMoved
       ? {
@@ -194,7 +194,7 @@ class PageWithModel {
       previous: 0,
       visibleAt: 0,
     };
-    const rest = { state: PLACE.dead, reissued: false, failure: "", origin: undefined };
+    const rest = { state: STATE.dead, reissued: false, failure: "", origin: undefined };
     this.slots.push({ ...words, ...rest, ready: [false, false] });
   }
 
@@ -203,8 +203,8 @@ class PageWithModel {
     const { page, random } = this;
     switch (random.between(0, 7)) {
       case 0:
-        expected.state = random.pick(Object.values(PLACE));
-        page.setPlace(slot, expected.state);
+        expected.state = random.pick(Object.values(STATE));
+        page.setState(slot, expected.state);
         break;
       case 1:
         expected.group = this.number(0xff_ffff);
@@ -221,8 +221,8 @@ class PageWithModel {
         break;
       case 4:
         expected.reissued = !expected.reissued;
-        if (expected.reissued) page.setFlag(slot, FLAG_SHOWN_AGAIN);
-        else page.clearFlag(slot, FLAG_SHOWN_AGAIN);
+        if (expected.reissued) page.setFlag(slot, FLAG_REISSUED);
+        else page.clearFlag(slot, FLAG_REISSUED);
         break;
       case 5:
         expected.failure = random.pick(["", "a time-out"]);
@@ -271,7 +271,7 @@ class PageWithModel {
 describe("the slots of a page", () => {
   it("a page is encoded in the older version again once it has no failure reasons", () => {
     const page = pageOf(SLOTS);
-    for (let slot = 0; slot < SLOTS; slot++) page.setPlace(slot, PLACE.fresh);
+    for (let slot = 0; slot < SLOTS; slot++) page.setState(slot, STATE.fresh);
     const bytesOf = (): number[] => {
       const writer = new ByteWriter();
       page.encode(writer);

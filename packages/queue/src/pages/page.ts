@@ -49,7 +49,7 @@ import {
 /**
  * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
  */
-export const PLACE = {
+export const STATE = {
   dead: 0,
   delayed: 1,
   fresh: 2,
@@ -59,18 +59,18 @@ export const PLACE = {
 } as const;
 
 /** Extracts the state from a slot's flags. */
-export const PLACE_MASK = 7;
+export const STATE_MASK = 7;
 /** The slot's lease words are valid: the message has a receive count and possibly a token. */
 export const FLAG_LEASE = 8;
 /** The slot's origin words are valid: the message was moved here. */
 export const FLAG_ORIGIN = 16;
 /** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
-export const FLAG_SHOWN_AGAIN = 32;
+export const FLAG_REISSUED = 32;
 /** The message has a failure reason in the queue's `failures` table. */
 export const FLAG_FAILED = 64;
 /** All defined bits of a slot's flags. */
 export const FLAGS_ALL: number =
-  PLACE_MASK | FLAG_LEASE | FLAG_ORIGIN | FLAG_SHOWN_AGAIN | FLAG_FAILED;
+  STATE_MASK | FLAG_LEASE | FLAG_ORIGIN | FLAG_REISSUED | FLAG_FAILED;
 /** The number of words per row of the base plane. */
 export const BASE_WORDS = 6;
 /** The number of words per row of the origin plane. */
@@ -153,7 +153,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** A lower bound of the enqueue seconds of the live messages. */
   oldestSecond: number = Number.POSITIVE_INFINITY;
   /** True once the page is purged: it is no longer part of the state and is waiting to be swept. */
-  doomed = false;
+  purged = false;
   mark: Mark = MARK.clean;
   position = 0;
   saved = false;
@@ -188,13 +188,13 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & 0xff;
   }
 
-  place(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & PLACE_MASK;
+  state(slot: number): number {
+    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & STATE_MASK;
   }
 
-  setPlace(slot: number, state: number): void {
+  setState(slot: number, state: number): void {
     const at = this.row(slot) * BASE_WORDS + 1;
-    this.base[at] = ((this.base[at] ?? 0) & ~PLACE_MASK) | state;
+    this.base[at] = ((this.base[at] ?? 0) & ~STATE_MASK) | state;
   }
 
   setFlag(slot: number, flag: number): void {
@@ -546,14 +546,14 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     writer.u16(this.used);
     writer.u16(this.live);
     for (let slot = 0; slot < this.used; slot++) {
-      if (this.place(slot) !== PLACE.dead) this.#encodeSlot(writer, slot);
+      if (this.state(slot) !== STATE.dead) this.#encodeSlot(writer, slot);
     }
   }
 
   #hasFailures(): boolean {
     if (this.queue.failures.size === 0) return false;
     for (let slot = 0; slot < this.used; slot++) {
-      if (this.place(slot) !== PLACE.dead && (this.flags(slot) & FLAG_FAILED) !== 0) return true;
+      if (this.state(slot) !== STATE.dead && (this.flags(slot) & FLAG_FAILED) !== 0) return true;
     }
     return false;
   }
@@ -573,7 +573,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       if (this.#leaseMsAndCount(slot) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
         writer.u32(this.#countInTable(slot));
       }
-      if ((flags & PLACE_MASK) === PLACE.outbox) writer.u48(this.targetQueue(slot));
+      if ((flags & STATE_MASK) === STATE.outbox) writer.u48(this.targetQueue(slot));
     }
     if ((flags & FLAG_ORIGIN) !== 0) {
       for (let word = 0; word < ORIGIN_WORDS; word++) {

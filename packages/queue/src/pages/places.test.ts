@@ -8,7 +8,7 @@ import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { findViolation } from "../invariants.ts";
 import { grant } from "../operations/granting.ts";
-import { keepHouse } from "../operations/housekeeping.ts";
+import { runHousekeeping } from "../operations/housekeeping.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup, rejoinGroup } from "../order/fifo.ts";
 import { FifoState } from "../order/fifo-state.ts";
@@ -16,16 +16,16 @@ import { type QueuePage, QueueState } from "../queue.ts";
 import type { Key } from "../remembered/key-index.ts";
 import { HeaderUnit } from "../remembered/snapshot.ts";
 import { MARK } from "../remembered/units.ts";
-import { PLACE } from "./page.ts";
+import { STATE } from "./page.ts";
 import { NO_REFERENCE, slotOf } from "./page-pool.ts";
 import {
   appendMessage,
-  kill,
+  deleteMessage,
+  detach,
   openPage,
   putDelayed,
   putOutbox,
   putReady,
-  takeOut,
   takeOutbox,
 } from "./places.ts";
 
@@ -67,7 +67,7 @@ class Model {
     else if (place === "ready") this.woken = true;
   }
 
-  kill(message: Message): void {
+  delete(message: Message): void {
     if (message.place !== "outbox") this.move(message, "detached");
     this.messages.splice(this.messages.indexOf(message), 1);
     if (this.#kind === "fifo") this.#updateRound(message.group);
@@ -106,7 +106,7 @@ class Model {
   }
 
   /** Expires delays and leases, then enforces retention. */
-  keepHouse(now: number): void {
+  runHousekeeping(now: number): void {
     const timed = [...this.in("delayed"), ...this.in("leased")].filter(({ until }) => until <= now);
     for (const message of timed.sort((a, b) => a.until - b.until || a.sequence - b.sequence)) {
       this.move(message, "detached");
@@ -114,7 +114,7 @@ class Model {
     }
     const before = Math.floor(now / 1_000) - RETENTION_SECONDS;
     for (const message of [...this.messages])
-      if (message.second < before && message.place !== "outbox") this.kill(message);
+      if (message.second < before && message.place !== "outbox") this.delete(message);
   }
 }
 
@@ -167,14 +167,14 @@ class QueueWithModel {
 
   kill(message: Message): void {
     const { page, slot } = this.at(message);
-    takeOut(this.core, page, slot);
-    kill(this.core, page, slot);
-    this.model.kill(message);
+    detach(this.core, page, slot);
+    deleteMessage(this.core, page, slot);
+    this.model.delete(message);
   }
 
   toOutbox(message: Message): void {
     const { page, slot } = this.at(message);
-    takeOut(this.core, page, slot);
+    detach(this.core, page, slot);
     this.model.move(message, "detached");
     putOutbox(this.core, page, slot, { group: 3, queue: 9 });
     this.model.move(message, "outbox");
@@ -189,13 +189,13 @@ class QueueWithModel {
       expect(takeOutbox(queue)).toBe(message.sequence);
       const { page, slot } = this.at(message);
       if (!returned) {
-        kill(core, page, slot);
-        model.kill(message);
+        deleteMessage(core, page, slot);
+        model.delete(message);
         continue;
       }
       const firstReceived = page.firstReceived(slot);
       page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count: page.receiveCount(slot) });
-      page.setPlace(slot, PLACE.dead);
+      page.setState(slot, STATE.dead);
       rejoinGroup(core, page, slot, returnedLast);
       model.move(message, "detached");
       putReady(core, page, slot);
@@ -205,8 +205,8 @@ class QueueWithModel {
 
   passTime(ms: number): void {
     this.core.now += ms;
-    keepHouse(this.core);
-    this.model.keepHouse(this.core.now);
+    runHousekeeping(this.core);
+    this.model.runHousekeeping(this.core.now);
   }
 
   sequenceOf(reference: number): number | undefined {
@@ -308,7 +308,7 @@ describe("the in-flight limit", () => {
       fixture.expectSame();
       const page = openPage(core, queue, 1, 0);
       queue.inFlight = inFlight;
-      takeOut(core, page, 0);
+      detach(core, page, 0);
       expect([core.woken.length > 0, queue.inFlight]).toEqual([isWoken, inFlight - 1]);
     },
   );
@@ -377,13 +377,13 @@ describe("the pages of a queue", () => {
     const page = openPage(core, queue, 1, 0);
     const [first = 0, slot = 0] = [1, 2].map(() => appendMessage(core, page, body));
     putReady(core, page, first);
-    core.pool.needLease(page);
+    core.pool.ensureLeasePlane(page);
     page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: 1, count: 70 });
     page.setFailure(slot, "a time-out");
     putReady(core, page, slot);
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([1, 1]);
-    takeOut(core, page, slot);
-    kill(core, page, slot);
+    detach(core, page, slot);
+    deleteMessage(core, page, slot);
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([0, 0]);
   });
 
@@ -392,13 +392,13 @@ describe("the pages of a queue", () => {
     const page = openPage(core, queue, 100, 0);
     const slots = [1, 2].map(() => appendMessage(core, page, body));
     for (const slot of slots) putReady(core, page, slot);
-    for (const slot of slots) takeOut(core, page, slot);
-    kill(core, page, 0);
+    for (const slot of slots) detach(core, page, slot);
+    deleteMessage(core, page, 0);
     expect(queue.pages.last() === page).toBe(true);
     putReady(core, page, 1);
     expect(findViolation(core)).toBeUndefined();
-    takeOut(core, page, 1);
-    kill(core, page, 1);
+    detach(core, page, 1);
+    deleteMessage(core, page, 1);
     // An empty queue does not keep a large page.
     expect([queue.pages.length, ...core.pool.all()]).toEqual([0]);
   });

@@ -12,11 +12,11 @@ import { assert, unreachable } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import { isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
-import { groupReady, groupTakenOut, leaveGroup, unlink } from "../order/fifo.ts";
+import { groupDetached, groupReady, leaveGroup, unlink } from "../order/fifo.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import { takeSequence } from "../queue.ts";
-import { FLAG_LEASE, PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, PLACE } from "./page.ts";
-import { isMostlyGone } from "./page-list.ts";
+import { FLAG_LEASE, PAGE_SECONDS_MAX, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN, STATE } from "./page.ts";
+import { shouldCompact } from "./page-list.ts";
 import { referenceTo } from "./page-pool.ts";
 
 /**
@@ -30,7 +30,7 @@ export function openPage(
   second: number,
 ): QueuePage {
   const last = queue.pages.last();
-  if (last !== undefined && takesMessages(last, second)) {
+  if (last !== undefined && acceptsMessages(last, second)) {
     core.touch(last);
     return last;
   }
@@ -39,7 +39,7 @@ export function openPage(
   while (size < wanted && size < PAGE_SLOTS_MAX) size *= 2;
   // Free an empty last page now, because no later deletion would free it.
   if (last !== undefined && last.live === 0) freePage(core, last);
-  if (last !== undefined && last.live > 0) core.pool.noteClosed(last);
+  if (last !== undefined && last.live > 0) core.pool.onClosed(last);
   const page = core.pool.allocate({
     number: core.takeUnit(),
     queue,
@@ -54,7 +54,7 @@ export function openPage(
 }
 
 /** Whether a queue's last page can accept a message that is enqueued in `second`. */
-export function takesMessages(last: QueuePage, second: number): boolean {
+export function acceptsMessages(last: QueuePage, second: number): boolean {
   const age = second - last.baseSecond;
   return !last.full && age >= 0 && age <= PAGE_SECONDS_MAX;
 }
@@ -72,25 +72,25 @@ export function closeTail(core: Core, queue: QueueState): void {
 }
 
 /** The location of a message's body record in the Raft log, and its size class. */
-export interface BodyPlace {
+export interface BodyLocation {
   readonly entry: number;
   readonly offset: number;
   readonly sizeClass: number;
 }
 
 /** Appends a detached message that is enqueued now, and returns its slot. `page` must not be full. */
-export function appendMessage(core: Core, page: QueuePage, body: BodyPlace): number {
+export function appendMessage(core: Core, page: QueuePage, body: BodyLocation): number {
   const queue = page.queue;
   const second = Math.floor(core.now / 1_000);
   takeSequence(queue);
   core.stored += 1;
   const slot = page.append(body.entry, body.offset, { sizeClass: body.sizeClass, second });
-  noteSecond(core, queue, second);
+  trackEnqueueSecond(core, queue, second);
   return slot;
 }
 
 /** Updates the lower bounds that retention uses for a message that was enqueued in `second`. */
-export function noteSecond(core: Core, queue: QueueState, second: number): void {
+export function trackEnqueueSecond(core: Core, queue: QueueState, second: number): void {
   if (second < queue.oldestSecond) queue.oldestSecond = second;
   const due = second + queue.retentionSeconds + 1;
   if (due < core.retentionDue) core.retentionDue = due;
@@ -100,7 +100,7 @@ export function noteSecond(core: Core, queue: QueueState, second: number): void 
 export function putReady(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   const redelivered = page.receivesHere(slot) > 0;
-  page.setPlace(slot, redelivered ? PLACE.redelivered : PLACE.fresh);
+  page.setState(slot, redelivered ? STATE.redelivered : STATE.fresh);
   if (isOfTenant(page, slot)) tenantReady(page, slot);
   else if (page.setReady(slot, redelivered)) queue.pages.setReady(page, redelivered, true);
   queue.available += 1;
@@ -110,8 +110,8 @@ export function putReady(core: Core, page: QueuePage, slot: number): void {
 
 /** Makes a detached message delayed until `time`. */
 export function putDelayed(core: Core, page: QueuePage, slot: number, time: number): void {
-  core.pool.needLease(page);
-  page.setPlace(slot, PLACE.delayed);
+  core.pool.ensureLeasePlane(page);
+  page.setState(slot, STATE.delayed);
   page.setVisibleAt(slot, time);
   core.wheel.insert(referenceTo(page, slot), time);
   page.queue.delayed += 1;
@@ -119,7 +119,7 @@ export function putDelayed(core: Core, page: QueuePage, slot: number, time: numb
 
 /** Makes a detached message leased until `time`. Its lease words must already be written. */
 export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
-  page.setPlace(slot, PLACE.leased);
+  page.setState(slot, STATE.leased);
   page.setVisibleAt(slot, time);
   core.wheel.insert(referenceTo(page, slot), time);
   page.queue.inFlight += 1;
@@ -136,7 +136,7 @@ export function putOutbox(
   const queue = page.queue;
   assert((page.flags(slot) & FLAG_LEASE) !== 0, "only a received message can become a dead letter");
   if (queue.fifo !== undefined) unlink(core, page, slot);
-  page.setPlace(slot, PLACE.outbox);
+  page.setState(slot, STATE.outbox);
   page.setLease(slot, {
     token: queue.outboxFirst + queue.outbox,
     leaseMs: 0,
@@ -149,23 +149,23 @@ export function putOutbox(
 }
 
 /** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
-export function takeOut(core: Core, page: QueuePage, slot: number): void {
+export function detach(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
-  const state = page.place(slot);
+  const state = page.state(slot);
   switch (state) {
-    case PLACE.fresh:
-    case PLACE.redelivered: {
-      const redelivered = state === PLACE.redelivered;
+    case STATE.fresh:
+    case STATE.redelivered: {
+      const redelivered = state === STATE.redelivered;
       if (isOfTenant(page, slot)) tenantNotReady(page, slot);
       else if (page.clearReady(slot, redelivered)) queue.pages.setReady(page, redelivered, false);
       queue.available -= 1;
       break;
     }
-    case PLACE.delayed:
+    case STATE.delayed:
       core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
       queue.delayed -= 1;
       break;
-    case PLACE.leased:
+    case STATE.leased:
       core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));
       queue.inFlight -= 1;
       if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
@@ -174,7 +174,7 @@ export function takeOut(core: Core, page: QueuePage, slot: number): void {
     default:
       assert(false, "only a ready, delayed or leased message can be detached");
   }
-  if (queue.fifo !== undefined) groupTakenOut(page, slot);
+  if (queue.fifo !== undefined) groupDetached(page, slot);
 }
 
 /** Removes the first message from the outbox and returns its sequence number. */
@@ -183,7 +183,7 @@ export function takeOutbox(queue: QueueState): number {
   queue.outboxHead += 1;
   queue.outboxFirst += 1;
   queue.outbox -= 1;
-  if (isMostlyGone(queue.outboxHead, queue.outboxSequences.length)) {
+  if (shouldCompact(queue.outboxHead, queue.outboxSequences.length)) {
     queue.outboxSequences = queue.outboxSequences.slice(queue.outboxHead);
     queue.outboxHead = 0;
   }
@@ -191,23 +191,23 @@ export function takeOutbox(queue: QueueState): number {
 }
 
 /** Deletes a detached message and releases its body. The page is freed with its last message. */
-export function kill(core: Core, page: QueuePage, slot: number): void {
-  core.deaths.add(page.entry(slot), 1);
-  forget(core, page, slot);
+export function deleteMessage(core: Core, page: QueuePage, slot: number): void {
+  core.releasedBodies.add(page.entry(slot), 1);
+  removeMessage(core, page, slot);
 }
 
 /** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
-export function forget(core: Core, page: QueuePage, slot: number): void {
+export function removeMessage(core: Core, page: QueuePage, slot: number): void {
   const queue = page.queue;
   if (queue.fifo !== undefined) leaveGroup(core, page, slot);
-  else if (isOfTenant(page, slot)) queue.fair?.tenants.letGo(page.group(slot));
-  page.setPlace(slot, PLACE.dead);
+  else if (isOfTenant(page, slot)) queue.fair?.tenants.release(page.group(slot));
+  page.setState(slot, STATE.dead);
   queue.countsInTable.delete(page.firstSequence + slot);
   queue.failures.delete(page.firstSequence + slot);
   page.live -= 1;
   core.stored -= 1;
   if (page.live > 0) {
-    if (page.live <= page.packAt) core.pool.noteSparse(page);
+    if (page.live <= page.packAt) core.pool.schedulePacking(page);
     return;
   }
   const last = queue.pages.last();
@@ -234,19 +234,19 @@ function freePage(core: Core, page: QueuePage): void {
 }
 
 /** Returns the name of a slot state, for invariant violation reports. */
-export function placeName(state: number): keyof typeof PLACE {
+export function stateName(state: number): keyof typeof STATE {
   switch (state) {
-    case PLACE.dead:
+    case STATE.dead:
       return "dead";
-    case PLACE.delayed:
+    case STATE.delayed:
       return "delayed";
-    case PLACE.fresh:
+    case STATE.fresh:
       return "fresh";
-    case PLACE.redelivered:
+    case STATE.redelivered:
       return "redelivered";
-    case PLACE.leased:
+    case STATE.leased:
       return "leased";
-    case PLACE.outbox:
+    case STATE.outbox:
       return "outbox";
     default:
       return unreachable(state as never);

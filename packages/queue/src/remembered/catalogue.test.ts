@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import { queueId } from "../ids.ts";
 import { Catalogue, type CatalogueEntry, type CatalogueRecord } from "./catalogue.ts";
-import { MARK, type Unit, UnitLedger } from "./units.ts";
+import { MARK, type Unit, UnitTracker } from "./units.ts";
 
 const CREATION = {
   attributes: { ...DEFAULT_ATTRIBUTES, delayMs: 5_000 },
@@ -18,7 +18,7 @@ function reserve(catalogue: Catalogue, name: string): CatalogueRecord {
 }
 
 function unitsOf(catalogue: Catalogue): [number, Uint8Array][] {
-  const tracker = new UnitLedger();
+  const tracker = new UnitTracker();
   return [...catalogue.units()].map((unit) => [unit.key, tracker.bytesOf(unit)]);
 }
 
@@ -47,7 +47,7 @@ describe("the catalogue", () => {
     "list returns the active entries in name order, also after a reload (seed %i)",
     (seed) => {
       const random = new Prng(seed);
-      const units = new UnitLedger();
+      const units = new UnitTracker();
       let catalogue = new Catalogue(units);
       const records = new Map<string, CatalogueRecord>();
       for (let step = 0; step < 150; step++) {
@@ -90,7 +90,7 @@ describe("the catalogue", () => {
   );
 
   test("queue ids are never reused, and every change appears in the next checkpoint", () => {
-    const units = new UnitLedger();
+    const units = new UnitTracker();
     const catalogue = new Catalogue(units);
     const header: Unit = { key: 0, mark: MARK.clean, position: 0, saved: false, encode: () => {} };
     const changes = (): number[][] => {
@@ -117,7 +117,7 @@ describe("the catalogue", () => {
   });
 
   test("malformed and duplicate catalogue units are rejected", () => {
-    const catalogue = new Catalogue(new UnitLedger());
+    const catalogue = new Catalogue(new UnitTracker());
     const good = reserve(catalogue, "q");
     const [[, bytes = new Uint8Array()] = []] = unitsOf(catalogue);
     catalogue.setState(good, "active");
@@ -142,7 +142,7 @@ describe("the catalogue", () => {
       longer: Uint8Array.of(...active, 0),
       "text removal in the creation settings": removal.take(),
     };
-    const empty = (): Catalogue => new Catalogue(new UnitLedger());
+    const empty = (): Catalogue => new Catalogue(new UnitTracker());
     for (const [what, unit] of Object.entries(bad)) {
       const other = empty();
       expect([what, load(other, 1, unit), other.size]).toEqual([what, false, 0]);

@@ -19,9 +19,9 @@ import {
 } from "../commands/attributes.ts";
 import type { CatalogueState } from "../commands/outcome.ts";
 import type { QueueId } from "../ids.ts";
-import { ascending } from "./ascending.ts";
-import { SETTING_MARK } from "./setting-mark.ts";
-import { NotedUnit, UNIT_KIND, type Unit, type UnitLedger, unitKey } from "./units.ts";
+import { sortedEntries } from "./ascending.ts";
+import { SETTING_PREFIX } from "./setting-mark.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "./units.ts";
 
 /** The smallest string that sorts after every name with `SETTING_PREFIX`. */
 const AFTER_SETTINGS = "0";
@@ -48,7 +48,7 @@ export interface CatalogueEntry {
 }
 
 /** A mutable catalogue entry. Each one is a checkpoint unit. */
-export class CatalogueRecord extends NotedUnit implements CatalogueEntry {
+export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
   readonly name: string;
   readonly queueId: QueueId;
   readonly group: GroupId;
@@ -82,7 +82,7 @@ export class CatalogueRecord extends NotedUnit implements CatalogueEntry {
 
 /** The catalogue entries, indexed by name and by queue id. */
 export class Catalogue {
-  readonly #units: UnitLedger;
+  readonly #units: UnitTracker;
   readonly #byId = new Map<number, CatalogueRecord>();
   readonly #byName = new Map<string, CatalogueRecord>();
   /** Sorted by UTF-16 code unit, which equals UTF-8 byte order for ASCII names. */
@@ -91,7 +91,7 @@ export class Catalogue {
   readonly #unfinished = new Map<number, CatalogueRecord>();
   nextQueueId = 1;
 
-  constructor(units: UnitLedger) {
+  constructor(units: UnitTracker) {
     this.#units = units;
   }
 
@@ -149,7 +149,7 @@ export class Catalogue {
       if (found.length >= limit) break;
       const name = this.#names[index] ?? "";
       if (!name.startsWith(prefix)) break;
-      if (name.startsWith(SETTING_MARK) && prefix === "") {
+      if (name.startsWith(SETTING_PREFIX) && prefix === "") {
         index = this.#lowerBound(AFTER_SETTINGS) - 1;
         continue;
       }
@@ -161,13 +161,13 @@ export class Catalogue {
 
   /** Lists the entries whose creation or deletion is incomplete, sorted by id. */
   unfinished(limit: number): CatalogueEntry[] {
-    return ascending(this.#unfinished)
+    return sortedEntries(this.#unfinished)
       .slice(0, limit)
       .map(([, record]) => record);
   }
 
   units(): Iterable<Unit> {
-    return ascending(this.#byId).map(([, record]) => record);
+    return sortedEntries(this.#byId).map(([, record]) => record);
   }
 
   /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */

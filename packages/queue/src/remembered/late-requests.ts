@@ -12,14 +12,14 @@
  */
 import { ByteReader, type ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
-import { FoundRecords, RecordGatherer, type RequestAge } from "./request-age.ts";
+import { type ArchivedGeneration, IndexedRecords, RecordChunker } from "./request-age.ts";
 import { isKeyHash } from "./request-hash.ts";
-import { SentKeys } from "./sent-keys.ts";
+import { DedupKeyArchive } from "./sent-keys.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
 export const RETRY_WINDOW_MS = 300_000;
 /** Above this size the oldest generations are evicted early. It is enough for 25,000 individual sends per second. */
-export const LATE_BYTES_MAX: number = 256 * 1024 * 1024;
+export const ARCHIVE_BYTES_MAX: number = 256 * 1024 * 1024;
 const LEDGER_HASH_BYTES = 16;
 
 const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
@@ -32,7 +32,7 @@ const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
 ]);
 
 /** A generation of the request ledger that accepts no more records. */
-export interface Ended {
+export interface ClosedGeneration {
   /** With `endedAt`, the range of cluster time that contains its records. */
   readonly startedAt: number;
   readonly endedAt: number;
@@ -43,30 +43,30 @@ export interface Ended {
 interface IndexedGeneration {
   readonly startedAt: number;
   readonly endedAt: number;
-  readonly records: FoundRecords;
+  readonly records: IndexedRecords;
 }
 
 /** A generation that is being copied into the archive. */
 interface PendingGeneration {
-  readonly from: Ended;
+  readonly from: ClosedGeneration;
   readonly into: IndexedGeneration;
   readonly keys: Uint8Array[];
-  readonly calls: RecordGatherer;
-  readonly keyed: RecordGatherer;
+  readonly calls: RecordChunker;
+  readonly keyed: RecordChunker;
   /** The index of the next chunk to copy. */
   next: number;
 }
 
 /** Keeps the outcomes of commands after the request ledger has dropped them. */
-export class LateRequests {
+export class RequestArchive {
   readonly #bytesMax: number;
   /** Oldest first. */
   readonly #generations: IndexedGeneration[] = [];
-  readonly #keys = new SentKeys();
+  readonly #keys = new DedupKeyArchive();
   /** The generations that are being archived, one chunk at a time, oldest first. */
   readonly #pending: PendingGeneration[] = [];
 
-  constructor(bytesMax: number = LATE_BYTES_MAX) {
+  constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
     this.#bytesMax = bytesMax;
   }
 
@@ -84,7 +84,7 @@ export class LateRequests {
   find(hash: Uint8Array): Uint8Array | undefined {
     for (const { from } of this.#pending) {
       const record = from.find(hash);
-      if (record !== undefined) return harmful(record);
+      if (record !== undefined) return unlessSafeToRepeat(record);
     }
     if (isKeyHash(hash)) return this.#keys.find(hash);
     for (let i = this.#generations.length - 1; i >= 0; i--) {
@@ -98,21 +98,21 @@ export class LateRequests {
    * Yields the completely archived generations, oldest first. Each call also archives a chunk, so polling makes
    * progress.
    */
-  *finished(): Iterable<RequestAge> {
-    this.takeOver();
+  *generations(): Iterable<ArchivedGeneration> {
+    this.archiveNextChunk();
     for (const generation of this.#generations) {
       if (this.#pending.some(({ into }) => into === generation)) continue;
       const { startedAt, endedAt, records } = generation;
       yield { of: "calls", startedAt, endedAt, chunks: records.chunks };
     }
-    yield* this.#keys.ages();
+    yield* this.#keys.generations();
   }
 
   /**
    * Adds a generation that this or another replica archived, unless it is already present. Returns false if it is
    * malformed.
    */
-  recall(generation: RequestAge): boolean {
+  restore(generation: ArchivedGeneration): boolean {
     const { startedAt, endedAt, chunks } = generation;
     if (generation.of === "keys") {
       // A generation that is still being archived will be complete soon, so it is not added.
@@ -121,20 +121,20 @@ export class LateRequests {
       );
     }
     if (this.#generations.some((each) => each.startedAt === startedAt)) return true;
-    const records = new FoundRecords();
+    const records = new IndexedRecords();
     if (!chunks.every((chunk) => records.add(chunk))) return false;
     this.#insert({ startedAt, endedAt, records });
     return true;
   }
 
   /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
-  follow(from: Ended): void {
+  beginArchiving(from: ClosedGeneration): void {
     const known = this.#generations.findIndex(
       (generation) => generation.startedAt === from.startedAt,
     );
     if (known >= 0) this.#generations.splice(known, 1);
     const { startedAt, endedAt } = from;
-    const into: IndexedGeneration = { startedAt, endedAt, records: new FoundRecords() };
+    const into: IndexedGeneration = { startedAt, endedAt, records: new IndexedRecords() };
     const keys: Uint8Array[] = [];
     const hasKeys = this.#keys.has(startedAt);
     this.#insert(into);
@@ -142,8 +142,8 @@ export class LateRequests {
       from,
       into,
       keys,
-      calls: new RecordGatherer((chunk) => into.records.add(chunk)),
-      keyed: new RecordGatherer((chunk) => {
+      calls: new RecordChunker((chunk) => into.records.add(chunk)),
+      keyed: new RecordChunker((chunk) => {
         // Index each chunk as it is produced. Indexing all at the end would stall every replica at the same entry.
         if (!hasKeys && this.#keys.addChunk(startedAt, chunk)) keys.push(chunk);
       }),
@@ -153,8 +153,8 @@ export class LateRequests {
 
   /** Called for every entry: archives one chunk and evicts what is too old or exceeds the size limit. */
   advance(now: number): void {
-    this.takeOver();
-    this.#keys.forget(now);
+    this.archiveNextChunk();
+    this.#keys.evict(now);
     const [oldest] = this.#generations;
     if (oldest === undefined || oldest === this.#pending[0]?.into) return;
     if (now - oldest.endedAt > RETRY_WINDOW_MS || this.#generationBytes > this.#bytesMax) {
@@ -163,7 +163,7 @@ export class LateRequests {
   }
 
   /** Archives one chunk. The ledger also calls this for each new chunk, so archiving keeps pace with its growth. */
-  takeOver(): void {
+  archiveNextChunk(): void {
     const [source] = this.#pending;
     if (source === undefined) return;
     const { from, keys, calls, keyed } = source;
@@ -185,7 +185,7 @@ export class LateRequests {
 }
 
 /** Returns the record, or undefined if its command is safe to repeat. */
-export function harmful(record: Uint8Array): Uint8Array | undefined {
+export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
   return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
 }
 

@@ -5,13 +5,13 @@ import { ID_END } from "../ids.ts";
 import { CLUSTER_TIME_END, MOVE_RATE_MAX, MOVE_TASKS_MAX } from "../limits.ts";
 import {
   creditMax,
-  MoveLedger,
   type MoveTask,
   type MoveTasks,
+  MoveTaskTable,
   nextStepOf,
   TASK_ID_BYTES,
 } from "./move-tasks.ts";
-import { MARK, UnitLedger } from "./units.ts";
+import { MARK, UnitTracker } from "./units.ts";
 
 function taskOf(changes: Partial<MoveTask> = {}): MoveTask {
   return {
@@ -36,11 +36,11 @@ function reloaded(
   tasks: readonly MoveTask[],
   change: (bytes: Uint8Array) => Uint8Array = (bytes) => bytes,
 ): MoveTasks | undefined {
-  const units = new UnitLedger();
-  const table = new MoveLedger(units);
+  const units = new UnitTracker();
+  const table = new MoveTaskTable(units);
   for (const task of tasks) table.start(4, task);
   const bytes = change(units.bytesOf(must(table.of(4), "tasks")));
-  const target = new MoveLedger(new UnitLedger());
+  const target = new MoveTaskTable(new UnitTracker());
   if (!target.load(4, new ByteReader(bytes))) return undefined;
   const loaded = must(target.of(4), "loaded tasks");
   expect(target.running).toEqual(loaded.running === undefined ? [] : [loaded]);
@@ -123,8 +123,8 @@ describe("move tasks", () => {
   });
 
   test("running tasks are ordered by queue id, and each queue keeps its ten newest tasks", () => {
-    const units = new UnitLedger();
-    const table = new MoveLedger(units);
+    const units = new UnitTracker();
+    const table = new MoveTaskTable(units);
     expect(table.nextStep()).toBeUndefined();
     for (const source of [10, 2, 7]) {
       table.start(source, taskOf({ steppedAt: source * 1_000, credit: 1_000 }));
@@ -153,7 +153,7 @@ describe("move tasks", () => {
   });
 
   test("touching or starting a task marks its unit as changed", () => {
-    const table = new MoveLedger(new UnitLedger());
+    const table = new MoveTaskTable(new UnitTracker());
     table.start(3, taskOf());
     const tasks = must(table.of(3), "tasks");
     for (const change of [() => table.touch(tasks), () => table.start(3, taskOf())]) {

@@ -7,12 +7,12 @@ import { ID_END } from "../ids.ts";
 import {
   CLUSTER_TIME_END,
   MOVE_CREDIT_MS,
+  MOVE_RATE_DEFAULT,
   MOVE_RATE_MAX,
-  MOVE_RATE_USUAL,
   MOVE_STEP_MS,
   MOVE_TASKS_MAX,
 } from "../limits.ts";
-import { NotedUnit, UNIT_KIND, type UnitLedger, unitKey } from "./units.ts";
+import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "./units.ts";
 
 const MOVES_UNIT_VERSION = 1;
 /** The size of a move task id. */
@@ -20,7 +20,7 @@ export const TASK_ID_BYTES = 16;
 /**
  * The credit needed to move one message. Credit is the rate per second times elapsed ms, so it is always an integer.
  */
-export const CREDIT_OF_ONE = 1_000;
+export const CREDIT_PER_MESSAGE = 1_000;
 
 /** The statuses of a task. The order must not change, because the index is persisted. */
 export const MOVE_STATUSES = ["running", "completed", "cancelled", "failed"] as const;
@@ -66,7 +66,7 @@ export interface MoveTask {
 }
 
 /** The tasks of one queue, oldest first. */
-export class MoveTasks extends NotedUnit {
+export class MoveTasks extends TrackedUnit {
   /** The id of the queue from which the tasks move messages. */
   readonly source: number;
   readonly key: number;
@@ -110,18 +110,18 @@ export class MoveTasks extends NotedUnit {
 
 /** Returns the task's rate limit in messages per second. */
 export function rateOf(task: MoveTask): number {
-  return task.perSecond === 0 ? MOVE_RATE_USUAL : task.perSecond;
+  return task.perSecond === 0 ? MOVE_RATE_DEFAULT : task.perSecond;
 }
 
 /** Returns the most credit that a task can accumulate, which bounds the burst after a pause. */
 export function creditMax(task: MoveTask): number {
-  return Math.max(CREDIT_OF_ONE, rateOf(task) * MOVE_CREDIT_MS);
+  return Math.max(CREDIT_PER_MESSAGE, rateOf(task) * MOVE_CREDIT_MS);
 }
 
 /** Returns the cluster time of a running task's next step. */
 export function nextStepOf(task: MoveTask): number {
-  if (task.credit >= CREDIT_OF_ONE) return task.steppedAt;
-  const wait = Math.ceil((CREDIT_OF_ONE - task.credit) / rateOf(task));
+  if (task.credit >= CREDIT_PER_MESSAGE) return task.steppedAt;
+  const wait = Math.ceil((CREDIT_PER_MESSAGE - task.credit) / rateOf(task));
   return task.steppedAt + Math.max(MOVE_STEP_MS, wait);
 }
 
@@ -152,13 +152,13 @@ function decodeTask(reader: ByteReader): MoveTask | undefined {
 }
 
 /** The move tasks of all queues. */
-export class MoveLedger {
-  readonly #units: UnitLedger;
+export class MoveTaskTable {
+  readonly #units: UnitTracker;
   readonly #bySource = new Map<number, MoveTasks>();
   /** The queues with a running task, sorted by id, which is the order in which they take their steps. */
   #running: MoveTasks[] = [];
 
-  constructor(units: UnitLedger) {
+  constructor(units: UnitTracker) {
     this.#units = units;
   }
 

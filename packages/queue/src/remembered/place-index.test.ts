@@ -1,7 +1,7 @@
 /** Tests that `RecordIndex` finds records with few false probes and compares whole hashes. */
 import { Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { PlaceIndex } from "./place-index.ts";
+import { RecordIndex } from "./place-index.ts";
 
 const HASH_BYTES = 8;
 
@@ -16,7 +16,7 @@ function setUp(count: number, hashOf: (n: number) => Uint8Array) {
       return chunk;
     },
   });
-  const index = new PlaceIndex(chunks, HASH_BYTES);
+  const index = new RecordIndex(chunks, HASH_BYTES);
   for (let n = 0; n < count; n++) {
     chunk.set(hashOf(n), n * HASH_BYTES);
     index.add(0, n * HASH_BYTES);

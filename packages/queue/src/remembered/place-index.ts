@@ -24,7 +24,7 @@ interface Table {
 }
 
 /** Finds the position of a record by its hash. */
-export class PlaceIndex {
+export class RecordIndex {
   readonly #chunks: readonly Uint8Array[];
   readonly #hashBytes: number;
   readonly #tables: Table[] = [];

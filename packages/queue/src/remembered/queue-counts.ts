@@ -2,7 +2,7 @@
 import { ByteReader } from "@kqueuey/base";
 import type { QueueId } from "../ids.ts";
 import { decodeQueue } from "../queue.ts";
-import { UNIT_KIND, UnitLedger } from "./units.ts";
+import { UNIT_KIND, UnitTracker } from "./units.ts";
 
 /** The name of a queue and its total number of messages. */
 export interface QueueCounts {
@@ -18,7 +18,7 @@ export function hasQueueCounts(key: number): boolean {
 /** Reads the counts from a queue unit. Returns undefined if the unit is malformed. */
 export function readQueueCounts(key: number, bytes: Uint8Array): QueueCounts | undefined {
   const id = Math.floor(key / 8) as QueueId;
-  const host = { units: new UnitLedger(), takeUnit: () => 1 };
+  const host = { units: new UnitTracker(), takeUnit: () => 1 };
   const queue = decodeQueue(id, new ByteReader(bytes), host);
   return queue === undefined ? undefined : { name: queue.name, messages: queue.stored };
 }

@@ -134,7 +134,7 @@ function withRequestId(
   const queueId = new ByteReader(bytes, 5 + 17).u48() as QueueId | 0;
   const of = { kind: valid.kind, queueId };
   const late = (machine: QueueMachine): unknown => {
-    const outcome = machine.answerOfLate(bytes, of);
+    const outcome = machine.archivedOutcome(bytes, of);
     return outcome === undefined ? undefined : plain(outcome);
   };
   return { command: named, late };

@@ -6,27 +6,27 @@ import type { GrantedOutcome, Outcome } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import type { QueueId, Sequence, SessionId } from "../ids.ts";
-import { type Call, refuse, rememberedKind } from "../operations/call.ts";
+import { type Call, recordedKind, reject } from "../operations/call.ts";
 import { hasToken } from "../operations/granting.ts";
 import { grantedOutcome } from "../operations/receive.ts";
-import { PLACE } from "../pages/page.ts";
+import { STATE } from "../pages/page.ts";
 import { TASK_ID_BYTES } from "./move-tasks.ts";
 
 /** Gives the call the outcome of its first execution. A receive gets only the messages still leased under its grant. */
 export function replay(core: Core, call: Call, record: Uint8Array): void {
   const reader = new ByteReader(record);
   if (!matchesCall(reader, call)) {
-    refuse(core, call, "request-id-reused");
+    reject(core, call, "request-id-reused");
     return;
   }
   core.chain.mix(STEP.replay);
-  if (!call.wanted) return;
+  if (!call.needsOutcome) return;
   if (call.kind === "receive") replayReceive(core, call, reader);
   else call.outcome = outcomeOf(call.kind, call.queueId as QueueId, reader);
 }
 
 /** Rebuilds the outcome of any command except a receive, without applying an entry. */
-export function answerAgain(
+export function replayOutcome(
   call: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
   record: Uint8Array,
 ): Exclude<Outcome, GrantedOutcome> {
@@ -36,7 +36,7 @@ export function answerAgain(
 }
 
 function matchesCall(reader: ByteReader, call: Pick<Call, "kind" | "queueId">): boolean {
-  return reader.u8() === rememberedKind(call.kind) && reader.u48() === call.queueId;
+  return reader.u8() === recordedKind(call.kind) && reader.u48() === call.queueId;
 }
 
 function outcomeOf(
@@ -120,7 +120,7 @@ function replayReceive(core: Core, call: Call, reader: ByteReader): void {
       const page = queue.find(sequence);
       if (page === undefined) continue;
       const slot = sequence - page.firstSequence;
-      if (page.place(slot) !== PLACE.leased || !hasToken(page, slot, token)) continue;
+      if (page.state(slot) !== STATE.leased || !hasToken(page, slot, token)) continue;
       call.pages.push(page);
       call.slots.push(slot);
     }

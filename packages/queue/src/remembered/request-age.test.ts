@@ -3,7 +3,7 @@ import { ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";
 import { CHUNK_BYTES, CHUNKS_MAX } from "./place-index.ts";
-import { FoundRecords, RecordGatherer } from "./request-age.ts";
+import { IndexedRecords, RecordChunker } from "./request-age.ts";
 
 /** Returns hashes that differ in few bytes, so that many of them collide in the index. */
 function hashOf(random: Prng): Uint8Array {
@@ -36,9 +36,9 @@ function outcomeOf(random: Prng): Uint8Array {
 describe("archived request records", () => {
   test("records are found by the first twelve bytes of their hashes", () => {
     const random = new Prng(1);
-    const records = new FoundRecords();
+    const records = new IndexedRecords();
     const chunks: Uint8Array[] = [];
-    const chunker = new RecordGatherer((chunk) => {
+    const chunker = new RecordChunker((chunk) => {
       chunks.push(chunk);
       expect(records.add(chunk)).toBe(true);
     });
@@ -81,8 +81,8 @@ describe("archived request records", () => {
   });
 
   test("a record over 255 bytes is not archived", () => {
-    const records = new FoundRecords();
-    const chunker = new RecordGatherer((chunk) => records.add(chunk));
+    const records = new IndexedRecords();
+    const chunker = new RecordChunker((chunk) => records.add(chunk));
     const hashes = [1, 2].map((first) => new Uint8Array(16).fill(first));
     for (const [i, hash] of hashes.entries()) chunker.add(hash, new Uint8Array(255 + i).fill(9));
     chunker.end();
@@ -91,7 +91,7 @@ describe("archived request records", () => {
 
   test("the chunker fills a chunk to its last byte", () => {
     const chunks: number[] = [];
-    const chunker = new RecordGatherer((chunk) => chunks.push(chunk.length));
+    const chunker = new RecordChunker((chunk) => chunks.push(chunk.length));
     // Each record has 256 bytes, including its hash and length.
     const outcome = new Uint8Array(243).fill(9);
     for (let i = 0; i < 257; i++) chunker.add(new Uint8Array(16), outcome);
@@ -108,7 +108,7 @@ describe("archived request records", () => {
     const record = Uint8Array.of(...new Uint8Array(12).fill(5), 243, ...new Uint8Array(243));
     const chunk = new Uint8Array(CHUNK_BYTES + 256);
     for (let at = 0; at < chunk.length; at += 256) chunk.set(record, at);
-    const records = new FoundRecords();
+    const records = new IndexedRecords();
     expect([records.add(chunk), records.add(chunk.subarray(0, CHUNK_BYTES))]).toEqual([
       false,
       true,
@@ -117,7 +117,7 @@ describe("archived request records", () => {
   });
 
   test("chunks beyond the maximum number are dropped", () => {
-    const records = new FoundRecords();
+    const records = new IndexedRecords();
     const hashAt = (n: number): Uint8Array => {
       const hash = new Uint8Array(12);
       new DataView(hash.buffer).setUint32(0, Math.imul(n + 1, 0x9e37_79b1));
@@ -142,7 +142,7 @@ describe("archived request records", () => {
       Uint8Array.of(...whole, 1),
       new Uint8Array(CHUNK_BYTES + 1).fill(1),
     ];
-    const records = new FoundRecords();
+    const records = new IndexedRecords();
     for (const bytes of bad) expect(records.add(bytes)).toBe(false);
     expect([records.find(hash), records.chunks]).toEqual([undefined, []]);
     expect(records.add(Uint8Array.of(...whole, ...send))).toBe(true);
@@ -161,7 +161,7 @@ describe("archived request records", () => {
       writer.raw(new Uint8Array(12).fill(6));
       writer.u8(0);
       for (const number of each) writer.varint(number);
-      const records = new FoundRecords();
+      const records = new IndexedRecords();
       expect(records.add(writer.take())).toBe(true);
       expect(records.find(new Uint8Array(12).fill(6))).toBeUndefined();
     }

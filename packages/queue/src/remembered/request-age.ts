@@ -7,15 +7,15 @@
  */
 import { ByteReader, ByteWriter, must } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
-import { CHUNK_BYTES, CHUNKS_MAX, PlaceIndex } from "./place-index.ts";
-import { LATE_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
+import { CHUNK_BYTES, CHUNKS_MAX, RecordIndex } from "./place-index.ts";
+import { ARCHIVED_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
 
 /** The size of a send's retry record: kind, queue, first sequence number and count. */
 const SEND_BYTES = 15;
 const OUTCOME_BYTES_MAX = 255;
 
 /** The archived records of one ledger generation. They are equal on all replicas, which persist and exchange them. */
-export interface RequestAge {
+export interface ArchivedGeneration {
   /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
   readonly of: "calls" | "keys";
   /** With `endedAt`, the range of cluster time that contains its records. */
@@ -25,9 +25,9 @@ export interface RequestAge {
 }
 
 /** Chunks of archived records with an index by hash. */
-export class FoundRecords {
+export class IndexedRecords {
   readonly chunks: Uint8Array[] = [];
-  readonly #index = new PlaceIndex(this.chunks, HASH_BYTES);
+  readonly #index = new RecordIndex(this.chunks, HASH_BYTES);
   #bytes = 0;
 
   get bytes(): number {
@@ -70,7 +70,7 @@ export class FoundRecords {
 }
 
 /** Encodes records and groups them into chunks. */
-export class RecordGatherer {
+export class RecordChunker {
   readonly #open = new ByteWriter(CHUNK_BYTES);
   readonly #onChunk: (records: Uint8Array) => void;
 

@@ -4,7 +4,7 @@
  */
 
 /** The request archive keeps only this many leading bytes of a hash. */
-export const LATE_HASH_BYTES = 12;
+export const ARCHIVED_HASH_BYTES = 12;
 /**
  * The last four bytes ("key!") of a deduplication key's hash. One in four billion other hashes ends so too, which is
  * harmless.
@@ -17,7 +17,7 @@ const CONTENT_BYTES = 4;
 export function withContent(hash: Uint8Array, content: number): Uint8Array {
   const mixed = new Uint8Array(hash);
   for (let byte = 0; byte < CONTENT_BYTES; byte++) {
-    const at = LATE_HASH_BYTES - 1 - byte;
+    const at = ARCHIVED_HASH_BYTES - 1 - byte;
     mixed[at] = (hash[at] ?? 0) ^ (content >>> (8 * byte));
   }
   return mixed;
@@ -28,14 +28,14 @@ export function withContent(hash: Uint8Array, content: number): Uint8Array {
  */
 export function asKeyHash(hash: Uint8Array): Uint8Array {
   const marked = new Uint8Array(hash);
-  marked.set(KEY_MARK, LATE_HASH_BYTES);
+  marked.set(KEY_MARK, ARCHIVED_HASH_BYTES);
   return marked;
 }
 
 /** Whether `asKeyHash` marked this hash. */
 export function isKeyHash(hash: Uint8Array): boolean {
   for (let at = 0; at < KEY_MARK.length; at++) {
-    if (hash[LATE_HASH_BYTES + at] !== KEY_MARK[at]) return false;
+    if (hash[ARCHIVED_HASH_BYTES + at] !== KEY_MARK[at]) return false;
   }
   return true;
 }

@@ -5,13 +5,13 @@ import { COMMAND, REQUEST_HASH, REQUEST_SESSION } from "../commands/command.ts";
 import { sessionId } from "../ids.ts";
 import { SESSIONS_MAX } from "../limits.ts";
 import { RequestLedger } from "./request-ledger.ts";
-import { type CheckpointUnit, UNIT_KIND, UnitLedger } from "./units.ts";
+import { type CheckpointUnit, UNIT_KIND, UnitTracker } from "./units.ts";
 
 const AT = { index: 1, now: 0, isNarrow: true };
 
 function setUp(): RequestLedger {
   let next = 1;
-  return new RequestLedger(new UnitLedger(), () => next++);
+  return new RequestLedger(new UnitTracker(), () => next++);
 }
 
 /** Returns the n-th request id. Every third one has the same first word, so that they collide in the table. */
@@ -29,7 +29,7 @@ function sessionRequestId(session: number, count: number): Uint8Array {
 }
 
 function unitsOf(ledger: RequestLedger): CheckpointUnit[] {
-  const units = new UnitLedger();
+  const units = new UnitTracker();
   return [...ledger.allUnits()].map((unit) => ({ key: unit.key, bytes: units.bytesOf(unit) }));
 }
 
@@ -49,7 +49,7 @@ function loaded(
   header: Uint8Array,
   units: readonly CheckpointUnit[],
 ): { readonly ledger: RequestLedger; readonly isAccepted: boolean } {
-  const ledger = new RequestLedger(new UnitLedger(), () => 1_000);
+  const ledger = new RequestLedger(new UnitTracker(), () => 1_000);
   ledger.decodeHeader(new ByteReader(header));
   const isAccepted = units.every(({ key, bytes }) => {
     const number = Math.floor(key / 8);
@@ -80,7 +80,7 @@ test("archiving keeps pace when many request ids arrive in a single entry", () =
     }
   }
   // Of the five generations, one is current and one may still be being archived.
-  expect([...ledger.late.finished()].length).toBeGreaterThanOrEqual(3);
+  expect([...ledger.archive.generations()].length).toBeGreaterThanOrEqual(3);
 });
 
 describe("hashed request ids", () => {
@@ -133,7 +133,7 @@ describe("hashed request ids", () => {
       13 * 1_024 + 1,
     ]);
     const copy = reloaded(ledger);
-    expect(copy.bytes - copy.late.bytes).toBe(ledger.bytes);
+    expect(copy.bytes - copy.archive.bytes).toBe(ledger.bytes);
   });
 
   test("the window shrinks when the narrow size limit ends a generation early", () => {
@@ -161,8 +161,8 @@ describe("hashed request ids", () => {
     const generations = [ledger, reloaded(ledger)].map((each) => {
       for (let i = 0; i < 3; i++) each.advance(120_000);
       expect(each.find(hashId(1))).toBeUndefined();
-      expect(each.late.find(hashId(1).subarray(1))).toEqual(outcome);
-      return [...each.late.finished()];
+      expect(each.archive.find(hashId(1).subarray(1))).toEqual(outcome);
+      return [...each.archive.generations()];
     });
     expect(generations[0]).toMatchObject([{ startedAt: 0, endedAt: 60_000 }, { endedAt: 120_000 }]);
     expect(generations[1]).toEqual(generations[0]);

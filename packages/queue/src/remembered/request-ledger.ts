@@ -18,10 +18,10 @@ import {
   SESSION_WINDOW,
   SESSIONS_MAX,
 } from "../limits.ts";
-import { ascending } from "./ascending.ts";
+import { sortedEntries } from "./ascending.ts";
 import { wordAt } from "./key-index.ts";
-import { harmful, LateRequests } from "./late-requests.ts";
-import { NotedUnit, UNIT_KIND, type Unit, type UnitLedger, unitKey } from "./units.ts";
+import { RequestArchive, unlessSafeToRepeat } from "./late-requests.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "./units.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 18;
@@ -30,7 +30,7 @@ const SESSION_UNIT_VERSION = 1;
 const TABLE_SLOTS_MIN = 256;
 
 /** Up to 60 KiB of one generation's records. Each chunk is a checkpoint unit. */
-class Chunk extends NotedUnit {
+class Chunk extends TrackedUnit {
   readonly number: number;
   readonly key: number;
   readonly records: ByteWriter = new ByteWriter(1_024);
@@ -113,7 +113,7 @@ class Generation {
 }
 
 /** The retry records of one session, within its window. */
-class Session extends NotedUnit {
+class Session extends TrackedUnit {
   readonly id: SessionId;
   readonly key: number;
   highest = 0;
@@ -132,7 +132,7 @@ class Session extends NotedUnit {
     writer.u53(this.highest);
     writer.u53(this.usedAt);
     writer.u16(this.outcomes.size);
-    for (const [sequence, outcome] of ascending(this.outcomes)) {
+    for (const [sequence, outcome] of sortedEntries(this.outcomes)) {
       writer.u53(sequence);
       writer.blob(outcome);
     }
@@ -140,22 +140,22 @@ class Session extends NotedUnit {
 }
 
 /** The result of a lookup: the retry record, undefined for a new id, or "expired" if the id is too old to tell. */
-export type RequestFind = Uint8Array | undefined | "expired";
+export type RequestLookup = Uint8Array | undefined | "expired";
 
 /** Maps recent request ids to the retry records of their first execution. */
 export class RequestLedger {
-  readonly #units: UnitLedger;
+  readonly #units: UnitTracker;
   readonly #takeUnit: () => number;
   #current = new Generation(0);
   #previous = new Generation(0);
   /** Chunks with this unit number or higher belong to the current generation. */
   #currentFrom = 0;
   /** Keeps the records of commands that must not run twice after the ledger drops them. */
-  readonly late: LateRequests = new LateRequests();
+  readonly archive: RequestArchive = new RequestArchive();
   readonly #sessions = new Map<number, Session>();
   #nextSession = 1;
 
-  constructor(units: UnitLedger, takeUnit: () => number) {
+  constructor(units: UnitTracker, takeUnit: () => number) {
     this.#units = units;
     this.#takeUnit = takeUnit;
   }
@@ -171,7 +171,7 @@ export class RequestLedger {
   /** The memory used for hashed request ids, including the archive. */
   get bytes(): number {
     const records = this.#current.bytes + this.#previous.bytes;
-    return records + this.#current.tableBytes + this.#previous.tableBytes + this.late.bytes;
+    return records + this.#current.tableBytes + this.#previous.tableBytes + this.archive.bytes;
   }
 
   get sessions(): number {
@@ -181,11 +181,11 @@ export class RequestLedger {
   /** Called for every entry: rotates the generations when the current one is old enough. */
   advance(now: number): void {
     if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
-    this.late.advance(now);
+    this.archive.advance(now);
   }
 
   /** Looks up a hash or session request id. `id` includes the tag. */
-  find(id: Uint8Array): RequestFind {
+  find(id: Uint8Array): RequestLookup {
     if (id[0] === REQUEST_HASH) {
       return this.findHash(id.subarray(1));
     }
@@ -204,10 +204,10 @@ export class RequestLedger {
    * Looks up a command that must not run twice in the previous generation and in the archive. The previous generation
    * counts because it may be dropped before a command that is proposed now is applied.
    */
-  findLate(hash: Uint8Array): Uint8Array | undefined {
+  findArchived(hash: Uint8Array): Uint8Array | undefined {
     if (this.#current.find(hash) !== undefined) return undefined;
     const record = this.#previous.find(hash);
-    return record === undefined ? this.late.find(hash) : harmful(record);
+    return record === undefined ? this.archive.find(hash) : unlessSafeToRepeat(record);
   }
 
   /** Stores the retry record for an id that `find` did not know. */
@@ -234,7 +234,7 @@ export class RequestLedger {
       chunk = new Chunk(this.#takeUnit());
       generation.chunks.push(chunk);
       this.#units.add(chunk);
-      this.late.takeOver();
+      this.archive.archiveNextChunk();
     } else {
       this.#units.touch(chunk);
     }
@@ -265,7 +265,7 @@ export class RequestLedger {
     for (const chunk of this.#previous.chunks) this.#units.remove(chunk);
     this.#previous = this.#current;
     this.#previous.endedAt = now;
-    this.late.follow(this.#previous);
+    this.archive.beginArchiving(this.#previous);
     this.#current = new Generation(now);
     this.#currentFrom = this.#takeUnit();
   }
@@ -299,7 +299,7 @@ export class RequestLedger {
   *allUnits(): Iterable<Unit> {
     yield* this.#previous.chunks;
     yield* this.#current.chunks;
-    for (const [, session] of ascending(this.#sessions)) yield session;
+    for (const [, session] of sortedEntries(this.#sessions)) yield session;
   }
 
   /** Writes the ledger's part of the header unit. */
@@ -317,7 +317,7 @@ export class RequestLedger {
     this.#currentFrom = reader.u53();
     this.#nextSession = reader.u53();
     this.#previous.endedAt = this.#current.startedAt;
-    this.late.follow(this.#previous);
+    this.archive.beginArchiving(this.#previous);
     if (this.#nextSession === 0) reader.fail();
   }
 

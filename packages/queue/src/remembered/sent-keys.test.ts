@@ -3,8 +3,8 @@ import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { COMMAND } from "../commands/command.ts";
 import { CHUNKS_MAX } from "./place-index.ts";
-import { RecordGatherer, type RequestAge } from "./request-age.ts";
-import { KEY_BYTES_MAX, SentKeys } from "./sent-keys.ts";
+import { type ArchivedGeneration, RecordChunker } from "./request-age.ts";
+import { DedupKeyArchive, KEY_BYTES_MAX } from "./sent-keys.ts";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -16,9 +16,9 @@ function hashOf(n: number): Uint8Array {
 }
 
 /** Builds a one-minute generation with the keys from `from` up to `end` (exclusive). */
-function minute(startedAt: number, from: number, end: number): RequestAge {
+function minute(startedAt: number, from: number, end: number): ArchivedGeneration {
   const chunks: Uint8Array[] = [];
-  const chunker = new RecordGatherer((chunk) => chunks.push(chunk));
+  const chunker = new RecordChunker((chunk) => chunks.push(chunk));
   const outcome = new Uint8Array(15);
   outcome[0] = COMMAND.send;
   for (let n = from; n < end; n++) chunker.add(hashOf(n), outcome);
@@ -27,68 +27,70 @@ function minute(startedAt: number, from: number, end: number): RequestAge {
 }
 
 test("a deduplication key is kept for a day and evicted within two more hours", () => {
-  const keys = new SentKeys();
+  const keys = new DedupKeyArchive();
   for (let at = 0; at < 30; at++) keys.add(minute(at * MINUTE_MS, at, at + 1));
-  keys.forget(30 * MINUTE_MS + DAY_MS);
+  keys.evict(30 * MINUTE_MS + DAY_MS);
   expect(keys.find(hashOf(29))).toBeDefined();
-  keys.forget(120 * MINUTE_MS + DAY_MS);
-  expect([keys.find(hashOf(29)), keys.bytes, [...keys.ages()]]).toEqual([undefined, 0, []]);
+  keys.evict(120 * MINUTE_MS + DAY_MS);
+  expect([keys.find(hashOf(29)), keys.bytes, [...keys.generations()]]).toEqual([undefined, 0, []]);
 });
 
 test("a generation that is added twice is stored once", () => {
-  const keys = new SentKeys();
+  const keys = new DedupKeyArchive();
   const generation = minute(0, 0, 100);
   expect([keys.add(generation), keys.add({ ...generation })]).toEqual([true, true]);
-  expect([...keys.ages()]).toEqual([generation]);
+  expect([...keys.generations()]).toEqual([generation]);
 });
 
 test("a malformed generation is rejected", () => {
-  const keys = new SentKeys();
+  const keys = new DedupKeyArchive();
   const chunks = [Uint8Array.of(1, 2, 3)];
   expect(keys.add({ of: "keys", startedAt: 0, endedAt: 1, chunks })).toBe(false);
-  expect([...keys.ages()]).toEqual([]);
+  expect([...keys.generations()]).toEqual([]);
 });
 
 test("eight million keys fit within the size limit, and the oldest hour is evicted first", () => {
-  const keys = new SentKeys(2_000_000);
+  const keys = new DedupKeyArchive(2_000_000);
   const count = 50_000;
   keys.add(minute(0, 0, count));
   expect((keys.bytes / count) * 8_000_000).toBeLessThan(KEY_BYTES_MAX);
   keys.add(minute(60 * MINUTE_MS, count, 2 * count));
-  keys.forget(61 * MINUTE_MS);
+  keys.evict(61 * MINUTE_MS);
   expect([keys.find(hashOf(0)), keys.find(hashOf(count)) !== undefined]).toEqual([undefined, true]);
 });
 
 test("an hour is kept at exactly the size limit and evicted one byte above it", () => {
   const generations = [minute(0, 0, 10), minute(60 * MINUTE_MS, 10, 20)];
-  const all = new SentKeys();
+  const all = new DedupKeyArchive();
   for (const generation of generations) all.add(generation);
   const isKept = [0, -1].map((more) => {
-    const keys = new SentKeys(all.bytes + more);
+    const keys = new DedupKeyArchive(all.bytes + more);
     for (const generation of generations) keys.add(generation);
-    keys.forget(61 * MINUTE_MS);
+    keys.evict(61 * MINUTE_MS);
     return keys.find(hashOf(0)) !== undefined;
   });
   expect(isKept).toEqual([true, false]);
 });
 
 test("an hour expires a day after its last key, and the size limit never evicts the only hour", () => {
-  const keys = new SentKeys(0);
+  const keys = new DedupKeyArchive(0);
   // The last generation that starts in the hour contains keys that were sent after the hour ended.
   keys.add(minute(120 * MINUTE_MS - 1, 0, 1));
-  keys.forget(121 * MINUTE_MS + DAY_MS);
+  keys.evict(121 * MINUTE_MS + DAY_MS);
   expect(keys.find(hashOf(0))).toBeDefined();
-  keys.forget(121 * MINUTE_MS + DAY_MS + 1);
+  keys.evict(121 * MINUTE_MS + DAY_MS + 1);
   expect(keys.find(hashOf(0))).toBeUndefined();
-  keys.forget(0);
+  keys.evict(0);
   for (const at of [120, 0, 60]) keys.add(minute(at * MINUTE_MS, at, at + 1));
-  expect([...keys.ages()].map(({ startedAt }) => startedAt / MINUTE_MS)).toEqual([0, 60, 120]);
-  keys.forget(120 * MINUTE_MS);
+  expect([...keys.generations()].map(({ startedAt }) => startedAt / MINUTE_MS)).toEqual([
+    0, 60, 120,
+  ]);
+  keys.evict(120 * MINUTE_MS);
   expect([0, 60, 120].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([false, true, true]);
 });
 
 test("an hour whose index is full gets a second index", () => {
-  const keys = new SentKeys();
+  const keys = new DedupKeyArchive();
   const { chunks } = minute(0, 0, 1);
   const many = Array.from({ length: CHUNKS_MAX }, () => must(chunks[0], "a chunk"));
   keys.add({ ...minute(0, 0, 1), chunks: many });
@@ -97,11 +99,11 @@ test("an hour whose index is full gets a second index", () => {
   expect([0, 1, 2].map((n) => keys.find(hashOf(n)) !== undefined)).toEqual([true, true, true]);
   // A duplicate generation is recognised in either of the two.
   keys.add({ ...minute(0, 0, 1), chunks: many });
-  expect([...keys.ages()]).toHaveLength(3);
+  expect([...keys.generations()]).toHaveLength(3);
 });
 
 test("all keys are found when a generation spans two indexes", () => {
-  const keys = new SentKeys();
+  const keys = new DedupKeyArchive();
   const [first, ...rest] = [0, 1, 2].map((n) => must(minute(0, n, n + 1).chunks[0], "a chunk"));
   const many = Array.from({ length: CHUNKS_MAX - 1 }, () => must(first, "a chunk"));
   keys.add({ ...minute(0, 0, 1), chunks: many });

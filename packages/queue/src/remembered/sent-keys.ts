@@ -3,7 +3,7 @@
  * about 25 indexes.
  */
 import { IDEMPOTENCY_WINDOW_MS } from "../limits.ts";
-import { FoundRecords, type RequestAge } from "./request-age.ts";
+import { type ArchivedGeneration, IndexedRecords } from "./request-age.ts";
 
 /** The minimum time for which a deduplication key is kept: one day. */
 export const KEY_WINDOW_MS = 86_400_000;
@@ -15,12 +15,12 @@ const HOUR_KEPT_MS = HOUR_MS + IDEMPOTENCY_WINDOW_MS + KEY_WINDOW_MS;
 
 interface Hour {
   readonly startedAt: number;
-  readonly records: FoundRecords;
-  readonly ages: RequestAge[];
+  readonly records: IndexedRecords;
+  readonly generations: ArchivedGeneration[];
 }
 
 /** The part of the request archive that holds deduplication keys. */
-export class SentKeys {
+export class DedupKeyArchive {
   readonly #bytesMax: number;
   /** Oldest first. When an hour's index is full, another entry for the same hour follows it. */
   readonly #hours: Hour[] = [];
@@ -36,8 +36,8 @@ export class SentKeys {
   }
 
   /** Yields the stored generations, oldest hour first. */
-  *ages(): Iterable<RequestAge> {
-    for (const { ages: generations } of this.#hours) yield* generations;
+  *generations(): Iterable<ArchivedGeneration> {
+    for (const { generations } of this.#hours) yield* generations;
   }
 
   find(hash: Uint8Array): Uint8Array | undefined {
@@ -50,13 +50,13 @@ export class SentKeys {
 
   /** Whether the generation that started at this time is completely stored. */
   has(startedAt: number): boolean {
-    return this.#hours.some(({ ages: generations }) =>
+    return this.#hours.some(({ generations }) =>
       generations.some((generation) => generation.startedAt === startedAt),
     );
   }
 
   /** Adds a generation, unless it is already present. Returns false if it is malformed. */
-  add(generation: RequestAge): boolean {
+  add(generation: ArchivedGeneration): boolean {
     const { startedAt, chunks } = generation;
     if (this.has(startedAt)) return true;
     if (!chunks.every((chunk) => this.addChunk(startedAt, chunk))) return false;
@@ -72,12 +72,14 @@ export class SentKeys {
   }
 
   /** Marks a generation as complete after all its chunks have been added. */
-  end(generation: RequestAge): void {
-    (this.#lastOf(generation.startedAt) ?? this.#open(generation.startedAt)).ages.push(generation);
+  end(generation: ArchivedGeneration): void {
+    (this.#lastOf(generation.startedAt) ?? this.#open(generation.startedAt)).generations.push(
+      generation,
+    );
   }
 
   /** Evicts the oldest hour if it has expired or the size limit is exceeded. Call it periodically. */
-  forget(now: number): void {
+  evict(now: number): void {
     const [oldest] = this.#hours;
     if (oldest === undefined) return;
     const isExpired = now - oldest.startedAt > HOUR_KEPT_MS;
@@ -90,7 +92,11 @@ export class SentKeys {
   }
 
   #open(startedAt: number): Hour {
-    const hour: Hour = { startedAt: startOfHour(startedAt), records: new FoundRecords(), ages: [] };
+    const hour: Hour = {
+      startedAt: startOfHour(startedAt),
+      records: new IndexedRecords(),
+      generations: [],
+    };
     this.#hours.push(hour);
     this.#hours.sort((a, b) => a.startedAt - b.startedAt);
     return hour;

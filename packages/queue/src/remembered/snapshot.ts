@@ -15,7 +15,7 @@ import {
   FAILURE_BYTES_MAX,
   LEVEL_MAX,
 } from "../limits.ts";
-import { holdForTenant, tenantReady } from "../order/fair.ts";
+import { retainTenant, tenantReady } from "../order/fair.ts";
 import { FairState } from "../order/fair-state.ts";
 import { linkLast } from "../order/fifo.ts";
 import { decodeLease } from "../pages/lease-plane.ts";
@@ -25,21 +25,21 @@ import {
   FLAG_FAILED,
   FLAG_LEASE,
   FLAG_ORIGIN,
-  FLAG_SHOWN_AGAIN,
+  FLAG_REISSUED,
   FLAGS_ALL,
   ORIGIN_WORDS,
   PAGE_SLOTS_MAX,
   PAGE_SLOTS_MIN,
   PAGE_UNIT_VERSION,
-  PLACE,
-  PLACE_MASK,
+  STATE,
+  STATE_MASK,
 } from "../pages/page.ts";
 import { referenceTo } from "../pages/page-pool.ts";
-import { noteSecond } from "../pages/places.ts";
+import { trackEnqueueSecond } from "../pages/places.ts";
 import type { QueuePage } from "../queue.ts";
 import { decodeQueue, type QueueState } from "../queue.ts";
-import { ascending } from "./ascending.ts";
-import { NotedUnit, UNIT_KIND, unitKey } from "./units.ts";
+import { sortedEntries } from "./ascending.ts";
+import { TrackedUnit, UNIT_KIND, unitKey } from "./units.ts";
 import { decodeFifoUnit, FIFO_UNIT } from "./window-log.ts";
 
 const HEADER_VERSION = 1;
@@ -47,7 +47,7 @@ const HEADER_VERSION = 1;
 const LEVELLED_HEADER_VERSION = 2;
 
 /** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
-export class HeaderUnit extends NotedUnit {
+export class HeaderUnit extends TrackedUnit {
   readonly key: number = unitKey(UNIT_KIND.header, 0);
   readonly #core: Core;
 
@@ -89,7 +89,7 @@ function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
 }
 
 /** Fills a new `Core` from checkpoint units. Call `unit` for each unit in any order, then `finish`. */
-export class Loader {
+export class CheckpointLoader {
   readonly #core: Core;
   #header: Uint8Array | undefined = undefined;
   /** Request chunks are buffered until the header is decoded, which determines their generation. */
@@ -165,7 +165,7 @@ export class Loader {
   #decodePage(number: number, bytes: Uint8Array, queue: QueueState): boolean {
     const page = decodePage(this.#core, { number, bytes, queue });
     if (page === undefined) return false;
-    if (page.full) this.#core.pool.noteClosed(page);
+    if (page.full) this.#core.pool.onClosed(page);
     // Pack immediately, because the full planes of many sparse pages might not fit in memory.
     this.#core.pool.packSparse();
     const pages = this.#pages.get(queue.id);
@@ -181,7 +181,7 @@ export class Loader {
     }
     const pageError = this.#finishPages();
     if (pageError !== undefined) return pageError;
-    for (const [number, bytes] of ascending(this.#requests)) {
+    for (const [number, bytes] of sortedEntries(this.#requests)) {
       if (!core.requests.loadChunk(number, bytes)) return "a request ledger unit is malformed";
     }
     for (const [number, bytes] of this.#sessions) {
@@ -207,7 +207,7 @@ export class Loader {
       if (!this.#decodePage(number, bytes, queue)) return "a page unit is malformed";
     }
     // Load the groups first, because the messages are linked to them.
-    for (const [number, bytes] of ascending(this.#fifo)) {
+    for (const [number, bytes] of sortedEntries(this.#fifo)) {
       if (!loadFifoUnit(core, this.#queues, number, bytes))
         return "a message group or FIFO unit is malformed";
     }
@@ -220,7 +220,7 @@ export class Loader {
         if (page.firstSequence < end) return "two pages overlap";
         end = page.firstSequence + page.used;
         const before = queue.pages.last();
-        if (before?.full === false) core.pool.noteClosed(before);
+        if (before?.full === false) core.pool.onClosed(before);
         queue.pages.push(page);
         core.pool.packSparse();
       }
@@ -235,7 +235,7 @@ export class Loader {
     let first = core.now;
     for (const page of core.pool.all()) {
       for (let slot = 0; slot < page.used; slot++) {
-        if (isTimed(page.place(slot))) first = Math.min(first, page.visibleAt(slot));
+        if (isTimed(page.state(slot))) first = Math.min(first, page.visibleAt(slot));
       }
     }
     core.wheel.start(first);
@@ -253,7 +253,7 @@ export class Loader {
 }
 
 function isTimed(state: number): boolean {
-  return state === PLACE.delayed || state === PLACE.leased;
+  return state === STATE.delayed || state === STATE.leased;
 }
 
 /** Adds a chunk of groups, deduplication records or attempt records to its queue. Returns false if it is malformed. */
@@ -287,23 +287,23 @@ function linkPage(
   const queue = page.queue;
   const { fifo } = queue;
   for (let slot = 0; slot < page.used; slot++) {
-    const state = page.place(slot);
-    if (state === PLACE.dead) continue;
+    const state = page.state(slot);
+    if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(slot);
     page.oldestSecond = Math.min(page.oldestSecond, second);
     if (fifo !== undefined) {
       const group = page.group(slot);
       if (!fifo.groups.has(group)) return false;
-      if (state === PLACE.outbox) fifo.groups.hold(group);
+      if (state === STATE.outbox) fifo.groups.retain(group);
       else linkLast(core.pool, fifo, page, slot);
     } else if (!linkToTenant(page, slot)) return false;
     if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
-    else if (state === PLACE.outbox) {
+    else if (state === STATE.outbox) {
       outbox.push({ number: page.token(slot), sequence: page.firstSequence + slot });
     } else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
-    else page.setReady(slot, state === PLACE.redelivered);
+    else page.setReady(slot, state === STATE.redelivered);
   }
-  if (page.live > 0) noteSecond(core, queue, page.oldestSecond);
+  if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
   if (page.freshCount > 0) queue.pages.setReady(page, false, true);
   if (page.redeliveredCount > 0) queue.pages.setReady(page, true, true);
   return true;
@@ -315,8 +315,8 @@ function linkToTenant(page: QueuePage, slot: number): boolean {
   const group = page.group(slot);
   if (group === 0) return true;
   if (fair === undefined || !fair.tenants.has(group)) return false;
-  holdForTenant(fair, page, slot);
-  if (page.place(slot) === PLACE.leased) fair.changeInFlight(group, 1);
+  retainTenant(fair, page, slot);
+  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);
   return true;
 }
 
@@ -404,21 +404,21 @@ function decodeSlot(
   const at = slot * BASE_WORDS;
   reader.u32s(page.base, at, BASE_WORDS);
   const flags = page.flags(slot);
-  const state = flags & PLACE_MASK;
-  const leaseNeeded = state === PLACE.leased || state === PLACE.outbox;
-  if (state < PLACE.delayed || state > PLACE.outbox) return false;
+  const state = flags & STATE_MASK;
+  const leaseNeeded = state === STATE.leased || state === STATE.outbox;
+  if (state < STATE.delayed || state > STATE.outbox) return false;
   if (flags > FLAGS_ALL || page.next(slot) !== 0) return false;
   const isFifo = page.queue.fifo !== undefined;
   if (isFifo && page.group(slot) === 0) return false;
-  if ((flags & FLAG_SHOWN_AGAIN) !== 0 && !isFifo) return false;
+  if ((flags & FLAG_REISSUED) !== 0 && !isFifo) return false;
   if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
-  if (leaseNeeded || state === PLACE.delayed || (flags & FLAG_LEASE) !== 0)
-    core.pool.needLease(page);
+  if (leaseNeeded || state === STATE.delayed || (flags & FLAG_LEASE) !== 0)
+    core.pool.ensureLeasePlane(page);
   if ((flags & FLAG_LEASE) !== 0) {
     const lease = decodeLease(reader);
     if (lease === undefined) return false;
     page.setLease(slot, lease);
-    if (state === PLACE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
+    if (state === STATE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
   }
   if ((flags & FLAG_ORIGIN) !== 0) {
     page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);

@@ -1,9 +1,9 @@
 /** Tests `UnitTracker`: copy-on-write checkpoints, batching, and the handling of removed units and failures. */
 import { type ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { MARK, NotedUnit, UnitLedger } from "./units.ts";
+import { MARK, TrackedUnit, UnitTracker } from "./units.ts";
 
-class TestUnit extends NotedUnit {
+class TestUnit extends TrackedUnit {
   readonly key: number;
   value = 0;
 
@@ -34,7 +34,7 @@ interface Expected {
 /** Randomly adds, changes and removes units during checkpoints, and keeps a model disk of their output. */
 class Simulation {
   readonly #random: Prng;
-  readonly #tracker = new UnitLedger();
+  readonly #tracker = new UnitTracker();
   readonly #header = new TestUnit(0);
   readonly #parts = new Map<number, TestUnit>();
   #disk = new Map<number, number>();
@@ -133,7 +133,7 @@ describe("UnitTracker", () => {
   });
 
   test("a checkpoint is returned in batches of about the requested size", () => {
-    const tracker = new UnitLedger();
+    const tracker = new UnitTracker();
     const parts = [1, 2, 3, 4, 5, 6].map((key) => new TestUnit(key));
     for (const part of parts) tracker.add(part);
     tracker.begin(undefined, new TestUnit(0));
@@ -153,7 +153,7 @@ describe("UnitTracker", () => {
   });
 
   test("a removal is reported once per checkpoint, and again after a failed one", () => {
-    const tracker = new UnitLedger();
+    const tracker = new UnitTracker();
     const parts = [1, 2, 3].map((key) => new TestUnit(key));
     const [first = new TestUnit(9)] = parts;
     const begin = (): void => tracker.begin(undefined, new TestUnit(0));
@@ -174,7 +174,7 @@ describe("UnitTracker", () => {
   test.each([true, false])(
     "a unit removed during a checkpoint is released when the checkpoint ends (success: %s)",
     (succeeds) => {
-      const tracker = new UnitLedger();
+      const tracker = new UnitTracker();
       const part = new TestUnit(1);
       tracker.add(part);
       tracker.begin(undefined, new TestUnit(0));

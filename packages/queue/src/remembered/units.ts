@@ -29,7 +29,7 @@ export interface Unit {
 }
 
 /** A base class that provides the tracking fields of a unit. */
-export abstract class NotedUnit implements Unit {
+export abstract class TrackedUnit implements Unit {
   abstract readonly key: number;
   mark: Mark = MARK.clean;
   position = 0;
@@ -83,7 +83,7 @@ interface RunningCheckpoint {
 }
 
 /** Tracks changed and removed units, and produces checkpoints incrementally. */
-export class UnitLedger {
+export class UnitTracker {
   #changed: Unit[] = [];
   #removed: number[] = [];
   #running: RunningCheckpoint | undefined;

@@ -3,13 +3,13 @@ import { ByteReader, ByteWriter, must, Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { FIFO_WINDOW_MS } from "../limits.ts";
 import type { Key } from "./key-index.ts";
-import { type CheckpointUnit, MARK, type Unit, UnitLedger } from "./units.ts";
+import { type CheckpointUnit, MARK, type Unit, UnitTracker } from "./units.ts";
 import { decodeFifoUnit, FIFO_UNIT, WindowLog } from "./window-log.ts";
 
 const QUEUE = 0x1234_5678_9abc;
 
 class Host {
-  readonly units = new UnitLedger();
+  readonly units = new UnitTracker();
   next = 5;
 
   takeUnit(): number {
@@ -26,7 +26,7 @@ function textOf(reader: ByteReader | undefined): string | undefined {
 }
 
 function unitsOf(log: WindowLog): CheckpointUnit[] {
-  const ledger = new UnitLedger();
+  const ledger = new UnitTracker();
   return log.units().map((unit: Unit) => ({ key: unit.key, bytes: ledger.bytesOf(unit) }));
 }
 

@@ -17,7 +17,7 @@ import {
   readKey,
   sameKey,
 } from "./key-index.ts";
-import { NotedUnit, UNIT_KIND, type Unit, type UnitLedger, unitKey } from "./units.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "./units.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
 const RECORD_HEADER_BYTES = 24;
@@ -46,7 +46,7 @@ export function decodeFifoUnit(
   return ok ? { content, queueId } : undefined;
 }
 
-class WindowChunk extends NotedUnit {
+class WindowChunk extends TrackedUnit {
   readonly key: number;
   readonly #content: number;
   readonly #queueId: number;
@@ -69,7 +69,7 @@ class WindowChunk extends NotedUnit {
 
 /** The parts of the machine that a window log or group table needs to manage its checkpoint units. */
 export interface WindowHost {
-  readonly units: UnitLedger;
+  readonly units: UnitTracker;
   takeUnit(): number;
 }
 

@@ -1,4 +1,4 @@
-import { type QueueFigures, queueId } from "@kqueuey/queue";
+import { type QueueStats, queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { type FigureSources, listFigures } from "./figures.ts";
 import type { FigureSort, LookAnswer, LookQuestion } from "./look.ts";
@@ -18,7 +18,7 @@ const ALL: Question = {
 
 /** Queues of these names, each with its own figures: its number and a multiple of a power of ten. */
 class Queues implements FigureSources {
-  readonly all: readonly QueueFigures[];
+  readonly all: readonly QueueStats[];
   /** How often a queue's rates were worked out. */
   asked = 0;
 
@@ -31,7 +31,7 @@ class Queues implements FigureSources {
     });
   }
 
-  ratesOf = (queues: readonly QueueFigures[]): ReturnType<FigureSources["ratesOf"]> => {
+  ratesOf = (queues: readonly QueueStats[]): ReturnType<FigureSources["ratesOf"]> => {
     this.asked += 1;
     const ids = queues.reduce((sum, { id }) => sum + id, 0);
     return { sent: 2 * ids, received: 3 * ids, deleted: 4 * ids };

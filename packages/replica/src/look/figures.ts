@@ -2,15 +2,15 @@
  * All queues at once, for lists of thousands: sorted here, where they are, and told a page at a time. What is told of a
  * queue is put together for those of the page alone.
  */
-import type { QueueFigures, QueueId } from "@kqueuey/queue";
+import type { QueueId, QueueStats } from "@kqueuey/queue";
 import { firstOf } from "./first-of.ts";
 import type { FigureSort, LookAnswer, LookQuestion, SeenQueue } from "./look.ts";
 import type { Rates } from "./queue-rates.ts";
 
 export interface FigureSources {
-  readonly all: readonly QueueFigures[];
+  readonly all: readonly QueueStats[];
   /** Of them together. */
-  ratesOf(queues: readonly QueueFigures[]): Rates;
+  ratesOf(queues: readonly QueueStats[]): Rates;
   oldestSecond(queue: QueueId): number | undefined;
   waiting(queue: QueueId): number;
 }
@@ -42,7 +42,7 @@ export function listFigures(
   };
 }
 
-function seenQueue(queue: QueueFigures, sources: FigureSources): SeenQueue {
+function seenQueue(queue: QueueStats, sources: FigureSources): SeenQueue {
   const { id, name, deadLetterQueue, available, inFlight, delayed } = queue;
   const { sent, received, deleted } = sources.ratesOf([queue]);
   return {
@@ -60,7 +60,7 @@ function seenQueue(queue: QueueFigures, sources: FigureSources): SeenQueue {
   };
 }
 
-function byName(a: QueueFigures, b: QueueFigures): number {
+function byName(a: QueueStats, b: QueueStats): number {
   return a.name < b.name ? -1 : 1;
 }
 
@@ -68,7 +68,7 @@ function byName(a: QueueFigures, b: QueueFigures): number {
 function comparisonBy(
   sort: FigureSort,
   { ratesOf, oldestSecond }: FigureSources,
-): (a: QueueFigures, b: QueueFigures) => number {
+): (a: QueueStats, b: QueueStats) => number {
   switch (sort) {
     case "name":
       return byName;
@@ -92,7 +92,7 @@ function comparisonBy(
 }
 
 /** Sorting asks for each many times. */
-function remembered(look: (queue: QueueFigures) => number): (queue: QueueFigures) => number {
+function remembered(look: (queue: QueueStats) => number): (queue: QueueStats) => number {
   const known = new Map<QueueId, number>();
   return (queue) => {
     let value = known.get(queue.id);

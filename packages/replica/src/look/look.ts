@@ -3,8 +3,8 @@ import type {
   ExplainView,
   MessageView,
   PeekOrder,
-  QueueFigures,
   QueueId,
+  QueueStats,
   Sequence,
 } from "@kqueuey/queue";
 
@@ -57,7 +57,7 @@ export interface SeenMessage {
   readonly bodyLength: number;
 }
 
-export type SeenQueue = Omit<QueueFigures, "taken" | "granted" | "gone"> & {
+export type SeenQueue = Omit<QueueStats, "taken" | "granted" | "gone"> & {
   /** Cluster second in which the first message that is still there was sent; undefined when there is none. */
   readonly oldestSecond: number | undefined;
   /** Thousandths of a message a second. */

@@ -27,7 +27,7 @@ export class Looks {
   /** With every request that this leader gets. */
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    if (this.#rates.isDue(nowMs)) this.#rates.note(nowMs, this.#outside.machine().figures());
+    if (this.#rates.isDue(nowMs)) this.#rates.note(nowMs, this.#outside.machine().stats());
   }
 
   clear(): void {
@@ -97,7 +97,7 @@ export class Looks {
     const machine = this.#outside.machine();
     const { receives } = this.#outside;
     const sources: FigureSources = {
-      all: machine.figures(),
+      all: machine.stats(),
       ratesOf: (queues) =>
         this.#nowMs === undefined ? STILL : this.#rates.of(queues, this.#nowMs),
       oldestSecond: (queue) => machine.oldestSecond(queue),

@@ -1,10 +1,10 @@
 import { monotonic } from "@kqueuey/base";
-import { type QueueFigures, queueId } from "@kqueuey/queue";
+import { type QueueStats, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
 import { QueueRates, type Rates } from "./queue-rates.ts";
 
 /** A queue that so many messages came to, and went from; of leases it gave `granted`. */
-function queue(id: number, taken: number, granted = 0, gone = 0): QueueFigures {
+function queue(id: number, taken: number, granted = 0, gone = 0): QueueStats {
   const counts = { available: 0, inFlight: 0, delayed: 0, taken, granted, gone };
   return { id: queueId(id), name: `q${id}`, deadLetterQueue: 0, ...counts };
 }
@@ -12,9 +12,9 @@ function queue(id: number, taken: number, granted = 0, gone = 0): QueueFigures {
 describe("how fast queues take messages in and give them out", () => {
   const still = { sent: 0, received: 0, deleted: 0 };
   let rates = new QueueRates();
-  const note = (nowMs: number, ...queues: readonly QueueFigures[]): void =>
+  const note = (nowMs: number, ...queues: readonly QueueStats[]): void =>
     rates.note(monotonic(nowMs), queues);
-  const ratesAt = (nowMs: number, ...queues: readonly QueueFigures[]): Rates =>
+  const ratesAt = (nowMs: number, ...queues: readonly QueueStats[]): Rates =>
     rates.of(queues, monotonic(nowMs));
 
   beforeEach(() => {

@@ -4,11 +4,11 @@
  * for something, and where nobody asks nothing happens that would have a rate.
  */
 import type { MonotonicMs } from "@kqueuey/base";
-import type { QueueFigures, QueueId } from "@kqueuey/queue";
+import type { QueueId, QueueStats } from "@kqueuey/queue";
 
 const NOTE_EVERY_MS = 5_000;
 
-type Counters = Pick<QueueFigures, "taken" | "granted" | "gone">;
+type Counters = Pick<QueueStats, "taken" | "granted" | "gone">;
 
 interface Note {
   readonly atMs: MonotonicMs;
@@ -34,14 +34,14 @@ export class QueueRates {
     return this.#last === undefined || nowMs - this.#last.atMs >= NOTE_EVERY_MS;
   }
 
-  note(nowMs: MonotonicMs, figures: readonly QueueFigures[]): void {
+  note(nowMs: MonotonicMs, figures: readonly QueueStats[]): void {
     this.#before = this.#last;
     const counters = new Map(figures.map((queue) => [queue.id, queue]));
     this.#last = { atMs: nowMs, counters };
   }
 
   /** Those of the queues together: zeroes until there is something to compare with. */
-  of(queues: readonly QueueFigures[], nowMs: MonotonicMs): Rates {
+  of(queues: readonly QueueStats[], nowMs: MonotonicMs): Rates {
     const note = this.#before ?? this.#last;
     const tookMs = nowMs - (note?.atMs ?? nowMs);
     if (note === undefined || tookMs <= 0) return STILL;

@@ -10,9 +10,9 @@
  *     name    u8 of (1 calls, 2 keys) · u48 started at
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import type { RequestAge } from "@kqueuey/queue";
+import type { ArchivedGeneration } from "@kqueuey/queue";
 
-export type AgeName = Pick<RequestAge, "of" | "startedAt">;
+export type AgeName = Pick<ArchivedGeneration, "of" | "startedAt">;
 
 /** An age without its records. */
 export interface AgeOutline extends AgeName {
@@ -35,7 +35,7 @@ const WHICH = 1;
 const AGES = 2;
 const WANT = 3;
 const CHUNK = 4;
-const KINDS: readonly (RequestAge["of"] | undefined)[] = [undefined, "calls", "keys"];
+const KINDS: readonly (ArchivedGeneration["of"] | undefined)[] = [undefined, "calls", "keys"];
 
 export function encodeAgeMessage(message: AgeMessage): Uint8Array {
   const writer = new ByteWriter();

@@ -1,5 +1,5 @@
 /** Counts queues and messages of a copy while its pieces go by. */
-import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_MARK } from "@kqueuey/queue";
+import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
 import { PassingUnits, type PiecePlace } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 
@@ -7,7 +7,7 @@ export class Census {
   readonly queues: QueueCounts[] = [];
   readonly #units = new PassingUnits(nodeCrc32, hasQueueCounts, ({ key, bytes }) => {
     const counts = readQueueCounts(key, bytes);
-    if (counts !== undefined && !counts.name.startsWith(SETTING_MARK)) this.queues.push(counts);
+    if (counts !== undefined && !counts.name.startsWith(SETTING_PREFIX)) this.queues.push(counts);
   });
 
   take(place: PiecePlace, bytes: Uint8Array): void {

@@ -6,9 +6,9 @@ import { type Inspected, Inspection, type Salvage } from "@kqueuey/replica";
 import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { findUser } from "../host/directory-lock.ts";
+import { findLockHolder } from "../host/directory-lock.ts";
 import { nodeRandom } from "../host/random.ts";
-import { ShadowDisk } from "../host/shadow-disk.ts";
+import { OverlayDisk } from "../host/shadow-disk.ts";
 import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
 
 const TICK_MS = 5;
@@ -21,7 +21,7 @@ export async function checkDirectory(
   await refuseUsed(directory, "stop it first, or ask it by kqueuey cluster status");
   const found = await new Promise<Inspected>((resolve) => {
     const ports = {
-      disk: new ShadowDisk(directory),
+      disk: new OverlayDisk(directory),
       crc32: nodeCrc32,
       digest: (bytes: Uint8Array) => createHash("sha256").update(bytes).digest(),
       random: nodeRandom,
@@ -70,7 +70,7 @@ function asked<T>(ask: (done: StoreDone<T>) => void): Promise<T> {
 }
 
 async function refuseUsed(directory: string, what: string): Promise<void> {
-  const user = await findUser(directory);
+  const user = await findLockHolder(directory);
   if (user === undefined) return;
   const text = `the data directory ${directory} is in use by process ${user}: ${what}`;
   throw new KQueueyError("CONFIG_INVALID", text, { details: { directory } });

@@ -6,7 +6,7 @@
  *     u48, and after its last u48 · the records; at the end a length of 0
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
-import type { RequestAge } from "@kqueuey/queue";
+import type { ArchivedGeneration } from "@kqueuey/queue";
 import { nodeCrc32 } from "../host/crc32.ts";
 
 export const KEYS_HEAD_BYTES = 8;
@@ -16,19 +16,22 @@ const TIMES_BYTES = 12;
 const END = new Uint8Array(KEYS_HEAD_BYTES);
 
 /** What of these was known at a cluster time; later keys may be of messages that the copy has not. */
-export function keysKnownAt(ages: Iterable<RequestAge>, knownAt: number): readonly RequestAge[] {
+export function keysKnownAt(
+  ages: Iterable<ArchivedGeneration>,
+  knownAt: number,
+): readonly ArchivedGeneration[] {
   return [...ages].filter(({ of, endedAt }) => of === "keys" && endedAt <= knownAt);
 }
 
 /** The bytes of all their frames. */
-export function bytesOfKeys(ages: readonly RequestAge[]): number {
+export function bytesOfKeys(ages: readonly ArchivedGeneration[]): number {
   const headBytes = KEYS_HEAD_BYTES + TIMES_BYTES;
   const sizes = ages.flatMap(({ chunks }) => chunks.map((chunk) => headBytes + chunk.length));
   return sizes.reduce((sum, size) => sum + size, KEYS_HEAD_BYTES);
 }
 
 /** One frame at a time: a day's keys may be hundreds of megabytes. */
-export function* encodeKeys(ages: readonly RequestAge[]): Generator<Uint8Array, void> {
+export function* encodeKeys(ages: readonly ArchivedGeneration[]): Generator<Uint8Array, void> {
   for (const { startedAt, endedAt, chunks } of ages) {
     for (const chunk of chunks) {
       const body = new ByteWriter(TIMES_BYTES + chunk.length);
@@ -58,7 +61,7 @@ export function isSound(frame: Uint8Array): boolean {
 
 /** Gathers the frames of a copy into ages again. */
 export class KeyGatherer {
-  readonly #ages = new Map<number, RequestAge & { readonly chunks: Uint8Array[] }>();
+  readonly #ages = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
 
   add(frame: Uint8Array): void {
     if (keysLength(frame) === 0) return;
@@ -69,7 +72,7 @@ export class KeyGatherer {
     this.#ages.set(startedAt, age);
   }
 
-  get ages(): Iterable<RequestAge> {
+  get ages(): Iterable<ArchivedGeneration> {
     return this.#ages.values();
   }
 }

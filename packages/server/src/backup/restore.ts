@@ -8,7 +8,7 @@ import { clusterIdBytes } from "../config/engine-config.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { DirectoryDraft } from "../host/directory-draft.ts";
+import { StagedDirectory } from "../host/directory-draft.ts";
 import { lockDirectory } from "../host/directory-lock.ts";
 import { NodeDisk } from "../host/disk.ts";
 import { nodeRandom } from "../host/random.ts";
@@ -31,7 +31,7 @@ export async function restoreBackup(
   const unlock = await lockDirectory(storageDirectory);
   try {
     const why = "a copy is put back into an empty directory alone";
-    const draft = new DirectoryDraft(storageDirectory, why);
+    const draft = new StagedDirectory(storageDirectory, why);
     try {
       const head = await fill(source, { ...config, storageDirectory: draft.path }, progress);
       draft.finish();

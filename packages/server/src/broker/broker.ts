@@ -5,7 +5,7 @@
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { LastBackup } from "../backup/last-backup.ts";
-import type { NodeAbout } from "../members/node-info.ts";
+import type { NodeInfo } from "../members/node-info.ts";
 import type { CallContext } from "./call-context.ts";
 import type { InspectApi } from "./inspect-api.ts";
 
@@ -288,7 +288,7 @@ export interface LeaseExtension {
 }
 
 /** One node's entry in the cluster status. */
-export interface NodeStatus extends NodeAbout {
+export interface NodeStatus extends NodeInfo {
   readonly id: number;
   /** Empty if the node has no zone. */
   readonly zone: string;

@@ -2,10 +2,10 @@
  * The `Broker` implementation on top of this node's engine. It turns API calls into commands and reads for the queue's
  * Raft group.
  */
-import { SETTING_MARK } from "@kqueuey/queue";
+import { SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { lastBackup } from "../backup/last-backup.ts";
-import { readAbout } from "../members/node-info.ts";
+import { parseNodeInfo } from "../members/node-info.ts";
 import { zoneOf } from "../members/zones.ts";
 import type {
   Broker,
@@ -84,7 +84,7 @@ export class EngineBroker implements Broker {
     options: { readonly prefix: string; readonly after: string; readonly limit: number },
   ): Promise<readonly string[]> {
     // Settings are stored as hidden queues, which must not be listed.
-    if (options.prefix.startsWith(SETTING_MARK)) return [];
+    if (options.prefix.startsWith(SETTING_PREFIX)) return [];
     const request = { kind: "list", ...options, caller: context.signal } as const;
     const reply = await callEngine(this.#engine, CATALOGUE, request);
     if (reply.kind !== "listed") throw unexpectedReply(reply);
@@ -234,7 +234,7 @@ export class EngineBroker implements Broker {
         appliedIndex: report.applied,
         healthy: report.healthy,
         conditions: report.conditions ?? [],
-        ...readAbout(report.about),
+        ...parseNodeInfo(report.about),
         zone: zoneOf(this.#deps.settings, report.id),
       })),
     };

@@ -44,7 +44,9 @@ export class QueueCalls {
     this.engine = engine;
     this.directory = new QueueDirectory(engine);
     this.secret = new ClusterSecret(engine);
-    this.ids = new RequestIds((id) => engine.replica(CATALOGUE)?.machine.remembersId(id) === true);
+    this.ids = new RequestIds(
+      (id) => engine.replica(CATALOGUE)?.machine.isKnownRequestHash(id) === true,
+    );
   }
 
   /** Runs `call` with the queue's location. If the local replica was stale, it asks the leader and retries once. */

@@ -4,7 +4,7 @@
  */
 import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { type QueueMachine, SETTING_MARK, SETTING_TEXT } from "@kqueuey/queue";
+import { type QueueMachine, SETTING_PREFIX, SETTING_TEXT } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { CallContext } from "./broker.ts";
 import { CallAborter } from "./call-signal.ts";
@@ -61,7 +61,7 @@ export class ReplicatedSettings implements ClusterSettings {
   async delete(name: string): Promise<boolean> {
     validate(name, "-");
     try {
-      await this.#admin.delete(context(), SETTING_MARK + name);
+      await this.#admin.delete(context(), SETTING_PREFIX + name);
     } catch (error) {
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
       throw error;
@@ -95,7 +95,7 @@ export class ReplicatedSettings implements ClusterSettings {
   async #set(name: string, value: string): Promise<boolean> {
     if (await this.#create(name, value)) return true;
     const changes = { attributes: {}, extra: { [SETTING_TEXT]: value } };
-    await this.#admin.set(context(), SETTING_MARK + name, changes);
+    await this.#admin.set(context(), SETTING_PREFIX + name, changes);
     return true;
   }
 
@@ -107,7 +107,7 @@ export class ReplicatedSettings implements ClusterSettings {
     if (from === undefined) return this.#create(name, value);
     const change = { name: SETTING_TEXT, from, to: value };
     try {
-      return await this.#admin.replaceText(context(), SETTING_MARK + name, change);
+      return await this.#admin.replaceText(context(), SETTING_PREFIX + name, change);
     } catch (error) {
       if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return false;
       throw error;
@@ -118,7 +118,7 @@ export class ReplicatedSettings implements ClusterSettings {
   async #create(name: string, value: string): Promise<boolean> {
     const options = { attributes: {}, extra: { [SETTING_TEXT]: value }, tags: {} };
     try {
-      return (await this.#admin.create(context(), SETTING_MARK + name, options)).created;
+      return (await this.#admin.create(context(), SETTING_PREFIX + name, options)).created;
     } catch (error) {
       if (KQueueyError.is(error) && error.code === "QUEUE_EXISTS") return false;
       throw error;

@@ -3,7 +3,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { DirectoryDraft } from "./directory-draft.ts";
+import { StagedDirectory } from "./directory-draft.ts";
 
 let root = "";
 
@@ -15,7 +15,7 @@ afterEach(() => {
   fs.rmSync(root, { recursive: true, force: true });
 });
 
-function fill(staged: DirectoryDraft): void {
+function fill(staged: StagedDirectory): void {
   fs.mkdirSync(path.join(staged.path, "groups", "00000"), { recursive: true });
   fs.mkdirSync(path.join(staged.path, "wal"));
   fs.writeFileSync(path.join(staged.path, "node.meta"), "identity");
@@ -23,7 +23,7 @@ function fill(staged: DirectoryDraft): void {
 
 test("a staged directory has no identity file until it is finished", () => {
   fs.mkdirSync(path.join(root, "lost+found"));
-  const staged = new DirectoryDraft(root, "a test needs it empty");
+  const staged = new StagedDirectory(root, "a test needs it empty");
   fill(staged);
   expect(fs.readdirSync(root)).toEqual(["groups", "lost+found", "restoring"]);
   staged.finish();
@@ -32,13 +32,13 @@ test("a staged directory has no identity file until it is finished", () => {
 });
 
 test("an interrupted attempt is discarded and restarted, but a complete directory is left untouched", () => {
-  fill(new DirectoryDraft(root, "a test needs it empty"));
+  fill(new StagedDirectory(root, "a test needs it empty"));
   fs.renameSync(path.join(root, "restoring", "wal"), path.join(root, "wal"));
-  const again = new DirectoryDraft(root, "a test needs it empty");
+  const again = new StagedDirectory(root, "a test needs it empty");
   expect(fs.readdirSync(root)).toEqual(["groups", "restoring"]);
   fill(again);
   again.finish();
-  expect(() => new DirectoryDraft(root, "a test needs it empty")).toThrow(
+  expect(() => new StagedDirectory(root, "a test needs it empty")).toThrow(
     "is not empty: a test needs it empty",
   );
   expect(fs.readdirSync(root)).toEqual(["groups", "node.meta", "wal"]);
@@ -46,7 +46,7 @@ test("an interrupted attempt is discarded and restarted, but a complete director
 
 test("a lock file left half-acquired by a crash does not count as data", () => {
   fs.writeFileSync(path.join(root, "draft-0b5c"), "");
-  const staged = new DirectoryDraft(root, "a test needs it empty");
+  const staged = new StagedDirectory(root, "a test needs it empty");
   fill(staged);
   staged.finish();
   expect(fs.readdirSync(root)).toEqual(["draft-0b5c", "groups", "node.meta", "wal"]);

@@ -18,7 +18,7 @@ export const LOST_AND_FOUND = "lost+found";
 const LOCKS = /^(lock|draft)-/;
 
 /** A data directory under construction. Call `finish` or `abandon` to complete it. */
-export class DirectoryDraft {
+export class StagedDirectory {
   readonly #directory: string;
   /** The staging folder into which the files are written. */
   readonly path: string;

@@ -58,7 +58,7 @@ export async function lockDirectory(
 }
 
 /** Returns the id of the process that holds the lock, if any. It modifies nothing. */
-export async function findUser(directory: string): Promise<number | undefined> {
+export async function findLockHolder(directory: string): Promise<number | undefined> {
   for (const name of await fs.readdir(directory)) {
     if (!name.startsWith(LOCK_PREFIX)) continue;
     const file = path.join(directory, name);

@@ -11,7 +11,7 @@ function read(space: Space, fragmentBytes: number | undefined) {
   const free: number[] = [];
   const disk = new FreeSpace("/data", {
     statfs: (_, done) => done(null, { blocks: 5_000, ...space }),
-    askFragment: (_, done) => {
+    readFragmentSize: (_, done) => {
       asked += 1;
       done(fragmentBytes);
     },
@@ -35,9 +35,12 @@ test("free space is computed from the fragment size, not the preferred I/O size"
 test("a failed query of the fragment size is retried a limited number of times", () => {
   const results = [undefined, undefined, 4_096];
   const free: number[] = [];
-  const read = (askFragment: FreeSpacePorts["askFragment"], times: number): void => {
+  const read = (readFragmentSize: FreeSpacePorts["readFragmentSize"], times: number): void => {
     const space = { bavail: 1_000, blocks: 5_000, bsize: 1_048_576 };
-    const disk = new FreeSpace("/data", { statfs: (_, done) => done(null, space), askFragment });
+    const disk = new FreeSpace("/data", {
+      statfs: (_, done) => done(null, space),
+      readFragmentSize,
+    });
     for (let i = 0; i < times; i++) disk.read((_, bytes) => free.push(bytes));
   };
   read((_, done) => done(results.shift()), 4);
@@ -54,7 +57,7 @@ test("free space is still reported if the host cannot spawn a process", () => {
   const free: number[] = [];
   const disk = new FreeSpace("/data", {
     statfs: (_, done) => done(null, { bavail: 1_000, blocks: 5_000, bsize: 65_536 }),
-    askFragment: () => {
+    readFragmentSize: () => {
       throw new Error("spawn ENOMEM");
     },
   });

@@ -26,7 +26,7 @@ export interface FreeSpacePorts {
     done: (error: NodeJS.ErrnoException | null, space: Space) => void,
   ) => void;
   /** Gets the fragment size from the `stat` program. Yields undefined if that fails. */
-  readonly askFragment: (path: string, done: (bytes: number | undefined) => void) => void;
+  readonly readFragmentSize: (path: string, done: (bytes: number | undefined) => void) => void;
 }
 
 /** `allBytes` is the total size of the file system. */
@@ -66,7 +66,7 @@ export class FreeSpace {
         report(size);
       };
       try {
-        this.#ports.askFragment(this.#path, onFragmentSize);
+        this.#ports.readFragmentSize(this.#path, onFragmentSize);
       } catch {
         // Spawning throws synchronously if the host is out of memory or forbids child processes.
         onFragmentSize(undefined);
@@ -77,7 +77,7 @@ export class FreeSpace {
 
 const HOST: FreeSpacePorts = {
   statfs: (path, done) => fs.statfs(path, done),
-  askFragment: (path, done) => {
+  readFragmentSize: (path, done) => {
     if (process.platform !== "linux") {
       done(undefined);
       return;

@@ -27,7 +27,7 @@ const INTERRUPT_BUDGET = 20_000;
 const INLINED_MAX = 1_840;
 
 /** Applies the V8 flags to this process. */
-export function paceRuntime(): void {
+export function tuneV8(): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
   setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`);
   setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_MAX}`);

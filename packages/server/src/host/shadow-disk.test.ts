@@ -5,7 +5,7 @@ import path from "node:path";
 import type { DiskDone, DiskResult, FileHandle } from "@kqueuey/storage";
 import { DISK_CONTRACT } from "@kqueuey/storage/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { ShadowDisk } from "./shadow-disk.ts";
+import { OverlayDisk } from "./shadow-disk.ts";
 
 let root = "";
 
@@ -29,7 +29,7 @@ describe("OverlayDisk satisfies the Disk contract", () => {
   for (const { title, run } of DISK_CONTRACT) {
     test(title, async () => {
       const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-      await run({ disk: new ShadowDisk(root), turn });
+      await run({ disk: new OverlayDisk(root), turn });
     });
   }
 });
@@ -39,7 +39,7 @@ test("writes, truncations, renames and removals do not modify the real directory
   fs.mkdirSync(path.join(root, "log"));
   fs.writeFileSync(path.join(root, "log", "one"), before);
   fs.writeFileSync(path.join(root, "two"), "two");
-  const disk = new ShadowDisk(root);
+  const disk = new OverlayDisk(root);
   const file = await value<FileHandle>((done) => disk.open("log/one", { mode: "write" }, done));
   await value<undefined>((done) => disk.write(file, 65_530, [Buffer.from("0123456789")], done));
   await value<undefined>((done) => disk.truncate(file, 150_000, done));

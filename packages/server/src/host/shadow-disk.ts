@@ -20,7 +20,7 @@ import {
 const BLOCK_BYTES = 64 * 1_024;
 
 /** Reads from the real directory and keeps all changes in memory. */
-export class ShadowDisk implements Disk {
+export class OverlayDisk implements Disk {
   readonly #root: string;
   readonly #files = new Map<string, OverlayFile>();
   readonly #directories = new Set<string>([""]);

@@ -24,7 +24,7 @@ export class StartReserve {
   }
 
   /** Deletes the ballast file if the disk is full, and returns true in that case. Call it before the first write. */
-  async makeRoom(): Promise<boolean> {
+  async releaseIfFull(): Promise<boolean> {
     const freeBytes = await new Promise<number | undefined>((resolve) => {
       new FreeSpace(this.#directory).read((error, bytes) =>
         resolve(error === null ? bytes : undefined),
@@ -37,7 +37,7 @@ export class StartReserve {
   }
 
   /** Creates the ballast file if it is missing, as large as the free space allows. Call it periodically. */
-  async keep(nowMs: number): Promise<void> {
+  async ensure(nowMs: number): Promise<void> {
     if (this.#isBusy || nowMs < this.#nextAttemptMs) return;
     this.#isBusy = true;
     this.#nextAttemptMs = nowMs + RETRY_MS;

@@ -10,7 +10,7 @@ export type ReleasePermit = () => void;
 
 interface Waiter {
   readonly bytes: number;
-  readonly begin: (release: ReleasePermit | undefined) => void;
+  readonly onResult: (release: ReleasePermit | undefined) => void;
   readonly timer: NodeJS.Timeout;
 }
 
@@ -43,7 +43,7 @@ export class BodySemaphore {
       // The requests behind this one may fit.
       this.#grantWaiting();
     }, this.#waitMs);
-    const waiting: Waiter = { bytes, begin: onResult, timer };
+    const waiting: Waiter = { bytes, onResult, timer };
     this.#waiting.add(waiting);
   }
 
@@ -72,7 +72,7 @@ export class BodySemaphore {
         if (!this.#fits(waiting.bytes)) return;
         this.#waiting.delete(waiting);
         clearTimeout(waiting.timer);
-        waiting.begin(this.#grant(waiting.bytes));
+        waiting.onResult(this.#grant(waiting.bytes));
       }
     } finally {
       this.#isGranting = false;

@@ -12,14 +12,14 @@ afterEach(async () => {
 
 interface PendingCall {
   readonly signal: CallSignal;
-  readonly answer: (response: PlainResponse) => void;
+  readonly respond: (response: PlainResponse) => void;
 }
 
 /** Starts a listener with a body budget of 40 bytes. The test supplies the responses. */
 async function start(): Promise<{ readonly port: number; readonly calls: PendingCall[] }> {
   const calls: PendingCall[] = [];
   const handle = ({ signal }: { readonly signal: CallSignal }): Promise<PlainResponse> =>
-    new Promise((respond) => calls.push({ signal, answer: respond }));
+    new Promise((respond) => calls.push({ signal, respond }));
   const listener = createListener(
     { host: "127.0.0.1", port: 0, limits: { bodyBytesInFlightMax: 40 } },
     { requests: [{ kind: "plain", matches: () => true, handler: { handle } }], upgrades: [] },
@@ -53,7 +53,7 @@ test("a disconnect aborts every pipelined request and releases its body budget a
     socket.destroy();
     await until(() => calls.every(({ signal }) => signal.aborted));
     const outcomes: string[] = [];
-    for (const { answer } of calls.splice(0)) answer(responseOf(outcomes));
+    for (const { respond } of calls.splice(0)) respond(responseOf(outcomes));
     await until(() => outcomes.length === 3);
     expect(outcomes).toEqual(["undelivered", "undelivered", "undelivered"]);
   }
@@ -68,7 +68,7 @@ test("pipelined responses are sent in order and reported as written", async () =
     received += chunk.toString("latin1");
   });
   await until(() => calls.length === 3);
-  for (const { answer } of calls.reverse()) answer(responseOf(outcomes));
+  for (const { respond } of calls.reverse()) respond(responseOf(outcomes));
   await until(() => received.split("messages").length === 4);
   await until(() => outcomes.length === 3);
   socket.destroy();
@@ -85,10 +85,10 @@ test("a response that becomes stale while it is queued is replaced and reported 
   });
   await until(() => calls.length === 2);
   let isFresh = true;
-  calls[1]?.answer(responseOf(outcomes, () => isFresh));
+  calls[1]?.respond(responseOf(outcomes, () => isFresh));
   await new Promise((resolve) => setImmediate(resolve));
   isFresh = false;
-  calls[0]?.answer({ status: 200, headers: {}, body: "first" });
+  calls[0]?.respond({ status: 200, headers: {}, body: "first" });
   await until(() => /first.*(?:nothing|messages)$/s.test(received));
   socket.destroy();
   expect([received.endsWith("nothing"), outcomes]).toEqual([true, ["undelivered"]]);

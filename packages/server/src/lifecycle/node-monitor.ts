@@ -7,7 +7,7 @@ import type { NodeAccess } from "../auth/node-access.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
-import type { Draining } from "../members/draining.ts";
+import type { DrainController } from "../members/draining.ts";
 import type { OwnZone } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
@@ -29,7 +29,7 @@ export interface NodeMonitorDeps {
   readonly engine: NodeEngine;
   readonly driver: Driver;
   readonly conditions: Conditions;
-  readonly draining: Draining;
+  readonly draining: DrainController;
   readonly zone: OwnZone;
   readonly startReserve: StartReserve;
   readonly encryption: NodeTls;
@@ -63,12 +63,12 @@ export class NodeMonitor {
     conditions.set("disk.full", engine.isStorageFull, DISK_FULL);
     const count = engine.replica(CATALOGUE)?.lost.count ?? 0;
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
-    draining.look();
+    draining.check();
     zone.look();
     encryption.tick();
     access.tick();
     conditions.tick();
-    void startReserve.keep(nodeClock.monotonicMs());
+    void startReserve.ensure(nodeClock.monotonicMs());
   }
 
   #checkLoopDelay(): void {

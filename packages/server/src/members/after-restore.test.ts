@@ -5,7 +5,7 @@ import path from "node:path";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { memorySettings } from "../broker/cluster-settings.ts";
 import { createLogger } from "../observe/log.ts";
-import { forgetOldNodes, markRestored } from "./after-restore.ts";
+import { clearRestoredMemberRecords, markRestored } from "./after-restore.ts";
 
 const logger = createLogger({ level: "silent", format: "json", fields: {} });
 
@@ -20,7 +20,7 @@ test("a restored node deletes the backup's member records and keeps those writte
   const settings = memorySettings();
   for (const name of ["drained/2", "removed/3", "keys/one"]) await settings.put(name, "yes");
   let hasLeader = false;
-  const cleared = forgetOldNodes({
+  const cleared = clearRestoredMemberRecords({
     directory,
     settings: {
       ...settings,
@@ -43,7 +43,7 @@ test("a restored node that starts late keeps the records that it receives about 
   const settings = memorySettings();
   await settings.put("drained/2", "yes");
   let isLoaded = false;
-  const cleared = forgetOldNodes({
+  const cleared = clearRestoredMemberRecords({
     directory,
     settings,
     logger,

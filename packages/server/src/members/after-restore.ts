@@ -20,7 +20,7 @@ export function markRestored(directory: string): void {
 }
 
 /** Deletes the old cluster's member records, retrying until a leader accepts the deletions or the node stops. */
-export async function forgetOldNodes(deps: {
+export async function clearRestoredMemberRecords(deps: {
   readonly directory: string;
   readonly settings: ClusterSettings;
   readonly logger: Logger;

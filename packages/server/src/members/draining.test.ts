@@ -1,17 +1,17 @@
 /** Tests that drained nodes give up leadership. */
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import { DRAINED, Draining } from "./draining.ts";
+import { DRAINED, DrainController } from "./draining.ts";
 
 /** Drains the given nodes and returns the leader after each of ten seconds, with one check per node and second. */
 async function leadersWhile(...drained: readonly number[]): Promise<readonly number[]> {
   const cluster = new MemoryCluster({ nodes: 3 });
   const nodes = cluster.nodes.map(({ id, engine, settings }) => {
-    return new Draining(id, { engine, settings });
+    return new DrainController(id, { engine, settings });
   });
   for (const id of drained) await cluster.leader.settings.put(DRAINED + id, "yes");
   return Array.from({ length: 10 }, () => {
-    for (const node of nodes) node.look();
+    for (const node of nodes) node.check();
     cluster.advance(1_000);
     return cluster.leader.id;
   });

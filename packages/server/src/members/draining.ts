@@ -10,7 +10,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 export const DRAINED = "drained/";
 
 /** Watches this node's drain setting. */
-export class Draining {
+export class DrainController {
   readonly #nodeId: number;
   readonly #engine: Pick<NodeEngine, "inTurn" | "replica">;
   readonly #settings: ClusterSettings;
@@ -25,7 +25,7 @@ export class Draining {
     this.#nodeId = nodeId;
     this.#engine = deps.engine;
     this.#settings = deps.settings;
-    deps.settings.onChange(() => this.look());
+    deps.settings.onChange(() => this.check());
   }
 
   get isDrained(): boolean {
@@ -36,7 +36,7 @@ export class Draining {
    * If this node is a drained leader, transfers leadership to the most up-to-date voter that is not drained, since a
    * drained one would transfer it back. The node stays leader while there is no such voter. Call it periodically.
    */
-  look(): void {
+  check(): void {
     if (!this.isDrained || this.#engine.replica(CATALOGUE)?.isLeader !== true) return;
     this.#engine.inTurn(() => {
       const raft = this.#engine.replica(CATALOGUE)?.raft;

@@ -19,16 +19,16 @@ function make(): {
 
 test("an invitation can be redeemed by one data directory, which may retry", async () => {
   const { invitations } = make();
-  const token = await invitations.make({ node: 4, replaces: 2, endsMs: HOUR_MS });
-  expect(await invitations.take(` ${token}\r\n`, "a")).toMatchObject({ node: 4, replaces: 2 });
-  expect(await invitations.take(token, "a")).toMatchObject({ node: 4 });
-  await expect(invitations.take(token, "b")).rejects.toThrow("was already used");
-  expect(invitations.promisedIds).toEqual([4]);
+  const token = await invitations.create({ node: 4, replaces: 2, endsMs: HOUR_MS });
+  expect(await invitations.redeem(` ${token}\r\n`, "a")).toMatchObject({ node: 4, replaces: 2 });
+  expect(await invitations.redeem(token, "a")).toMatchObject({ node: 4 });
+  await expect(invitations.redeem(token, "b")).rejects.toThrow("was already used");
+  expect(invitations.reservedIds).toEqual([4]);
 });
 
 test("concurrent retries from one directory get the same node id, and another directory is denied", async () => {
   const { invitations, settings } = make();
-  const token = await invitations.make({ node: 4, endsMs: HOUR_MS });
+  const token = await invitations.create({ node: 4, endsMs: HOUR_MS });
   const { put } = settings;
   // Delay writes, so that all three attempts read the invitation before the first one updates it.
   settings.put = async (...change) => {
@@ -36,7 +36,7 @@ test("concurrent retries from one directory get the same node id, and another di
     return put(...change);
   };
   const [first, again, other] = await Promise.allSettled(
-    ["a", "a", "b"].map((directory) => invitations.take(token, directory)),
+    ["a", "a", "b"].map((directory) => invitations.redeem(token, directory)),
   );
   expect([first, again]).toMatchObject([{ value: { node: 4 } }, { value: { node: 4 } }]);
   expect(other).toMatchObject({ reason: { code: "ACCESS_DENIED" } });
@@ -44,25 +44,25 @@ test("concurrent retries from one directory get the same node id, and another di
 
 test("an expired, foreign, forged or malformed token is rejected", async () => {
   const { invitations, clock } = make();
-  const token = await invitations.make({ node: 4, endsMs: HOUR_MS });
+  const token = await invitations.create({ node: 4, endsMs: HOUR_MS });
   const { id, secret } = decodeToken(token);
   const forged = encodeToken({ clusterId: "prod", id, secret: `${secret}x` });
-  await expect(invitations.take(forged, "a")).rejects.toThrow("is unknown to this cluster");
+  await expect(invitations.redeem(forged, "a")).rejects.toThrow("is unknown to this cluster");
   const elsewhere = encodeToken({ clusterId: "test", id, secret });
-  await expect(invitations.take(elsewhere, "a")).rejects.toThrow('is for the cluster "test"');
+  await expect(invitations.redeem(elsewhere, "a")).rejects.toThrow('is for the cluster "test"');
   for (const text of ["", "kqj_", token.slice(0, -9), "secret"]) {
-    await expect(invitations.take(text, "a")).rejects.toThrow(
+    await expect(invitations.redeem(text, "a")).rejects.toThrow(
       "the join token is incomplete or invalid",
     );
   }
   clock.ms = HOUR_MS + 1;
-  await expect(invitations.take(token, "a")).rejects.toThrow("has expired");
+  await expect(invitations.redeem(token, "a")).rejects.toThrow("has expired");
 });
 
 test("long-expired invitations are deleted when a new one is created", async () => {
   const { invitations, clock } = make();
-  await invitations.make({ node: 4, endsMs: HOUR_MS });
+  await invitations.create({ node: 4, endsMs: HOUR_MS });
   clock.ms = 8 * 24 * HOUR_MS;
-  await invitations.make({ node: 5, endsMs: clock.ms + HOUR_MS });
-  expect(invitations.promisedIds).toEqual([5]);
+  await invitations.create({ node: 5, endsMs: clock.ms + HOUR_MS });
+  expect(invitations.reservedIds).toEqual([5]);
 });

@@ -35,7 +35,7 @@ const schema: z.ZodType<Invitation> = z.object({
 });
 
 /** Dependencies of `Invitations`. */
-export interface InvitationsPorts {
+export interface InvitationsDeps {
   readonly clusterId: string;
   readonly settings: ClusterSettings;
   wallMs(): number;
@@ -43,19 +43,19 @@ export interface InvitationsPorts {
 
 /** Creates and redeems invitations. */
 export class Invitations {
-  readonly #deps: InvitationsPorts;
+  readonly #deps: InvitationsDeps;
 
-  constructor(deps: InvitationsPorts) {
+  constructor(deps: InvitationsDeps) {
     this.#deps = deps;
   }
 
   /** The node ids that invitations have reserved. */
-  get promisedIds(): readonly number[] {
+  get reservedIds(): readonly number[] {
     return this.#all().map(([, { node }]) => node);
   }
 
   /** Creates an invitation and returns its token, which cannot be retrieved again. */
-  async make(invitation: Pick<Invitation, "node" | "replaces" | "endsMs">): Promise<string> {
+  async create(invitation: Pick<Invitation, "node" | "replaces" | "endsMs">): Promise<string> {
     const { clusterId, settings } = this.#deps;
     await this.#deleteExpired();
     const id = randomBytes(6).toString("hex");
@@ -69,7 +69,7 @@ export class Invitations {
    * Redeems an invitation for the data directory `takenBy`. The same directory may retry. Throws if the token is
    * invalid, expired or already used.
    */
-  async take(token: string, takenBy: string): Promise<Invitation> {
+  async redeem(token: string, takenBy: string): Promise<Invitation> {
     const { clusterId, settings, wallMs } = this.#deps;
     const { clusterId: tokenClusterId, id, secret } = decodeToken(token);
     if (tokenClusterId !== clusterId) {
@@ -96,7 +96,7 @@ export class Invitations {
     const taken = { ...invitation, takenBy };
     if (await settings.put(INVITATIONS + id, JSON.stringify(taken), { from: text })) return taken;
     // It was redeemed concurrently, possibly by the same directory retrying after a lost response.
-    return this.take(token, takenBy);
+    return this.redeem(token, takenBy);
   }
 
   #all(): readonly (readonly [string, Invitation])[] {

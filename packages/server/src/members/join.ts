@@ -10,7 +10,7 @@ import * as z from "zod";
 import { formatAddress, isWildcard, type PeerConfig, parseAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { readSmallFile, writeSmallFile } from "../host/small-files.ts";
-import type { Welcome } from "./members.ts";
+import type { JoinResponse } from "./members.ts";
 
 const FILE = "joined.json";
 /** How long to keep retrying, for example while the cluster elects a leader. */
@@ -24,10 +24,10 @@ interface JoinRecord {
   readonly clientListen?: string | undefined;
   readonly peerListen?: string | undefined;
   /** The cluster's response. Undefined until the join has been accepted. */
-  readonly welcome?: Welcome | undefined;
+  readonly welcome?: JoinResponse | undefined;
 }
 
-const welcomeSchema: z.ZodType<Welcome> = z.object({
+const welcomeSchema: z.ZodType<JoinResponse> = z.object({
   clusterId: z.string(),
   nodeId: z.number().int(),
   members: z.array(z.object({ id: z.number().int(), peerAddress: z.string() })),
@@ -43,7 +43,7 @@ const joinRecordSchema: z.ZodType<JoinRecord> = z.object({
  * Returns the node id and listen addresses stored in a directory that joined a cluster, or undefined for any other
  * directory.
  */
-export function readPlace(
+export function readJoinedNode(
   directory: string,
 ):
   | { readonly nodeId: number; readonly clientListen: string; readonly peerListen: string }
@@ -93,7 +93,10 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
   return configFor(config, welcome);
 }
 
-function configFor(config: ServerConfig, { clusterId, nodeId, members }: Welcome): ServerConfig {
+function configFor(
+  config: ServerConfig,
+  { clusterId, nodeId, members }: JoinResponse,
+): ServerConfig {
   const own = config.peerAddress ?? config.peerListen;
   const peers = members.flatMap(({ id, peerAddress }): PeerConfig[] => {
     const parsed = parseAddress(peerAddress, 1);
@@ -109,7 +112,7 @@ function configFor(config: ServerConfig, { clusterId, nodeId, members }: Welcome
 async function requestJoin(
   urls: readonly string[],
   request: Readonly<Record<string, string>>,
-): Promise<Welcome> {
+): Promise<JoinResponse> {
   const untilMs = performance.now() + JOIN_TIMEOUT_MS;
   const tried = new Set<string>();
   let candidates = urls;
@@ -140,7 +143,7 @@ function joinFailed(url: string, why: string): KQueueyError {
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([421, 429, 502, 503, 504]);
 
 type JoinResult =
-  | { readonly kind: "welcome"; readonly welcome: Welcome }
+  | { readonly kind: "welcome"; readonly welcome: JoinResponse }
   | { readonly kind: "rejected"; readonly why: string }
   | { readonly kind: "retry"; readonly why: string; readonly leader: string | undefined };
 

@@ -9,7 +9,7 @@ test("a removal resolves once the membership no longer includes the node", async
   const { leader, follower } = new MemoryCluster({ nodes: 3 });
   const changes = new MemberChanges(leader.engine);
   const removed = nodeId(follower.id);
-  await changes.make([{ kind: "remove", id: removed }]);
+  await changes.apply([{ kind: "remove", id: removed }]);
   const ids = changes.status().membership.members.map(({ id }) => id);
   expect(ids).toEqual([1, 2, 3].filter((id) => id !== removed));
 });
@@ -18,7 +18,7 @@ test("a change requested twice concurrently is applied once", async () => {
   const { leader, follower } = new MemoryCluster({ nodes: 3 });
   const changes = new MemberChanges(leader.engine);
   const removal = [{ kind: "remove", id: nodeId(follower.id) }] as const;
-  await Promise.all([changes.make(removal), changes.make(removal)]);
+  await Promise.all([changes.apply(removal), changes.apply(removal)]);
   const { membership, membershipCommitted } = changes.status();
   expect([membershipCommitted, membership.members.length]).toEqual([true, 2]);
 });
@@ -34,6 +34,6 @@ test("a change lost in a leader change fails with UNAVAILABLE", async () => {
     { kind: "add", id: nodeId(4) },
     { kind: "remove", id: nodeId(3) },
   ] as const) {
-    await expect(changes.make([change])).rejects.toMatchObject({ code: "UNAVAILABLE" });
+    await expect(changes.apply([change])).rejects.toMatchObject({ code: "UNAVAILABLE" });
   }
 });

@@ -33,7 +33,7 @@ export class MemberChanges {
    * Makes a membership change as the leader. Resolves when it is committed and the joint configuration has ended. It is
    * idempotent, because a caller that got no response may retry while the change is in progress.
    */
-  async make(change: MembershipChange): Promise<void> {
+  async apply(change: MembershipChange): Promise<void> {
     const untilMs = performance.now() + WAIT_MS_MAX;
     const isApplied = (): boolean => change.every((step) => this.#isApplied(step));
     while (!isApplied()) {

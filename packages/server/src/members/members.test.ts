@@ -60,10 +60,10 @@ async function inviteFourth() {
   const [newcomer, replaced] = others.map(({ id }) => id);
   if (newcomer === undefined || replaced === undefined)
     throw new Error("the cluster has four nodes");
-  await new MemberChanges(engine).make([{ kind: "remove", id: nodeId(newcomer) }]);
+  await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(newcomer) }]);
   const endsMs = cluster.nowMs() + 60_000;
   const invitations = new Invitations({ clusterId: "prod", settings, wallMs: () => 0 });
-  const token = await invitations.make({ node: newcomer, replaces: replaced, endsMs });
+  const token = await invitations.create({ node: newcomer, replaces: replaced, endsMs });
   const request = { token, directory: "a", peerAddress: "10.0.0.4:9325" };
   return { cluster, newcomer, replaced, asked: request };
 }
@@ -97,8 +97,8 @@ test("of two concurrent joins with the same peer address, only one is admitted",
   const newcomers = cluster.nodes.filter(({ leads }) => !leads).slice(0, 2);
   const request = [];
   for (const { id } of newcomers) {
-    await new MemberChanges(engine).make([{ kind: "remove", id: nodeId(id) }]);
-    const token = await invitations.make({ node: id, endsMs: cluster.nowMs() + 60_000 });
+    await new MemberChanges(engine).apply([{ kind: "remove", id: nodeId(id) }]);
+    const token = await invitations.create({ node: id, endsMs: cluster.nowMs() + 60_000 });
     request.push({ token, directory: `of ${id}`, peerAddress: "127.0.0.4:9325" });
   }
   // Wait until the leader has dropped both removed nodes.

@@ -40,7 +40,7 @@ export interface LevelView {
 }
 
 /** The effect of a membership change, as shown to the operator. */
-export interface Plan {
+export interface RemovalPlan {
   readonly does: string;
   readonly votersAfter: number;
   /** How many nodes may fail afterwards without an interruption. */
@@ -57,7 +57,7 @@ interface JoinRequest {
 }
 
 /** The response to a joining node. */
-export interface Welcome {
+export interface JoinResponse {
   readonly clusterId: string;
   readonly nodeId: number;
   readonly members: readonly {
@@ -67,7 +67,7 @@ export interface Welcome {
 }
 
 /** Dependencies of `Members`. */
-export interface MembersPorts {
+export interface MembersDeps {
   readonly clusterId: string;
   readonly engine: NodeEngine;
   readonly settings: ClusterSettings;
@@ -77,7 +77,7 @@ export interface MembersPorts {
 
 /** Implements the membership operations. Changes must be made on the leader. */
 export class Members {
-  readonly #deps: MembersPorts;
+  readonly #deps: MembersDeps;
   readonly #changes: MemberChanges;
   readonly #invitations: Invitations;
   /** The last node id reserved here. The invitation that records it is replicated a moment later. */
@@ -92,7 +92,7 @@ export class Members {
    */
   readonly #introduced = new Map<NodeId, string>();
 
-  constructor(deps: MembersPorts) {
+  constructor(deps: MembersDeps) {
     this.#deps = deps;
     this.#changes = new MemberChanges(deps.engine);
     this.#invitations = new Invitations(deps);
@@ -169,20 +169,20 @@ export class Members {
     if (replaces !== undefined) this.#requireMember(replaces);
     const node = this.#nextId();
     const endsMs = this.#deps.wallMs() + options.lastsMs;
-    const token = await this.#invitations.make({ node, replaces, endsMs });
+    const token = await this.#invitations.create({ node, replaces, endsMs });
     return { token, nodeId: node, endsMs };
   }
 
   /** Admits a node that presents a valid token. The node may retry if the response was lost. */
-  join(joinRequest: JoinRequest): Promise<Welcome> {
+  join(joinRequest: JoinRequest): Promise<JoinResponse> {
     return this.#joins.run(() => this.#join(joinRequest));
   }
 
-  async #join(joinRequest: JoinRequest): Promise<Welcome> {
+  async #join(joinRequest: JoinRequest): Promise<JoinResponse> {
     const { clusterId, engine } = this.#deps;
     const { directory, peerAddress, token } = joinRequest;
     const taken = this.#memberAt(peerAddress);
-    const invitation = await this.#invitations.take(token, directory);
+    const invitation = await this.#invitations.redeem(token, directory);
     const id = nodeId(invitation.node);
     if (this.#isRemoved(id)) {
       const why = `the invitation was for node ${id}, which has since been removed`;
@@ -217,7 +217,7 @@ export class Members {
   }
 
   /** Describes the effect of removing a node. Throws if the removal is unsafe. */
-  planRemoval(id: number): Plan {
+  planRemoval(id: number): RemovalPlan {
     if (!this.#isRemoved(id)) this.#requireMember(id);
     const voters = this.#voters().filter((voter) => voter !== id).length;
     if (voters === 0) {
@@ -237,7 +237,7 @@ export class Members {
     return { does, votersAfter: voters, mayFailAfter, risk: this.risk(id) };
   }
 
-  async remove(id: number): Promise<Plan> {
+  async remove(id: number): Promise<RemovalPlan> {
     const plan = this.planRemoval(id);
     // A leader that removes itself cannot respond, so a retry must succeed for a node that is already removed.
     if (!this.#isRemoved(id)) {
@@ -297,7 +297,7 @@ export class Members {
     const { members } = this.#changes.status().membership;
     const isMember = (node: number): boolean => members.some((each) => each.id === node);
     const add = { kind: "add", id } as const;
-    if (replaces === undefined || !isMember(replaces)) await this.#changes.make([add]);
+    if (replaces === undefined || !isMember(replaces)) await this.#changes.apply([add]);
     else await this.#applyRemoval(replaces, [{ kind: "remove", id: nodeId(replaces) }, add]);
   }
 
@@ -309,7 +309,7 @@ export class Members {
     const { settings } = this.#deps;
     await settings.put(REMOVED + id, "yes");
     try {
-      await this.#changes.make(change);
+      await this.#changes.apply(change);
     } catch (error) {
       const isUndecided = KQueueyError.is(error) && error.code === "OUTCOME_UNKNOWN";
       // A concurrent change may have removed the node, in which case the marker stays.
@@ -341,7 +341,7 @@ export class Members {
     const { engine, settings } = this.#deps;
     const removed = settings.list(REMOVED).map(({ name }) => Number(name.slice(REMOVED.length)));
     const known = engine.members.map(({ id }) => id);
-    const reserved = [this.#reservedId, ...this.#invitations.promisedIds];
+    const reserved = [this.#reservedId, ...this.#invitations.reservedIds];
     this.#reservedId = Math.max(...known, ...removed, ...reserved) + 1;
     return this.#reservedId;
   }

@@ -1,12 +1,12 @@
 /** Tests reporting and parsing node information. */
 import { expect, test, vi } from "vitest";
-import { readAbout, SelfPortrait } from "./node-info.ts";
+import { NodeInfoReporter, parseNodeInfo } from "./node-info.ts";
 
 test("a node's report includes its version and disk space", async () => {
-  const reporter = new SelfPortrait("/", () => ({ version: "1.2.3" }));
-  expect(readAbout(reporter.text()).version).toBe("1.2.3");
-  await vi.waitFor(() => expect(readAbout(reporter.text()).diskBytes).toBeGreaterThan(0));
-  const { diskFreeBytes = -1, diskBytes = 0 } = readAbout(reporter.text());
+  const reporter = new NodeInfoReporter("/", () => ({ version: "1.2.3" }));
+  expect(parseNodeInfo(reporter.text()).version).toBe("1.2.3");
+  await vi.waitFor(() => expect(parseNodeInfo(reporter.text()).diskBytes).toBeGreaterThan(0));
+  const { diskFreeBytes = -1, diskBytes = 0 } = parseNodeInfo(reporter.text());
   expect(diskFreeBytes).toBeGreaterThanOrEqual(0);
   expect(diskFreeBytes).toBeLessThanOrEqual(diskBytes);
 });
@@ -19,6 +19,6 @@ test("malformed reports and invalid fields are ignored", () => {
     certificateEndsAtMs: undefined,
   };
   for (const text of ["", "{", "null", "7", '{"version":1,"diskBytes":-1,"diskFreeBytes":"9"}']) {
-    expect(readAbout(text), text).toEqual(nothing);
+    expect(parseNodeInfo(text), text).toEqual(nothing);
   }
 });

@@ -6,7 +6,7 @@ import { nodeClock } from "../host/clock.ts";
 import { FreeSpace } from "../host/free-space.ts";
 
 /** The information that a node reports about itself. */
-export interface NodeAbout {
+export interface NodeInfo {
   /** The program version. */
   readonly version?: string | undefined;
   /** The free bytes of the disk that holds the data directory. `diskBytes` is its total size. */
@@ -20,14 +20,14 @@ export interface NodeAbout {
 const DISK_REFRESH_MS = 10_000;
 
 /** Serialises this node's information, with a cached disk reading. */
-export class SelfPortrait {
-  readonly #known: () => NodeAbout;
+export class NodeInfoReporter {
+  readonly #known: () => NodeInfo;
   readonly #space: FreeSpace;
-  #disk: NodeAbout = {};
+  #disk: NodeInfo = {};
   #nextRefreshMs = 0;
 
   /** `known` supplies the fields that need no disk access. */
-  constructor(directory: string, known: () => NodeAbout) {
+  constructor(directory: string, known: () => NodeInfo) {
     this.#known = known;
     this.#space = new FreeSpace(directory);
   }
@@ -48,7 +48,7 @@ export class SelfPortrait {
 }
 
 /** Parses a node's report, ignoring unknown and invalid fields. */
-export function readAbout(text: string): NodeAbout {
+export function parseNodeInfo(text: string): NodeInfo {
   const fields = parse(text);
   const { version } = fields;
   return {

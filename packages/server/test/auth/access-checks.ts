@@ -247,8 +247,8 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     const { settings } = node.cluster.node;
     const invitations = new Invitations({ clusterId: "test", settings, wallMs: Date.now });
     const endsMs = Date.now() + 60_000;
-    const token = decodeToken(await invitations.make({ node: 9, replaces: undefined, endsMs }));
+    const token = decodeToken(await invitations.create({ node: 9, replaces: undefined, endsMs }));
     const guessed = encodeToken({ ...token, secret: "guessed" });
-    await assert.rejects(invitations.take(guessed, "d"), { code: "ACCESS_DENIED" });
+    await assert.rejects(invitations.redeem(guessed, "d"), { code: "ACCESS_DENIED" });
   },
 };

@@ -5,10 +5,10 @@ import {
   createLogger,
   joinCluster,
   loadConfig,
-  paceRuntime,
   printConfig,
   type RunningServer,
   startServer,
+  tuneV8,
 } from "@kqueuey/server";
 import { type Command, Option } from "commander";
 import { readText } from "../../args/input/text-file.ts";
@@ -82,7 +82,7 @@ async function serve(
     format: config.logFormat,
     fields: { node: config.nodeId },
   });
-  paceRuntime();
+  tuneV8();
   try {
     server = await startServer({
       config,

@@ -118,7 +118,9 @@ async function writeBackup(
     snapshotTime = now;
     replica.snapshot(done, logIndex(Math.max(from, appliedIndex)));
   });
-  const keys = withKeys ? keysKnownAt(replica.machine.finishedRequests(), snapshotTime) : undefined;
+  const keys = withKeys
+    ? keysKnownAt(replica.machine.archivedGenerations(), snapshotTime)
+    : undefined;
   const read = (number: number): Promise<Uint8Array> =>
     inTurn<Uint8Array>(engine, (done) => snapshot.readChunk(number, done));
   const keepAlive = setInterval(() => void read(0).catch(() => undefined), KEEP_ALIVE_INTERVAL_MS);

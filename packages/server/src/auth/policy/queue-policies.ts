@@ -15,7 +15,7 @@ interface CacheEntry {
   readonly machine: unknown;
   readonly changes: number;
   readonly text: string | undefined;
-  readonly judge: PolicyEvaluator | undefined;
+  readonly evaluator: PolicyEvaluator | undefined;
 }
 
 /** Looks up the compiled policy of a queue. */
@@ -36,7 +36,7 @@ export class QueuePolicies {
     if (cached === undefined || machine === undefined) return this.#refresh(queue, cached);
     // Installing a snapshot replaces the state machine and resets its change counter, so both are compared.
     const isSame = machine === cached.machine && machine.queueChanges === cached.changes;
-    return isSame ? cached.judge : this.#refresh(queue, cached);
+    return isSame ? cached.evaluator : this.#refresh(queue, cached);
   };
 
   #refresh(queue: string, cached: CacheEntry | undefined): PolicyEvaluator | undefined {
@@ -44,7 +44,7 @@ export class QueuePolicies {
     const machine = entry && this.#engine.replica(entry.group)?.machine;
     if (entry === undefined || machine === undefined) return undefined;
     const text = machine.describe(entry.queueId)?.extra.get("Policy");
-    const evaluator = text === cached?.text ? cached?.judge : this.#compile(text, queue);
+    const evaluator = text === cached?.text ? cached?.evaluator : this.#compile(text, queue);
     if (this.#cache.size >= CACHE_MAX) this.#cache.clear();
     const { group } = entry;
     this.#cache.set(queue, {
@@ -52,7 +52,7 @@ export class QueuePolicies {
       machine,
       changes: machine.queueChanges,
       text,
-      judge: evaluator,
+      evaluator,
     });
     return evaluator;
   }

@@ -2,7 +2,15 @@
  * Conformance rows for queue attributes: which values are accepted, which are returned, and when a change takes effect.
  */
 import assert from "node:assert/strict";
-import { attributes, type Behaviour, ok, receive, redriveTo, refused, set } from "./behaviour.ts";
+import {
+  assertRejected,
+  attributes,
+  type Behaviour,
+  ok,
+  receive,
+  redriveTo,
+  set,
+} from "./behaviour.ts";
 
 export const ATTRIBUTES: readonly Behaviour[] = [
   {
@@ -15,7 +23,11 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       assert.equal(await attributes(sqs, "q"), undefined);
       const input = { QueueUrl: "q", AttributeNames: ["Foobar"] };
       const code = "InvalidAttributeName";
-      await refused(sqs.call("GetQueueAttributes", input), code, "Unknown Attribute Foobar.");
+      await assertRejected(
+        sqs.call("GetQueueAttributes", input),
+        code,
+        "Unknown Attribute Foobar.",
+      );
     },
   },
   {
@@ -54,7 +66,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       await sqs.createQueue("q");
       for (let round = 0; round < 3; round++) {
         await set(sqs, "q", { MaximumMessageSize: "1024" });
-        await refused(send("q", 1_025), "InvalidParameterValue", "shorter than 1024 bytes.");
+        await assertRejected(send("q", 1_025), "InvalidParameterValue", "shorter than 1024 bytes.");
         await set(sqs, "q", { MaximumMessageSize: "2048" });
         assert.equal((await send("q", 1_025)).status, 200);
       }
@@ -64,7 +76,11 @@ export const ATTRIBUTES: readonly Behaviour[] = [
         await set(sqs, "q.fifo", { ContentBasedDeduplication: "true" });
         assert.equal((await send("q.fifo", 1, group)).status, 200);
         await set(sqs, "q.fifo", { ContentBasedDeduplication: "false" });
-        await refused(send("q.fifo", 1, group), "InvalidParameterValue", "MessageDeduplicationId");
+        await assertRejected(
+          send("q.fifo", 1, group),
+          "InvalidParameterValue",
+          "MessageDeduplicationId",
+        );
       }
       await sqs.createQueue("empty");
       await set(sqs, "empty", { ReceiveMessageWaitTimeSeconds: "20" });
@@ -90,12 +106,15 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       };
       const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `a${at}`);
       const conditions = { StringEquals: Object.fromEntries(names(11).map((name) => [name, "x"])) };
-      await refused(set(sqs, "q", policy({ Action: names(8) })), "OverLimit");
-      await refused(set(sqs, "q", policy({ Principal: { AWS: names(51) } })), "OverLimit");
-      await refused(set(sqs, "q", policy({ Condition: conditions })), "OverLimit");
+      await assertRejected(set(sqs, "q", policy({ Action: names(8) })), "OverLimit");
+      await assertRejected(set(sqs, "q", policy({ Principal: { AWS: names(51) } })), "OverLimit");
+      await assertRejected(set(sqs, "q", policy({ Condition: conditions })), "OverLimit");
       const many = Array.from({ length: 21 }, () => statement);
-      await refused(set(sqs, "q", policy(...many)), "InvalidAttributeValue");
-      await refused(set(sqs, "q", policy({ Sid: "x".repeat(8_192) })), "InvalidAttributeValue");
+      await assertRejected(set(sqs, "q", policy(...many)), "InvalidAttributeValue");
+      await assertRejected(
+        set(sqs, "q", policy({ Sid: "x".repeat(8_192) })),
+        "InvalidAttributeValue",
+      );
     },
   },
   {
@@ -147,7 +166,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
       const shown = await attributes(sqs, "q", "SqsManagedSseEnabled");
       assert.deepEqual(shown, { SqsManagedSseEnabled: "false" });
       const both = { KmsMasterKeyId: "k", SqsManagedSseEnabled: "true" };
-      await refused(set(sqs, "q", both), "InvalidAttributeName", "You can use one type of");
+      await assertRejected(set(sqs, "q", both), "InvalidAttributeName", "You can use one type of");
     },
   },
   {
@@ -157,9 +176,9 @@ export const ATTRIBUTES: readonly Behaviour[] = [
     test: async (sqs) => {
       await sqs.createQueue("q");
       const policy = { RedrivePolicy: redriveTo("dead", 3) };
-      await refused(set(sqs, "q", policy), "InvalidParameterValue", "does not exist");
+      await assertRejected(set(sqs, "q", policy), "InvalidParameterValue", "does not exist");
       await sqs.createQueue("dead", { RedriveAllowPolicy: '{"redrivePermission":"denyAll"}' });
-      await refused(set(sqs, "q", policy), "InvalidParameterValue", "RedriveAllowPolicy");
+      await assertRejected(set(sqs, "q", policy), "InvalidParameterValue", "RedriveAllowPolicy");
     },
   },
   {

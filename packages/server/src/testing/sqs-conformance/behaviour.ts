@@ -31,7 +31,7 @@ export async function ok(
 }
 
 /** Asserts that a call fails with the Query protocol code `code` and a message that contains `part`. */
-export async function refused(
+export async function assertRejected(
   reply: SqsReply | Promise<SqsReply>,
   code: string,
   part = "",

@@ -1,7 +1,7 @@
 /** Conformance rows for FIFO queues: ordering within groups, group locking, deduplicated sends and retried receives. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
-import { attributes, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
+import { assertRejected, attributes, type Behaviour, ok, receive, redriveTo } from "./behaviour.ts";
 
 const MINUTE = 60_000;
 
@@ -51,13 +51,13 @@ const SENDING: readonly Behaviour[] = [
       await createFifo(sqs, { ContentBasedDeduplication: "true" });
       const text = "The request must contain the parameter MessageGroupId.";
       const one = sqs.call("SendMessage", { QueueUrl: "q.fifo", MessageBody: "a" });
-      await refused(one, "MissingParameter", text);
+      await assertRejected(one, "MissingParameter", text);
       const Entries = [
         { Id: "a", MessageBody: "a", MessageGroupId: "g" },
         { Id: "b", MessageBody: "b" },
       ];
       const batch = sqs.call("SendMessageBatch", { QueueUrl: "q.fifo", Entries });
-      await refused(batch, "InvalidParameterValue", text);
+      await assertRejected(batch, "InvalidParameterValue", text);
       assert.equal(await bodies(sqs), "");
     },
   },
@@ -71,18 +71,18 @@ const SENDING: readonly Behaviour[] = [
         "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly";
       const entry = { MessageBody: "a", MessageGroupId: "g" };
       const one = sqs.call("SendMessage", { QueueUrl: "q.fifo", ...entry });
-      await refused(one, "InvalidParameterValue", text);
+      await assertRejected(one, "InvalidParameterValue", text);
       const Entries = [
         { Id: "a", ...entry, MessageDeduplicationId: "a" },
         { Id: "b", ...entry },
       ];
       const batch = sqs.call("SendMessageBatch", { QueueUrl: "q.fifo", Entries });
-      await refused(batch, "InvalidParameterValue", text);
+      await assertRejected(batch, "InvalidParameterValue", text);
       // This error takes precedence over an invalid entry and over the batch size limit.
       for (const MessageBody of ["", "x".repeat(1_048_576)]) {
         const worse = [...Entries, { Id: "c", ...entry, MessageBody }];
         const all = sqs.call("SendMessageBatch", { QueueUrl: "q.fifo", Entries: worse });
-        await refused(all, "InvalidParameterValue", text);
+        await assertRejected(all, "InvalidParameterValue", text);
       }
       await sqs.createQueue("p.fifo", { FifoQueue: "true", ContentBasedDeduplication: "true" });
       const faulty = { QueueUrl: "p.fifo", Entries: [{ Id: "c", ...entry, MessageBody: "" }] };
@@ -99,10 +99,10 @@ const SENDING: readonly Behaviour[] = [
       for (const bad of ["", "a b", "x".repeat(129)]) {
         const input = { QueueUrl: "q.fifo", MessageBody: "a", MessageGroupId: bad };
         const group = sqs.call("SendMessage", { ...input, MessageDeduplicationId: "d" });
-        await refused(group, "InvalidParameterValue", "MessageGroupId can only include");
+        await assertRejected(group, "InvalidParameterValue", "MessageGroupId can only include");
         const id = { ...input, MessageGroupId: "g", MessageDeduplicationId: bad };
         const text = "MessageDeduplicationId can only include";
-        await refused(sqs.call("SendMessage", id), "InvalidParameterValue", text);
+        await assertRejected(sqs.call("SendMessage", id), "InvalidParameterValue", text);
       }
       await send(sqs, "x".repeat(128), "a", "!".repeat(128));
     },
@@ -118,7 +118,7 @@ const SENDING: readonly Behaviour[] = [
       const grouped = { ...input, MessageDeduplicationId: "d" };
       const text = "The request include parameter that is not valid for this queue type.";
       const delayed = sqs.call("SendMessage", { ...grouped, DelaySeconds: 2 });
-      await refused(delayed, "InvalidParameterValue", text);
+      await assertRejected(delayed, "InvalidParameterValue", text);
       await ok(sqs, "SendMessage", { ...grouped, DelaySeconds: 0 });
       assert.equal(await bodies(sqs), "");
       sqs.clock.advance(5_000);
@@ -268,10 +268,10 @@ const RECEIVING: readonly Behaviour[] = [
       await createFifo(sqs);
       await sqs.createQueue("q");
       const long = { QueueUrl: "q.fifo", ReceiveRequestAttemptId: "x".repeat(129) };
-      await refused(sqs.call("ReceiveMessage", long), "InvalidParameterValue");
+      await assertRejected(sqs.call("ReceiveMessage", long), "InvalidParameterValue");
       await receive(sqs, "q.fifo", { ReceiveRequestAttemptId: "x".repeat(128) });
       const standard = { QueueUrl: "q", ReceiveRequestAttemptId: "t" };
-      await refused(sqs.call("ReceiveMessage", standard), "InvalidParameterValue");
+      await assertRejected(sqs.call("ReceiveMessage", standard), "InvalidParameterValue");
     },
   },
   {
@@ -303,7 +303,7 @@ const DELETING: readonly Behaviour[] = [
       sqs.clock.advance(30_000);
       const input = { QueueUrl: "q.fifo", ReceiptHandle: late?.["ReceiptHandle"] };
       const text = "The receipt handle has expired.";
-      await refused(sqs.call("DeleteMessage", input), "InvalidParameterValue", text);
+      await assertRejected(sqs.call("DeleteMessage", input), "InvalidParameterValue", text);
       const [message] = await receive(sqs, "q.fifo");
       const handle = { QueueUrl: "q.fifo", ReceiptHandle: message?.["ReceiptHandle"] };
       await ok(sqs, "ChangeMessageVisibility", { ...handle, VisibilityTimeout: 60 });
@@ -320,7 +320,7 @@ const DELETING: readonly Behaviour[] = [
       await sqs.createQueue("dead");
       const standard = { RedrivePolicy: redriveTo("dead", 1), FifoQueue: "true" };
       const wrong = sqs.call("CreateQueue", { QueueName: "q.fifo", Attributes: standard });
-      await refused(wrong, "InvalidParameterValue", "same type");
+      await assertRejected(wrong, "InvalidParameterValue", "same type");
       await createFifo(sqs, { RedrivePolicy: redriveTo("dead.fifo", 1), VisibilityTimeout: "0" });
       const first = await send(sqs, "g", "1", "d1");
       await send(sqs, "g", "2", "d2");

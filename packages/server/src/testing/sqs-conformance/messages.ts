@@ -1,8 +1,16 @@
 /** Conformance rows for messages: sending, receiving, changing visibility, deleting and dead-lettering. */
 import assert from "node:assert/strict";
 import { SQS_LIMITS } from "../../api/sqs/limits.ts";
-import { attributes, type Behaviour, ok, receive, redriveTo, refused, set } from "./behaviour.ts";
-import { MOVING } from "./moving.ts";
+import {
+  assertRejected,
+  attributes,
+  type Behaviour,
+  ok,
+  receive,
+  redriveTo,
+  set,
+} from "./behaviour.ts";
+import { MOVE_TASKS } from "./moving.ts";
 
 const SENDING: readonly Behaviour[] = [
   {
@@ -27,7 +35,11 @@ const SENDING: readonly Behaviour[] = [
       await sqs.createQueue("q", { MaximumMessageSize: "1024" });
       await ok(sqs, "SendMessage", { QueueUrl: "q", MessageBody: "x".repeat(1_024) });
       const longer = sqs.sendMessage("q", "x".repeat(1_025));
-      await refused(longer, "InvalidParameterValue", "Message must be shorter than 1024 bytes.");
+      await assertRejected(
+        longer,
+        "InvalidParameterValue",
+        "Message must be shorter than 1024 bytes.",
+      );
     },
   },
   {
@@ -36,8 +48,8 @@ const SENDING: readonly Behaviour[] = [
     service: "`InvalidMessageContents`",
     test: async (sqs) => {
       await sqs.createQueue("q");
-      await refused(sqs.sendMessage("q", "\u0000"), "InvalidMessageContents");
-      await refused(sqs.sendMessage("q", "\ud800"), "InvalidMessageContents");
+      await assertRejected(sqs.sendMessage("q", "\u0000"), "InvalidMessageContents");
+      await assertRejected(sqs.sendMessage("q", "\ud800"), "InvalidMessageContents");
       await ok(sqs, "SendMessage", { QueueUrl: "q", MessageBody: "\t\r\n\u{10ffff}" });
     },
   },
@@ -50,7 +62,7 @@ const SENDING: readonly Behaviour[] = [
       await sqs.createQueue("q");
       const MessageAttributes = { "a..b": { DataType: "String", StringValue: "x" } };
       const input = { QueueUrl: "q", MessageBody: "x", MessageAttributes };
-      await refused(sqs.call("SendMessage", input), "InvalidParameterValue", "a..b");
+      await assertRejected(sqs.call("SendMessage", input), "InvalidParameterValue", "a..b");
     },
   },
   {
@@ -76,7 +88,7 @@ const SENDING: readonly Behaviour[] = [
       const [message] = await receive(sqs, "q", { AttributeNames: ["MessageGroupId"] });
       assert.deepEqual(message?.["Attributes"], { MessageGroupId: "g" });
       const bad = { ...input, MessageGroupId: "a b" };
-      await refused(
+      await assertRejected(
         sqs.call("SendMessage", bad),
         "InvalidParameterValue",
         "MessageGroupId can only",
@@ -136,16 +148,16 @@ const SENDING: readonly Behaviour[] = [
       const entry = (id: string, length = 1) => ({ Id: id, MessageBody: "x".repeat(length) });
       const eleven = Array.from({ length: 11 }, () => entry("!"));
       const code = (name: string) => `AWS.SimpleQueueService.${name}`;
-      await refused(send([]), code("EmptyBatchRequest"));
-      await refused(send(eleven), code("TooManyEntriesInBatchRequest"), "You have sent 11.");
-      await refused(send([entry("!")]), code("InvalidBatchEntryId"));
-      await refused(
+      await assertRejected(send([]), code("EmptyBatchRequest"));
+      await assertRejected(send(eleven), code("TooManyEntriesInBatchRequest"), "You have sent 11.");
+      await assertRejected(send([entry("!")]), code("InvalidBatchEntryId"));
+      await assertRejected(
         send([entry("a"), entry("a")]),
         code("BatchEntryIdsNotDistinct"),
         "Id a repeated.",
       );
       const long = [entry("a", 1_048_575), entry("b", 2)];
-      await refused(send(long), code("BatchRequestTooLong"), "You have sent 1048577 bytes.");
+      await assertRejected(send(long), code("BatchRequestTooLong"), "You have sent 1048577 bytes.");
     },
   },
 ];
@@ -164,7 +176,7 @@ const RECEIVING: readonly Behaviour[] = [
       ];
       for (const input of wrong) {
         const reply = sqs.call("ReceiveMessage", { QueueUrl: "q", ...input });
-        await refused(reply, "InvalidParameterValue", "is invalid. Reason: Must be");
+        await assertRejected(reply, "InvalidParameterValue", "is invalid. Reason: Must be");
       }
       await receive(sqs, "q", { MaxNumberOfMessages: 10, VisibilityTimeout: 43_200 });
     },
@@ -214,7 +226,7 @@ const RECEIVING: readonly Behaviour[] = [
       // In a cluster of three, this puts one poll on each node.
       const polls = [1, 2, 3].map(() => sqs.call("ReceiveMessage", input));
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
-      for (const poll of polls) await refused(poll, gone);
+      for (const poll of polls) await assertRejected(poll, gone);
       await sqs.createQueue("q");
       const poll = sqs.call("ReceiveMessage", input);
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
@@ -311,7 +323,11 @@ const RECEIPTS: readonly Behaviour[] = [
       await sqs.createQueue("q");
       const reply = await sqs.call("DeleteMessage", { QueueUrl: "q", ReceiptHandle: "garbage" });
       assert.equal(reply.status, 404);
-      await refused(reply, "ReceiptHandleIsInvalid", '"garbage" is not a valid receipt handle.');
+      await assertRejected(
+        reply,
+        "ReceiptHandleIsInvalid",
+        '"garbage" is not a valid receipt handle.',
+      );
     },
   },
   {
@@ -345,7 +361,11 @@ const RECEIPTS: readonly Behaviour[] = [
         return sqs.call("ChangeMessageVisibility", input);
       };
       assert.equal((await change(0)).status, 200);
-      await refused(change(43_200), "InvalidParameterValue", "beyond the limit [43200 seconds]");
+      await assertRejected(
+        change(43_200),
+        "InvalidParameterValue",
+        "beyond the limit [43200 seconds]",
+      );
     },
   },
   {
@@ -374,7 +394,7 @@ const RECEIPTS: readonly Behaviour[] = [
       sqs.clock.advance(1_000);
       await receive(sqs, "q", { VisibilityTimeout: 60 });
       const input = { QueueUrl: "q", ReceiptHandle, VisibilityTimeout: 0 };
-      await refused(sqs.call("ChangeMessageVisibility", input), "InvalidParameterValue");
+      await assertRejected(sqs.call("ChangeMessageVisibility", input), "InvalidParameterValue");
       assert.equal((await receive(sqs, "q")).length, 0);
     },
   },
@@ -389,7 +409,11 @@ const RECEIPTS: readonly Behaviour[] = [
       await ok(sqs, "DeleteMessage", { QueueUrl: "q", ReceiptHandle });
       const input = { QueueUrl: "q", ReceiptHandle, VisibilityTimeout: 60 };
       const part = "Message does not exist or is not available for visibility timeout change.";
-      await refused(sqs.call("ChangeMessageVisibility", input), "InvalidParameterValue", part);
+      await assertRejected(
+        sqs.call("ChangeMessageVisibility", input),
+        "InvalidParameterValue",
+        part,
+      );
     },
   },
   {
@@ -431,7 +455,7 @@ const DEAD_LETTERING: readonly Behaviour[] = [
       const late = { QueueUrl: "q", ReceiptHandle: handle };
       await ok(sqs, "DeleteMessage", late);
       const change = sqs.call("ChangeMessageVisibility", { ...late, VisibilityTimeout: 9 });
-      await refused(change, "InvalidParameterValue", "Message does not exist");
+      await assertRejected(change, "InvalidParameterValue", "Message does not exist");
       assert.equal((await receive(sqs, "dead")).length, 1);
     },
   },
@@ -442,5 +466,5 @@ export const MESSAGES: readonly Behaviour[] = [
   ...RECEIVING,
   ...RECEIPTS,
   ...DEAD_LETTERING,
-  ...MOVING,
+  ...MOVE_TASKS,
 ];

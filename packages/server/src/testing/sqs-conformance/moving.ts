@@ -1,7 +1,7 @@
 /** Conformance rows for message move tasks, which redrive dead-lettered messages. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
-import { ARN, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
+import { ARN, assertRejected, type Behaviour, ok, receive, redriveTo } from "./behaviour.ts";
 
 const SOURCE = { SourceArn: `${ARN}:dead` };
 
@@ -22,7 +22,7 @@ async function newest(sqs: SqsCaller): Promise<Readonly<Record<string, unknown>>
   return Object(results[0]);
 }
 
-export const MOVING: readonly Behaviour[] = [
+export const MOVE_TASKS: readonly Behaviour[] = [
   {
     action: "StartMessageMoveTask",
     behaviour: "without a destination",
@@ -86,10 +86,10 @@ export const MOVING: readonly Behaviour[] = [
       const code = "InvalidParameterValue";
       const input = { ...SOURCE, MaxNumberOfMessagesPerSecond: 1 };
       await ok(sqs, "StartMessageMoveTask", input);
-      await refused(sqs.call("StartMessageMoveTask", input), code, "already a task running");
+      await assertRejected(sqs.call("StartMessageMoveTask", input), code, "already a task running");
       const other = { SourceArn: `${ARN}:q` };
       const part = "Source queue must be configured as a Dead Letter Queue.";
-      await refused(sqs.call("StartMessageMoveTask", other), code, part);
+      await assertRejected(sqs.call("StartMessageMoveTask", other), code, part);
     },
   },
   {
@@ -140,7 +140,7 @@ export const MOVING: readonly Behaviour[] = [
       await deadLetter(sqs, 1);
       const { TaskHandle: handle } = await ok(sqs, "StartMessageMoveTask", SOURCE);
       await ok(sqs, "DeleteQueue", { QueueUrl: "dead" });
-      await refused(
+      await assertRejected(
         sqs.call("CancelMessageMoveTask", { TaskHandle: handle }),
         "ResourceNotFoundException",
         "The resource that you specified for the SourceArn parameter doesn't exist.",
@@ -167,7 +167,7 @@ export const MOVING: readonly Behaviour[] = [
     behaviour: "a malformed task handle",
     service: "`InvalidParameterValue`",
     test: async (sqs) =>
-      refused(
+      assertRejected(
         sqs.call("CancelMessageMoveTask", { TaskHandle: "x" }),
         "InvalidParameterValue",
         "Value for parameter TaskHandle is invalid.",

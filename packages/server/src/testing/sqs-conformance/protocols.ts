@@ -1,7 +1,7 @@
 /** Conformance rows that apply to every action: wire protocols, errors, queue URLs and SDK retries. */
 import assert from "node:assert/strict";
 import type { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
-import { type Behaviour, ok, receive, refused } from "./behaviour.ts";
+import { assertRejected, type Behaviour, ok, receive } from "./behaviour.ts";
 
 async function xml(sqs: SqsCaller, parameters: Record<string, string>): Promise<string> {
   return (await sqs.query(parameters)).text;
@@ -26,7 +26,7 @@ export const PROTOCOLS: readonly Behaviour[] = [
     test: async (sqs) => {
       const reply = await sqs.call("GetQueueUrl", { QueueName: "x" });
       assert.equal(reply.output["__type"], "com.amazonaws.sqs#QueueDoesNotExist");
-      await refused(reply, "AWS.SimpleQueueService.NonExistentQueue");
+      await assertRejected(reply, "AWS.SimpleQueueService.NonExistentQueue");
     },
   },
   {
@@ -45,7 +45,7 @@ export const PROTOCOLS: readonly Behaviour[] = [
     behaviour: "the queue does not exist and the request is also invalid",
     service: "the missing queue is reported",
     test: async (sqs) =>
-      refused(
+      assertRejected(
         sqs.call("SendMessage", { QueueUrl: "x", MessageBody: "" }),
         "AWS.SimpleQueueService.NonExistentQueue",
       ),
@@ -70,14 +70,14 @@ export const PROTOCOLS: readonly Behaviour[] = [
     service: "`AWS.SimpleQueueService.NonExistentQueue`",
     ours: "the same; with `createQueuesOnUse`, GetQueueUrl, SendMessage, SendMessageBatch and ReceiveMessage create it",
     test: async (sqs) =>
-      refused(sqs.sendMessage("q", "a"), "AWS.SimpleQueueService.NonExistentQueue"),
+      assertRejected(sqs.sendMessage("q", "a"), "AWS.SimpleQueueService.NonExistentQueue"),
   },
   {
     action: "Every action",
     behaviour: "an unknown action",
     service: "`InvalidAction`",
     test: async (sqs) =>
-      refused(sqs.call("Dance", {}), "InvalidAction", "The action Dance is not valid"),
+      assertRejected(sqs.call("Dance", {}), "InvalidAction", "The action Dance is not valid"),
   },
   {
     action: "Every action",

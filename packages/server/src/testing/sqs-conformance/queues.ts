@@ -4,7 +4,15 @@
 import assert from "node:assert/strict";
 import { QUEUES_URL } from "../../../test/sqs/sqs-caller.ts";
 import { ATTRIBUTES } from "./attributes.ts";
-import { ARN, attributes, type Behaviour, ok, receive, redriveTo, refused } from "./behaviour.ts";
+import {
+  ARN,
+  assertRejected,
+  attributes,
+  type Behaviour,
+  ok,
+  receive,
+  redriveTo,
+} from "./behaviour.ts";
 
 const CREATION: readonly Behaviour[] = [
   {
@@ -15,7 +23,7 @@ const CREATION: readonly Behaviour[] = [
       await ok(sqs, "CreateQueue", { QueueName: "x".repeat(80) });
       for (const name of ["x".repeat(81), "a b", "a.fifo"]) {
         const message = "Can only include alphanumeric characters, hyphens, or underscores.";
-        await refused(
+        await assertRejected(
           sqs.call("CreateQueue", { QueueName: name }),
           "InvalidParameterValue",
           message,
@@ -41,7 +49,11 @@ const CREATION: readonly Behaviour[] = [
     test: async (sqs) => {
       await sqs.createQueue("q");
       const input = { QueueName: "q", Attributes: { DelaySeconds: "5" } };
-      await refused(sqs.call("CreateQueue", input), "QueueAlreadyExists", "attribute DelaySeconds");
+      await assertRejected(
+        sqs.call("CreateQueue", input),
+        "QueueAlreadyExists",
+        "attribute DelaySeconds",
+      );
     },
   },
   {
@@ -63,7 +75,10 @@ const CREATION: readonly Behaviour[] = [
       const fifo = { FifoQueue: "true" };
       const input = { QueueName: "q.fifo", Attributes: fifo };
       await ok(sqs, "CreateQueue", input);
-      await refused(sqs.call("CreateQueue", { ...input, QueueName: "q" }), "InvalidParameterValue");
+      await assertRejected(
+        sqs.call("CreateQueue", { ...input, QueueName: "q" }),
+        "InvalidParameterValue",
+      );
     },
   },
   {
@@ -72,7 +87,7 @@ const CREATION: readonly Behaviour[] = [
     service: "`InvalidAttributeName`",
     test: async (sqs) => {
       const input = { QueueName: "q", Attributes: { FifoQueue: "false" } };
-      await refused(sqs.call("CreateQueue", input), "InvalidAttributeName", "FifoQueue.");
+      await assertRejected(sqs.call("CreateQueue", input), "InvalidAttributeName", "FifoQueue.");
     },
   },
   {
@@ -84,7 +99,7 @@ const CREATION: readonly Behaviour[] = [
       await sqs.createQueue("q");
       await ok(sqs, "DeleteQueue", { QueueUrl: "q" });
       const again = sqs.call("DeleteQueue", { QueueUrl: "q" });
-      await refused(again, "AWS.SimpleQueueService.NonExistentQueue");
+      await assertRejected(again, "AWS.SimpleQueueService.NonExistentQueue");
     },
   },
   {
@@ -140,7 +155,7 @@ const CREATION: readonly Behaviour[] = [
       await sqs.createQueue("q");
       await ok(sqs, "PurgeQueue", { QueueUrl: "q" });
       const code = "AWS.SimpleQueueService.PurgeQueueInProgress";
-      await refused(sqs.call("PurgeQueue", { QueueUrl: "q" }), code, "every 60 seconds.");
+      await assertRejected(sqs.call("PurgeQueue", { QueueUrl: "q" }), code, "every 60 seconds.");
       sqs.clock.advance(60_000);
       await ok(sqs, "PurgeQueue", { QueueUrl: "q" });
     },
@@ -172,7 +187,11 @@ const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
       assert.deepEqual(await ok(sqs, "ListQueueTags", { QueueUrl: "q" }), { Tags: { a: "2" } });
       const many = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`k${at}`, ""]));
       const code = "InvalidParameterValue";
-      await refused(sqs.call("TagQueue", { QueueUrl: "q", Tags: many }), code, "Too many tags");
+      await assertRejected(
+        sqs.call("TagQueue", { QueueUrl: "q", Tags: many }),
+        code,
+        "Too many tags",
+      );
     },
   },
   {
@@ -191,7 +210,7 @@ const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
         );
       await ok(sqs, "TagQueue", { QueueUrl: "q", Tags: tags("v") });
       const input = { QueueUrl: "q", Tags: tags("é") };
-      await refused(sqs.call("TagQueue", input), "InvalidParameterValue", "24576 bytes");
+      await assertRejected(sqs.call("TagQueue", input), "InvalidParameterValue", "24576 bytes");
     },
   },
   {
@@ -233,7 +252,7 @@ const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
       await sqs.createQueue("q");
       const Actions = Array.from({ length: 8 }, () => "SendMessage");
       const input = { QueueUrl: "q", Label: "l", AWSAccountIds: ["111111111111"], Actions };
-      await refused(sqs.call("AddPermission", input), "OverLimit", "maximum allowed is 7.");
+      await assertRejected(sqs.call("AddPermission", input), "OverLimit", "maximum allowed is 7.");
     },
   },
   {
@@ -247,7 +266,7 @@ const TAGS_AND_PERMISSIONS: readonly Behaviour[] = [
       await ok(sqs, "RemovePermission", { QueueUrl: "q", Label: "l" });
       assert.equal(await attributes(sqs, "q", "Policy"), undefined);
       const again = sqs.call("RemovePermission", { QueueUrl: "q", Label: "l" });
-      await refused(again, "InvalidParameterValue", "can't find label.");
+      await assertRejected(again, "InvalidParameterValue", "can't find label.");
     },
   },
 ];

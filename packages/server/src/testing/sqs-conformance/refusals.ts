@@ -10,7 +10,7 @@ import { ARN, type Behaviour, redriveTo } from "./behaviour.ts";
 interface InvalidRequest {
   readonly action: string;
   /** The situation, as a short phrase. */
-  readonly what: string;
+  readonly situation: string;
   readonly input: Readonly<Record<string, unknown>>;
   readonly code: string;
   readonly message: string;
@@ -33,7 +33,7 @@ function attribute(name: string, value: string): InvalidRequest["input"] {
 function policy(situation: string, statement: unknown): InvalidRequest {
   return {
     action: "SetQueueAttributes",
-    what: `a \`Policy\` ${situation}`,
+    situation: `a \`Policy\` ${situation}`,
     input: attribute("Policy", JSON.stringify({ Statement: statement })),
     code: VALUE,
     message: "Invalid value for the parameter Policy.",
@@ -43,7 +43,7 @@ function policy(situation: string, statement: unknown): InvalidRequest {
 function outOfRange(name: string, value: string): InvalidRequest {
   return {
     action: "SetQueueAttributes",
-    what: `\`${name}\` of ${value}`,
+    situation: `\`${name}\` of ${value}`,
     input: attribute(name, value),
     code: VALUE,
     message: `Invalid value for the parameter ${name}.`,
@@ -53,7 +53,7 @@ function outOfRange(name: string, value: string): InvalidRequest {
 function redrive(situation: string, text: string, reason: string): InvalidRequest {
   return {
     action: "SetQueueAttributes",
-    what: `a \`RedrivePolicy\` ${situation}`,
+    situation: `a \`RedrivePolicy\` ${situation}`,
     input: attribute("RedrivePolicy", text),
     code: INVALID,
     message: `Value ${text} for parameter RedrivePolicy is invalid. Reason: ${reason}`,
@@ -63,7 +63,7 @@ function redrive(situation: string, text: string, reason: string): InvalidReques
 function tag(situation: string, tags: Record<string, string>, message: string): InvalidRequest {
   return {
     action: "TagQueue",
-    what: situation,
+    situation,
     input: { ...q, Tags: tags },
     code: INVALID,
     message,
@@ -75,7 +75,7 @@ const TAG_KEYS = "Tag keys must be between 1 and 128 characters in length.";
 const INVALID_REQUESTS: readonly InvalidRequest[] = [
   {
     action: "Every action",
-    what: "a queue URL with only a host",
+    situation: "a queue URL with only a host",
     input: { QueueUrl: "http://nowhere" },
     code: "AWS.SimpleQueueService.NonExistentQueue",
     message: "The specified queue does not exist.",
@@ -88,14 +88,14 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   outOfRange("KmsDataKeyReusePeriodSeconds", "59"),
   {
     action: "SetQueueAttributes",
-    what: "a read-only attribute",
+    situation: "a read-only attribute",
     input: attribute("QueueArn", `${ARN}:r`),
     code: NAME,
     message: "Unknown Attribute QueueArn.",
   },
   {
     action: "SetQueueAttributes",
-    what: "no attributes",
+    situation: "no attributes",
     input: { ...q, Attributes: {} },
     code: MISSING,
     message: "The request must contain the parameter Attribute.Name.",
@@ -120,7 +120,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   ),
   {
     action: "SetQueueAttributes",
-    what: "a `RedriveAllowPolicy` of `byQueue` without queues",
+    situation: "a `RedriveAllowPolicy` of `byQueue` without queues",
     input: attribute("RedriveAllowPolicy", '{"redrivePermission":"byQueue"}'),
     code: INVALID,
     message:
@@ -128,7 +128,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "ListQueues",
-    what: "`MaxResults` of 1,001",
+    situation: "`MaxResults` of 1,001",
     input: { MaxResults: 1_001 },
     code: INVALID,
     message:
@@ -147,14 +147,14 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   ),
   {
     action: "UntagQueue",
-    what: "an empty list of keys",
+    situation: "an empty list of keys",
     input: { ...q, TagKeys: [] },
     code: INVALID,
     message: TAG_KEYS,
   },
   {
     action: "AddPermission",
-    what: "an unknown action",
+    situation: "an unknown action",
     input: { ...q, ...grant, Label: "l", Actions: ["Dance"] },
     code: INVALID,
     message:
@@ -162,14 +162,14 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "SendMessage",
-    what: "an empty body",
+    situation: "an empty body",
     input: { ...q, MessageBody: "" },
     code: MISSING,
     message: "The request must contain the parameter MessageBody.",
   },
   {
     action: "SendMessage",
-    what: "`DelaySeconds` of 901",
+    situation: "`DelaySeconds` of 901",
     input: { ...q, MessageBody: "a", DelaySeconds: 901 },
     code: INVALID,
     message:
@@ -177,7 +177,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "SendMessage",
-    what: "an attribute with an empty value",
+    situation: "an attribute with an empty value",
     input: {
       ...q,
       MessageBody: "a",
@@ -188,7 +188,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "SendMessage",
-    what: "`MessageDeduplicationId` on a standard queue",
+    situation: "`MessageDeduplicationId` on a standard queue",
     input: { ...q, MessageBody: "a", MessageDeduplicationId: "d" },
     code: INVALID,
     message:
@@ -196,7 +196,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "ChangeMessageVisibility",
-    what: "`VisibilityTimeout` of 43,201",
+    situation: "`VisibilityTimeout` of 43,201",
     input: { ...q, ReceiptHandle: "x", VisibilityTimeout: 43_201 },
     code: INVALID,
     message:
@@ -204,7 +204,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "StartMessageMoveTask",
-    what: "a source queue that does not exist",
+    situation: "a source queue that does not exist",
     input: { SourceArn: `${ARN}:x` },
     status: 404,
     code: "ResourceNotFoundException",
@@ -212,7 +212,7 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
   {
     action: "ListMessageMoveTasks",
-    what: "`MaxResults` of 11",
+    situation: "`MaxResults` of 11",
     input: { SourceArn: `${ARN}:q`, MaxResults: 11 },
     code: INVALID,
     message:
@@ -220,9 +220,9 @@ const INVALID_REQUESTS: readonly InvalidRequest[] = [
   },
 ];
 
-export const REFUSED: readonly Behaviour[] = INVALID_REQUESTS.map((request) => ({
+export const REJECTIONS: readonly Behaviour[] = INVALID_REQUESTS.map((request) => ({
   action: request.action,
-  behaviour: request.what,
+  behaviour: request.situation,
   service: `\`${request.code}\`: ${request.message}`,
   test: (sqs) => assertRejectedInBothProtocols(sqs, request),
 }));

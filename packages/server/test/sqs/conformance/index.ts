@@ -4,12 +4,12 @@ import { FIFO } from "../../../src/testing/sqs-conformance/fifo.ts";
 import { MESSAGES } from "../../../src/testing/sqs-conformance/messages.ts";
 import { PROTOCOLS } from "../../../src/testing/sqs-conformance/protocols.ts";
 import { QUEUES } from "../../../src/testing/sqs-conformance/queues.ts";
-import { REFUSED } from "../../../src/testing/sqs-conformance/refusals.ts";
+import { REJECTIONS } from "../../../src/testing/sqs-conformance/refusals.ts";
 
 export const BEHAVIOURS: readonly Behaviour[] = [
   ...PROTOCOLS,
   ...QUEUES,
   ...MESSAGES,
   ...FIFO,
-  ...REFUSED,
+  ...REJECTIONS,
 ];
