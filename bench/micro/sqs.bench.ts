@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { createSqsApi } from "../../packages/server/src/api/sqs/sqs-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
-import { tuneV8 } from "../../packages/server/src/host/runtime-pace.ts";
+import { tuneV8 } from "../../packages/server/src/host/v8-tuning.ts";
 import { OneNode } from "./one-node.ts";
 
 const CALLERS = 64;

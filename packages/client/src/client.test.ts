@@ -1,10 +1,10 @@
 import { inspect } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import type { Client, ClientOptions } from "./api/client-types.ts";
+import type { Transport } from "./api/transport.ts";
 import { createClient } from "./client.ts";
-import type { Client, ClientOptions } from "./client-types.ts";
 import { createTestCluster, type TestClusterOptions } from "./testing/index.ts";
-import type { Transport } from "./transport.ts";
 
 /** A cluster with time in the test's hand, a client of it and a queue. */
 async function start(

@@ -10,7 +10,43 @@ import {
   KQueueyError,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import { Admin } from "./admin.ts";
+import { Admin } from "./admin/admin.ts";
+import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
+import { ensureQueue } from "./admin/ensure-queue.ts";
+import { Inspector } from "./admin/inspect.ts";
+import type {
+  Client,
+  ClientOptions,
+  ClusterStatus,
+  CreateQueueOptions,
+  EnsuredQueue,
+  EnsureQueueOptions,
+  ListQueuesOptions,
+  MoveTask,
+  QueueAttributeChanges,
+  QueueDescription,
+  QueuePage,
+  StartMoveTaskOptions,
+} from "./api/client-types.ts";
+import type {
+  Explanation,
+  ListQueueFiguresOptions,
+  PeekedPage,
+  PeekOptions,
+  QueueFiguresPage,
+} from "./api/inspect-types.ts";
+import type { InputOf, OutputOf, StandardSchema } from "./api/standard-schema.ts";
+import type { CallOptions, Queue } from "./api/types.ts";
+import { RenewalThread } from "./leases/renewal-thread.ts";
+import { senderConfig } from "./producer/sender.ts";
+import { ClientQueue, type QueueDeps } from "./queue.ts";
+import { checkEndpoints, streamUrls } from "./rpc/endpoint.ts";
+import { Pool } from "./rpc/pool.ts";
+import { RequestIds } from "./rpc/request-ids.ts";
+import { RpcClient } from "./rpc/rpc-client.ts";
+import { webSocketTransport } from "./rpc/websocket-transport.ts";
+import { Tracing } from "./tracing.ts";
+import { TypedQueue } from "./typed-queue.ts";
 import {
   CALL_RULES,
   checkedLater,
@@ -26,45 +62,9 @@ import {
   oneOf,
   type RulesOf,
   rejectMisplacedOptions,
-} from "./arguments.ts";
-import { ATTRIBUTE_NAMES, checkAttributes } from "./attributes.ts";
-import { RpcClient } from "./caller.ts";
-import type {
-  Client,
-  ClientOptions,
-  ClusterStatus,
-  CreateQueueOptions,
-  EnsuredQueue,
-  EnsureQueueOptions,
-  ListQueuesOptions,
-  MoveTask,
-  QueueAttributeChanges,
-  QueueDescription,
-  QueuePage,
-  StartMoveTaskOptions,
-} from "./client-types.ts";
-import { DataSchema } from "./data.ts";
-import { checkEndpoints, streamUrls } from "./endpoint.ts";
-import { ensureQueue } from "./ensure-queue.ts";
-import { RenewalThread } from "./lease-guard.ts";
-import type {
-  Explanation,
-  ListQueueFiguresOptions,
-  PeekedPage,
-  PeekOptions,
-  QueueFiguresPage,
-} from "./look-types.ts";
-import { Inspector } from "./looks.ts";
-import { Pool } from "./pool.ts";
-import { ClientQueue, type QueueDeps } from "./queue.ts";
-import { RequestIds } from "./request-ids.ts";
-import { senderConfig } from "./sender.ts";
-import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
-import { Tracing } from "./tracing.ts";
-import { TypedQueue } from "./typed-queue.ts";
-import type { CallOptions, Queue } from "./types.ts";
-import { warnUnknownOptions } from "./unknown-options.ts";
-import { webSocketTransport } from "./websocket-transport.ts";
+} from "./validation/arguments.ts";
+import { DataSchema } from "./validation/data-schema.ts";
+import { warnUnknownOptions } from "./validation/unknown-options.ts";
 
 const CLIENT: RulesOf<ClientOptions> = {
   endpoints: checkedLater,

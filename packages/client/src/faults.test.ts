@@ -1,7 +1,7 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ClientOptions } from "./api/client-types.ts";
 import { createClient } from "./client.ts";
-import type { ClientOptions } from "./client-types.ts";
 import {
   createTestCluster,
   type TestCluster,

@@ -1,7 +1,7 @@
 /** What workers and loops promise on a FIFO queue: with the real engine, whose order it is. */
 import { expect, test } from "vitest";
+import type { Message } from "./api/types.ts";
 import { startTestCluster, type TestFaults } from "./testing/index.ts";
-import type { Message } from "./types.ts";
 
 /** Of each group so many messages, such as a0, a1 and b0. */
 async function start(groups: Readonly<Record<string, number>>, faults?: TestFaults) {

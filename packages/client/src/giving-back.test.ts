@@ -1,9 +1,9 @@
 /** What no handler began counts as never received: with the real engine, whose counts these are. */
 import { expect, test } from "vitest";
+import type { Transport } from "./api/transport.ts";
+import type { Message } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, startTestCluster } from "./testing/index.ts";
-import type { Transport } from "./transport.ts";
-import type { Message } from "./types.ts";
 
 test("deployments make no dead letters: what no handler began is not counted", async () => {
   const kq = await startTestCluster({ nodes: 3 });

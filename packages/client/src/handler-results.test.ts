@@ -1,9 +1,9 @@
 import { runInNewContext } from "node:vm";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import type { Message, Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, startTestCluster } from "./testing/index.ts";
-import type { Message, Queue } from "./types.ts";
 
 /** As a test runner has it that gives each file globals of its own, or a library that brings its own. */
 const ForeignPromise: PromiseConstructor = runInNewContext("Promise");

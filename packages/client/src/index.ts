@@ -1,7 +1,6 @@
 /** The KQueuey client for Node.js. Start with {@link createClient}. */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
-export { createClient } from "./client.ts";
 export type {
   BatchOptions,
   Client,
@@ -24,10 +23,7 @@ export type {
   QueuePage,
   StartMoveTaskOptions,
   WantedQueueAttributes,
-} from "./client-types.ts";
-export { type DataIssue, InvalidDataError } from "./data.ts";
-export { DeadLetter } from "./dead-letters.ts";
-export { linesOf } from "./lines.ts";
+} from "./api/client-types.ts";
 export type {
   Explanation,
   ListQueueFiguresOptions,
@@ -38,7 +34,7 @@ export type {
   QueueFigureSort,
   QueueFigures,
   QueueFiguresPage,
-} from "./look-types.ts";
+} from "./api/inspect-types.ts";
 export type {
   AttributeValue,
   BodyMessage,
@@ -46,16 +42,15 @@ export type {
   MessageOptions,
   NewMessage,
   RawMessage,
-} from "./new-message.ts";
+} from "./api/new-message.ts";
 export type {
   InputOf,
   OutputOf,
   SchemaIssue,
   SchemaResult,
   StandardSchema,
-} from "./standard-schema.ts";
-export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
-export type { SocketEvents, StreamSocket, Timers, Transport } from "./transport.ts";
+} from "./api/standard-schema.ts";
+export type { SocketEvents, StreamSocket, Timers, Transport } from "./api/transport.ts";
 export type {
   CallOptions,
   Handler,
@@ -74,4 +69,9 @@ export type {
   Worker,
   WorkerStats,
   WorkOptions,
-} from "./types.ts";
+} from "./api/types.ts";
+export { createClient } from "./client.ts";
+export { linesOf } from "./producer/lines.ts";
+export type { OpenTelemetry, TelemetrySpan, TelemetryTracer } from "./tracing.ts";
+export { type DataIssue, InvalidDataError } from "./validation/data-schema.ts";
+export { DeadLetter } from "./worker/dead-letters.ts";

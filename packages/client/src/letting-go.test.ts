@@ -3,8 +3,8 @@ import { getEventListeners } from "node:events";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
+import type { StandardSchema } from "./api/standard-schema.ts";
 import { createClient } from "./client.ts";
-import type { StandardSchema } from "./standard-schema.ts";
 import { createTestCluster } from "./testing/index.ts";
 
 setFlagsFromString("--expose-gc");

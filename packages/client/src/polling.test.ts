@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
+import type { Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster } from "./testing/index.ts";
-import type { Queue } from "./types.ts";
 
 test("a few polls wait side by side while messages come singly, and one while many come or none", async () => {
   let polls = 0;

@@ -1,6 +1,34 @@
 /** The handle of one queue, which combines its sender, receiver, receipt batches and workers. */
 
 import { isFifoQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { QueueDescription } from "./api/client-types.ts";
+import type { NewMessage } from "./api/new-message.ts";
+import type {
+  CallOptions,
+  Handler,
+  Message,
+  MessagesOptions,
+  Queue,
+  Receipt,
+  ReceiptOutcome,
+  ReceiveOptions,
+  SendBatchOptions,
+  SendBatchResult,
+  Sent,
+  Worker,
+  WorkOptions,
+} from "./api/types.ts";
+import type { BatcherConfig } from "./async/batcher.ts";
+import { noop } from "./async/noop.ts";
+import { DeliveredMessage } from "./consumer/delivered-message.ts";
+import { type ReceiptRef, Receipts } from "./consumer/receipts.ts";
+import { Receiver } from "./consumer/receiver.ts";
+import type { RenewalThread } from "./leases/renewal-thread.ts";
+import { Sender } from "./producer/sender.ts";
+import type { RequestIds } from "./rpc/request-ids.ts";
+import type { RpcClient } from "./rpc/rpc-client.ts";
+import { withDeadline } from "./rpc/with-deadline.ts";
+import type { Tracing } from "./tracing.ts";
 import {
   CALL_RULES,
   checkedLater,
@@ -18,39 +46,11 @@ import {
   RELEASE_RULES,
   type RulesOf,
   rejectMisplacedOptions,
-} from "./arguments.ts";
-import type { BatcherConfig } from "./batcher.ts";
-import type { RpcClient } from "./caller.ts";
-import type { QueueDescription } from "./client-types.ts";
-import type { InvalidMessage } from "./data.ts";
-import { DeadLetters } from "./dead-letters.ts";
-import type { RenewalThread } from "./lease-guard.ts";
-import { DeliveredMessage } from "./message.ts";
-import { type Iteration, iterateMessages } from "./messages.ts";
-import type { NewMessage } from "./new-message.ts";
-import { noop } from "./nothing.ts";
-import { type ReceiptRef, Receipts } from "./receipts.ts";
-import { Receiver } from "./receiver.ts";
-import type { RequestIds } from "./request-ids.ts";
-import { Sender } from "./sender.ts";
-import { withDeadline } from "./settle-within.ts";
-import type { Tracing } from "./tracing.ts";
-import type {
-  CallOptions,
-  Handler,
-  Message,
-  MessagesOptions,
-  Queue,
-  Receipt,
-  ReceiptOutcome,
-  ReceiveOptions,
-  SendBatchOptions,
-  SendBatchResult,
-  Sent,
-  Worker,
-  WorkOptions,
-} from "./types.ts";
-import { LAST_POLL_MS, QueueWorker, type WorkerDeps } from "./worker.ts";
+} from "./validation/arguments.ts";
+import type { InvalidMessage } from "./validation/data-schema.ts";
+import { DeadLetters } from "./worker/dead-letters.ts";
+import { type Iteration, iterateMessages } from "./worker/message-iterator.ts";
+import { LAST_POLL_MS, QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 
 /** How long a worker's tombstones may be deferred so that they can share a batch. */
 const TOMBSTONE_DEFER_MS = 10;

@@ -1,8 +1,8 @@
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
+import type { ClientOptions } from "./api/client-types.ts";
+import type { NewMessage } from "./api/new-message.ts";
 import { createClient } from "./client.ts";
-import type { ClientOptions } from "./client-types.ts";
-import type { NewMessage } from "./new-message.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "./testing/index.ts";
 
 /** A cluster whose requests are recorded and judged by the test. */

@@ -4,12 +4,12 @@
  * the AWS SDKs.
  */
 import { RELAXED_LIMITS } from "@kqueuey/contract";
-import { isRecord } from "./arguments.ts";
-import { InvalidMessage } from "./data.ts";
-import type { NewMessage } from "./new-message.ts";
-import { isPromiseLike } from "./promise-like.ts";
-import { isAbort } from "./running.ts";
-import type { Handler, SendBatchResult, Sent } from "./types.ts";
+import type { NewMessage } from "./api/new-message.ts";
+import type { Handler, SendBatchResult, Sent } from "./api/types.ts";
+import { isPromiseLike } from "./async/promise-like.ts";
+import { isRecord } from "./validation/arguments.ts";
+import { InvalidMessage } from "./validation/data-schema.ts";
+import { isAbort } from "./worker/active-handlers.ts";
 
 /** The methods of an OpenTelemetry span that the client uses. */
 export interface TelemetrySpan {

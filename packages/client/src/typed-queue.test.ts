@@ -1,9 +1,9 @@
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
+import type { StandardSchema } from "./api/standard-schema.ts";
+import type { Message, Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
-import { InvalidDataError } from "./data.ts";
-import type { StandardSchema } from "./standard-schema.ts";
 import { createTestCluster } from "./testing/index.ts";
-import type { Message, Queue } from "./types.ts";
+import { InvalidDataError } from "./validation/data-schema.ts";
 
 interface OrderInput {
   readonly id: number;

@@ -1,10 +1,6 @@
 /** A queue handle with a schema, which validates data when it is sent and when it is received. */
 import { KQueueyError } from "@kqueuey/contract";
-import { checkMessageCollection, describeValue } from "./arguments.ts";
-import { type DataSchema, InvalidMessage } from "./data.ts";
-import type { DeliveredMessage } from "./message.ts";
-import type { NewMessage } from "./new-message.ts";
-import type { ClientQueue } from "./queue.ts";
+import type { NewMessage } from "./api/new-message.ts";
 import type {
   CallOptions,
   Handler,
@@ -19,7 +15,11 @@ import type {
   Sent,
   Worker,
   WorkOptions,
-} from "./types.ts";
+} from "./api/types.ts";
+import type { DeliveredMessage } from "./consumer/delivered-message.ts";
+import type { ClientQueue } from "./queue.ts";
+import { checkMessageCollection, describeValue } from "./validation/arguments.ts";
+import { type DataSchema, InvalidMessage } from "./validation/data-schema.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
 export class TypedQueue implements Queue {

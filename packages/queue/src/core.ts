@@ -1,16 +1,16 @@
 /** The mutable state of a `QueueMachine`, which all of its operations share. */
 import type { GroupId } from "@kqueuey/base";
+import { Catalogue } from "./catalogue/catalogue.ts";
 import type { MatchVector } from "./commands/entry.ts";
+import { RequestLedger } from "./dedup/request-ledger.ts";
 import type { QueueId } from "./ids.ts";
 import { DELETED_QUEUES_MAX } from "./limits.ts";
-import { TimingWheel } from "./order/wheel.ts";
+import { MoveTaskTable } from "./moves/move-tasks.ts";
+import { TimingWheel } from "./order/timing-wheel.ts";
 import { PagePool } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
-import { Catalogue } from "./remembered/catalogue.ts";
-import { ChainHash } from "./remembered/chain.ts";
-import { MoveTaskTable } from "./remembered/move-tasks.ts";
-import { RequestLedger } from "./remembered/request-ledger.ts";
-import { MARK, type Unit, UnitTracker } from "./remembered/units.ts";
+import { ChainHash } from "./snapshot/chain-hash.ts";
+import { MARK, type Unit, UnitTracker } from "./snapshot/units.ts";
 
 /** Accumulates counts of bodies per log entry. Consecutive additions for the same entry are merged into one pair. */
 export class BodyCounts {

@@ -9,6 +9,10 @@
  * - call `sweep` when idle;
  * - pass the `readMatchVector` result of each entry to Raft.
  */
+
+export type { CatalogueEntry, Creation } from "./catalogue/catalogue.ts";
+export { SETTING_PREFIX } from "./catalogue/setting-prefix.ts";
+export { SETTING_TEXT, type SettingView } from "./catalogue/settings-view.ts";
 export type {
   DeadLetter,
   FifoAttributes,
@@ -131,6 +135,9 @@ export {
   packReceipts,
   RECEIPT_PART_BYTES,
 } from "./commands/receipt.ts";
+export type { ArchivedGeneration } from "./dedup/archived-generation.ts";
+export { KEY_BYTES } from "./dedup/key-index.ts";
+export { asKeyHash, withContent } from "./dedup/request-hash.ts";
 export type { FencingToken, QueueId, Sequence, SessionId } from "./ids.ts";
 export { fencingToken, queueId, sequence, sessionId } from "./ids.ts";
 export {
@@ -150,31 +157,25 @@ export {
 } from "./limits.ts";
 export type { OutboxMessage, QueueView } from "./machine.ts";
 export { QueueMachine } from "./machine.ts";
-export type { ExplainView } from "./operations/explain-view.ts";
-export type { GrantOfRequest } from "./operations/grant-view.ts";
-export { leasesOf } from "./operations/grant-view.ts";
-export type { QueueLoad, QueueStats } from "./operations/load-view.ts";
-export type { MoveTaskView } from "./operations/move-view.ts";
-export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
-export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
-export { SETTING_TEXT, type SettingView } from "./operations/settings-view.ts";
-export type { MemoryView } from "./pages/memory.ts";
-export type { CatalogueEntry, Creation } from "./remembered/catalogue.ts";
-export { KEY_BYTES } from "./remembered/key-index.ts";
 export {
   MOVE_FAILURES,
   MOVE_STATUSES,
   type MoveFailure,
   type MoveStatus,
   TASK_ID_BYTES,
-} from "./remembered/move-tasks.ts";
-export { newerEntry, newerUnit } from "./remembered/newer.ts";
+} from "./moves/move-tasks.ts";
+export type { MoveTaskView } from "./moves/move-view.ts";
+export type { ExplainView } from "./operations/explain-view.ts";
+export type { GrantOfRequest } from "./operations/grant-view.ts";
+export { leasesOf } from "./operations/grant-view.ts";
+export type { QueueLoad, QueueStats } from "./operations/load-view.ts";
+export type { MessageState, MessageView, PeekOrder, PeekView } from "./operations/peek-view.ts";
+export { MESSAGE_STATES, PEEK_ORDERS } from "./operations/peek-view.ts";
+export type { MemoryView } from "./pages/memory.ts";
+export { newerEntry, newerUnit } from "./snapshot/newer-format.ts";
 export {
   hasQueueCounts,
   type QueueCounts,
   readQueueCounts,
-} from "./remembered/queue-counts.ts";
-export type { ArchivedGeneration } from "./remembered/request-age.ts";
-export { asKeyHash, withContent } from "./remembered/request-hash.ts";
-export { SETTING_PREFIX } from "./remembered/setting-mark.ts";
-export type { CheckpointPart, CheckpointUnit } from "./remembered/units.ts";
+} from "./snapshot/queue-counts.ts";
+export type { CheckpointPart, CheckpointUnit } from "./snapshot/units.ts";

@@ -15,16 +15,16 @@ import {
   send,
 } from "../test/lived.ts";
 import { Core } from "./core.ts";
+import type { Key } from "./dedup/key-index.ts";
 import { findViolation } from "./invariants.ts";
+import type { MoveTask, MoveTasks } from "./moves/move-tasks.ts";
 import type { FairState } from "./order/fair-state.ts";
 import { TOP } from "./order/fair-state.ts";
 import type { FifoState } from "./order/fifo-state.ts";
 import { STATE } from "./pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
-import type { Key } from "./remembered/key-index.ts";
-import type { MoveTask, MoveTasks } from "./remembered/move-tasks.ts";
-import { CheckpointLoader } from "./remembered/snapshot.ts";
+import { CheckpointLoader } from "./snapshot/snapshot.ts";
 
 let store: UnitStore | undefined;
 

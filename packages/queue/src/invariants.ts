@@ -7,7 +7,7 @@ import { checkFair } from "./order/fair-invariants.ts";
 import { checkFifo } from "./order/fifo-invariants.ts";
 import { COUNT_IN_TABLE } from "./pages/lease-plane.ts";
 import { FLAG_LEASE, STATE } from "./pages/page.ts";
-import { acceptsMessages, stateName } from "./pages/places.ts";
+import { acceptsMessages, stateName } from "./pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */

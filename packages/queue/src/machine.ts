@@ -7,6 +7,8 @@
  */
 import type { ClusterTimeMs, GroupId, LogIndex } from "@kqueuey/base";
 import { assert, StateHasher } from "@kqueuey/base";
+import type { CatalogueEntry } from "./catalogue/catalogue.ts";
+import { findSetting, listSettings, type SettingView } from "./catalogue/settings-view.ts";
 import type { QueueAttributes, Texts } from "./commands/attributes.ts";
 import { type CommandKind, REQUEST_HASH, requestIdBytes } from "./commands/command.ts";
 import { validateCommand } from "./commands/command-validation.ts";
@@ -19,13 +21,17 @@ import {
 } from "./commands/entry.ts";
 import type { GrantedOutcome, Outcome, OutcomeSink } from "./commands/outcome.ts";
 import { Core, STEP } from "./core.ts";
+import type { ArchivedGeneration } from "./dedup/archived-generation.ts";
+import { KEY_WORDS, type Key, readKey } from "./dedup/key-index.ts";
+import { replay, replayOutcome } from "./dedup/replay.ts";
 import type { FencingToken, QueueId, Sequence } from "./ids.ts";
 import { findViolation } from "./invariants.ts";
 import { CLUSTER_TIME_END, ENTRY_INDEX_END, FIFO_IN_FLIGHT_MAX } from "./limits.ts";
+import { type MoveTaskView, viewTasks } from "./moves/move-view.ts";
+import { advanceCounters, endAllLeases } from "./operations/after-restore.ts";
 import { Call, reject } from "./operations/call.ts";
 import { originFor } from "./operations/dead-letter.ts";
 import { dispatch } from "./operations/dispatch.ts";
-import { advanceCounters, endAllLeases } from "./operations/end-leases.ts";
 import { type ExplainView, explain } from "./operations/explain-view.ts";
 import { type GrantOfRequest, grantedAt, grantOfRequest } from "./operations/grant-view.ts";
 import {
@@ -41,18 +47,12 @@ import {
   viewLoads,
   viewStats,
 } from "./operations/load-view.ts";
-import { type MoveTaskView, viewTasks } from "./operations/move-view.ts";
 import { type PeekOptions, type PeekView, peek } from "./operations/peek-view.ts";
-import { findSetting, listSettings, type SettingView } from "./operations/settings-view.ts";
 import { type FairnessView, viewFairness } from "./order/fair.ts";
 import { type MemoryView, measureMemory } from "./pages/memory.ts";
 import { STATE } from "./pages/page.ts";
-import type { CatalogueEntry } from "./remembered/catalogue.ts";
-import { KEY_WORDS, type Key, readKey } from "./remembered/key-index.ts";
-import { replay, replayOutcome } from "./remembered/replay.ts";
-import type { ArchivedGeneration } from "./remembered/request-age.ts";
-import { CheckpointLoader, HeaderUnit } from "./remembered/snapshot.ts";
-import type { CheckpointPart } from "./remembered/units.ts";
+import { CheckpointLoader, HeaderUnit } from "./snapshot/snapshot.ts";
+import type { CheckpointPart } from "./snapshot/units.ts";
 
 /** The number of purged pages that are freed after each entry. */
 const SWEEP_PAGES_PER_ENTRY = 4;

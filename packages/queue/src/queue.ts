@@ -10,6 +10,7 @@ import {
   encodeTexts,
   textsWithoutRemovals,
 } from "./commands/attributes.ts";
+import type { WindowHost } from "./dedup/window-log.ts";
 import type { QueueId } from "./ids.ts";
 import { ID_END } from "./ids.ts";
 import { ACCEPT_SOURCES_MAX } from "./limits.ts";
@@ -17,8 +18,7 @@ import type { FairState } from "./order/fair-state.ts";
 import { FifoState } from "./order/fifo-state.ts";
 import type { Page } from "./pages/page.ts";
 import { PageList } from "./pages/page-list.ts";
-import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./remembered/units.ts";
-import type { WindowHost } from "./remembered/window-log.ts";
+import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "./snapshot/units.ts";
 
 const QUEUE_UNIT_VERSION = 1;
 /** The unit version of a FIFO queue, which also stores the next ticket. */

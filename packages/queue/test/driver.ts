@@ -12,7 +12,7 @@ import {
   validateCommand,
 } from "../src/index.ts";
 import { decodeQueue } from "../src/queue.ts";
-import { UNIT_KIND, unitKey } from "../src/remembered/units.ts";
+import { UNIT_KIND, unitKey } from "../src/snapshot/units.ts";
 import { encodeCommand, type TestCommand } from "./commands.ts";
 
 /** An outcome with arrays in place of typed arrays, to print and compare. */

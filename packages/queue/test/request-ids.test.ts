@@ -1,10 +1,10 @@
 /** What a machine knows of the calls that it was given before, and for how long. */
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
+import { RequestLedger } from "../src/dedup/request-ledger.ts";
 import { QueueMachine, queueId } from "../src/index.ts";
 import { SESSIONS_MAX } from "../src/limits.ts";
-import { RequestLedger } from "../src/remembered/request-ledger.ts";
-import { UnitTracker } from "../src/remembered/units.ts";
+import { UnitTracker } from "../src/snapshot/units.ts";
 import { encodeCommand, keyOf, requestIdOf, type TestCommand } from "./commands.ts";
 import { Driver } from "./driver.ts";
 import { FIFO, filled, lived, PLAIN, send } from "./lived.ts";

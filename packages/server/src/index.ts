@@ -24,11 +24,11 @@ export type {
   ServerConfig,
 } from "./config/spec.ts";
 export { CONFIG_FIELDS } from "./config/spec.ts";
-export { LOST_AND_FOUND } from "./host/directory-draft.ts";
 export { findLockHolder } from "./host/directory-lock.ts";
-export { tuneV8 } from "./host/runtime-pace.ts";
+export { LOST_AND_FOUND } from "./host/staged-directory.ts";
+export { tuneV8 } from "./host/v8-tuning.ts";
 export { joinCluster, readJoinedNode } from "./members/join.ts";
-export { isMarkedRemoved } from "./members/removed.ts";
+export { isMarkedRemoved } from "./members/removed-marker.ts";
 export type { LogFields, Logger, LogOptions, RootLogger } from "./observe/log.ts";
 export { createLogger } from "./observe/log.ts";
 export type { RunningServer, StartOptions } from "./server.ts";

@@ -35,9 +35,9 @@ import { NodeTls } from "./lifecycle/node-tls.ts";
 import { createPeerPort, peersOf } from "./lifecycle/peer-port.ts";
 import { drainNode, type ShutdownSteps } from "./lifecycle/shutdown.ts";
 import { clearRestoredMemberRecords } from "./members/after-restore.ts";
-import { DrainController } from "./members/draining.ts";
+import { DrainController } from "./members/drain-controller.ts";
 import { NodeInfoReporter } from "./members/node-info.ts";
-import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed.ts";
+import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed-marker.ts";
 import { OwnZone } from "./members/zones.ts";
 import { CallLog } from "./observe/call-log.ts";
 import {

@@ -5,8 +5,8 @@
  */
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
-import type { Timers } from "../transport.ts";
-import { HangDetector } from "./still-watch.ts";
+import type { Timers } from "../api/transport.ts";
+import { HangDetector } from "./hang-detector.ts";
 
 /** The real timer functions, captured at load time because a test may install fake timers. */
 const host = { setImmediate, setTimeout, clearTimeout };

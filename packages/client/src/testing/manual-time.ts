@@ -1,5 +1,5 @@
 /** A virtual clock for tests, which advances only when the test moves it. */
-import type { Timers } from "../transport.ts";
+import type { Timers } from "../api/transport.ts";
 
 interface Timer {
   readonly atMs: number;

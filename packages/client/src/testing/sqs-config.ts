@@ -2,7 +2,7 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { MemoryEndpoints, PlainRequest, PlainResponse } from "@kqueuey/server/testing";
-import { noop } from "../nothing.ts";
+import { noop } from "../async/noop.ts";
 
 /** A request as the AWS SDK passes it to a request handler. */
 export interface SdkRequest {

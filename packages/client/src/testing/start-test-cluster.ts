@@ -4,10 +4,10 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
+import type { Client, ClientOptions } from "../api/client-types.ts";
+import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
-import type { Client, ClientOptions } from "../client-types.ts";
-import { streamUrl } from "../endpoint.ts";
-import type { SocketEvents, StreamSocket, Transport } from "../transport.ts";
+import { streamUrl } from "../rpc/endpoint.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { type SqsClientConfig, sqsConfig } from "./sqs-config.ts";

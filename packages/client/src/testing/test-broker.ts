@@ -9,9 +9,9 @@ import {
   RELAXED_LIMITS,
   REQUEST_ID_WINDOW_MS,
 } from "@kqueuey/contract";
-import type { NewQueueAttributes, QueueAttributes } from "../client-types.ts";
-import { noop } from "../nothing.ts";
-import type { Timers } from "../transport.ts";
+import type { NewQueueAttributes, QueueAttributes } from "../api/client-types.ts";
+import type { Timers } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
 import { TestQueue } from "./test-queue.ts";
 
 interface Poll {

@@ -1,9 +1,9 @@
 /** A cluster in this process, for tests: no sockets, no disk, and time that the test may move. */
 import { KQueueyError } from "@kqueuey/contract";
-import type { ClusterStatus } from "../client-types.ts";
-import { streamUrl } from "../endpoint.ts";
-import type { Timers, Transport } from "../transport.ts";
-import { webSocketTransport } from "../websocket-transport.ts";
+import type { ClusterStatus } from "../api/client-types.ts";
+import type { Timers, Transport } from "../api/transport.ts";
+import { streamUrl } from "../rpc/endpoint.ts";
+import { webSocketTransport } from "../rpc/websocket-transport.ts";
 import { ManualTime } from "./manual-time.ts";
 import { TestBroker } from "./test-broker.ts";
 import { refuse, TestNode, type TestRequest, type Verdict } from "./test-node.ts";

@@ -17,8 +17,8 @@ import {
   StreamWelcomeSchema,
   WireWriter,
 } from "@kqueuey/contract";
-import { noop } from "../nothing.ts";
-import type { SocketEvents, StreamSocket } from "../transport.ts";
+import type { SocketEvents, StreamSocket } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
 import { type ServeParts, serve } from "./test-serve.ts";
 
 /** A request as a test sees it. */

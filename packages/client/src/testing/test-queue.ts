@@ -6,7 +6,7 @@ import {
   type HotReleaseEntry,
   KQueueyError,
 } from "@kqueuey/contract";
-import type { QueueAttributes } from "../client-types.ts";
+import type { QueueAttributes } from "../api/client-types.ts";
 
 interface StoredMessage {
   readonly messageId: string;

@@ -47,9 +47,9 @@ import {
   StatusResponseSchema,
   type WireWriter,
 } from "@kqueuey/contract";
-import type { ClusterStatus, NewQueueAttributes } from "../client-types.ts";
-import { noop } from "../nothing.ts";
-import type { Timers } from "../transport.ts";
+import type { ClusterStatus, NewQueueAttributes } from "../api/client-types.ts";
+import type { Timers } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
 import type { TestBroker, TestMove } from "./test-broker.ts";
 import type { TestQueue } from "./test-queue.ts";
 

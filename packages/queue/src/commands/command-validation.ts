@@ -3,6 +3,7 @@
  * and again before it is applied.
  */
 import { ByteReader, decodeUtf8 } from "@kqueuey/base";
+import { KEY_BYTES } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import {
   BODY_RECORD_BYTES_MAX,
@@ -14,8 +15,7 @@ import {
   MOVE_RATE_MAX,
   NAME_BYTES_MAX,
 } from "../limits.ts";
-import { KEY_BYTES } from "../remembered/key-index.ts";
-import { TASK_ID_BYTES } from "../remembered/move-tasks.ts";
+import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import { decodeAttributes, decodeTexts } from "./attributes.ts";
 import { BODY_RECORD_PREFIX_BYTES, BODY_RECORD_REST_MIN } from "./body-record.ts";
 import {

@@ -10,9 +10,9 @@
  */
 import type { ByteWriter, Crc32, GroupId, WallTimeMs } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
+import { KEY_BYTES, type Key } from "../dedup/key-index.ts";
 import type { FencingToken, QueueId, Sequence, SessionId } from "../ids.ts";
-import { KEY_BYTES, type Key } from "../remembered/key-index.ts";
-import { TASK_ID_BYTES } from "../remembered/move-tasks.ts";
+import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
 import type { QueueAttributeChanges, QueueAttributes, TextChanges, Texts } from "./attributes.ts";
 import { encodeAttributes, encodeTexts } from "./attributes.ts";
 import type { BodyRecord } from "./body-record.ts";

@@ -1,6 +1,6 @@
 /** Locates the body records within a log entry, so that storage can check each of them for corruption. */
 import { ByteReader } from "@kqueuey/base";
-import { KEY_BYTES } from "../remembered/key-index.ts";
+import { KEY_BYTES } from "../dedup/key-index.ts";
 import { BODY_RECORD_PREFIX_BYTES, bodyRecordLength } from "./body-record.ts";
 import { COMMAND, COMMAND_HEADER_BYTES } from "./command.ts";
 import { validateCommand, walkRequestId } from "./command-validation.ts";

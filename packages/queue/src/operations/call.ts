@@ -12,10 +12,10 @@ import { FLAG_WIDE_WINDOW } from "../commands/entry.ts";
 import type { Outcome, RejectionReason } from "../commands/outcome.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { KEY_BYTES, type Key, readKey } from "../dedup/key-index.ts";
 import type { QueueId } from "../ids.ts";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { KEY_BYTES, type Key, readKey } from "../remembered/key-index.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

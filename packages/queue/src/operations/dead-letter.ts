@@ -8,6 +8,7 @@ import { assert } from "@kqueuey/base";
 import type { DeadLetter } from "../commands/attributes.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { joinTenant } from "../order/fair.ts";
 import { joinGroup } from "../order/fifo.ts";
@@ -19,9 +20,8 @@ import {
   putReady,
   removeMessage,
   trackEnqueueSecond,
-} from "../pages/places.ts";
+} from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 
 /** The shared group key of messages that are moved into a FIFO queue without a group. */
 const NO_GROUP_KEY: Key = new Uint32Array(KEY_WORDS);

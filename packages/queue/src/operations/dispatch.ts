@@ -1,7 +1,7 @@
 /** Routes each command kind to the function that applies it. */
 import type { Core } from "../core.ts";
+import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import type { Call } from "./call.ts";
-import { applyCancelMove, applyStartMove } from "./move.ts";
 import {
   applyAccept,
   applyCatalogueStep,

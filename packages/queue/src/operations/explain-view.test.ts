@@ -10,7 +10,7 @@ import { Core } from "../core.ts";
 import { queueId, sequence } from "../ids.ts";
 import { joinGroup } from "../order/fifo.ts";
 import { FifoState } from "../order/fifo-state.ts";
-import { appendMessage, openPage, putReady } from "../pages/places.ts";
+import { appendMessage, openPage, putReady } from "../pages/state-transitions.ts";
 import { QueueState } from "../queue.ts";
 import { explain } from "./explain-view.ts";
 

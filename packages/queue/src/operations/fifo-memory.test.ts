@@ -3,11 +3,11 @@ import { groupId } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
 import { Driver } from "../../test/driver.ts";
 import { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
+import { WindowLog } from "../dedup/window-log.ts";
 import { queueId } from "../ids.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { QueueState } from "../queue.ts";
-import type { Key } from "../remembered/key-index.ts";
-import { WindowLog } from "../remembered/window-log.ts";
 import { Call } from "./call.ts";
 import { recordAttempt } from "./receive-fifo.ts";
 

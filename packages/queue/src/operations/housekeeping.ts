@@ -12,14 +12,14 @@ import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { HOUSEKEEPING_STEPS_MAX } from "../limits.ts";
+import { stepMoves } from "../moves/move.ts";
 import { LEASE_WORDS, NEXT_WORD } from "../pages/lease-plane.ts";
 import { STATE } from "../pages/page.ts";
 import { referenceTo, slotOf } from "../pages/page-pool.ts";
-import { deleteMessage, detach, putReady } from "../pages/places.ts";
+import { deleteMessage, detach, putReady } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import { MARK } from "../remembered/units.ts";
+import { MARK } from "../snapshot/units.ts";
 import { requeue } from "./dead-letter.ts";
-import { stepMoves } from "./move.ts";
 
 /** Overwrites the wheel link of a purged message to show that it has been removed from the timing wheel. */
 const UNLINKED = 0xffff_fffe;

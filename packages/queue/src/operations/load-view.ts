@@ -1,8 +1,9 @@
 /** Cheap per-queue message counts and cumulative counters, for monitoring many queues at once. */
+
+import { SETTING_PREFIX } from "../catalogue/setting-prefix.ts";
 import type { Core } from "../core.ts";
 import type { QueueId } from "../ids.ts";
 import { STATE } from "../pages/page.ts";
-import { SETTING_PREFIX } from "../remembered/setting-mark.ts";
 
 /** The current message counts of a queue. */
 export interface QueueLoad {

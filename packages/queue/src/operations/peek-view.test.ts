@@ -7,6 +7,7 @@ import { send } from "../../test/lived.ts";
 import { Core } from "../core.ts";
 import { queueId } from "../ids.ts";
 import { joinTenant } from "../order/fair.ts";
+import { sizeClassOf } from "../pages/size-class.ts";
 import {
   appendMessage,
   detach,
@@ -14,8 +15,7 @@ import {
   putDelayed,
   putLeased,
   putReady,
-} from "../pages/places.ts";
-import { sizeClassOf } from "../pages/size-class.ts";
+} from "../pages/state-transitions.ts";
 import { QueueState } from "../queue.ts";
 import { peek } from "./peek-view.ts";
 

@@ -3,6 +3,7 @@
  * initialisation, and the transfer of dead letters between Raft groups.
  */
 import { ByteReader, type GroupId, groupId } from "@kqueuey/base";
+import type { CatalogueRecord, Creation } from "../catalogue/catalogue.ts";
 import type { QueueAttributes, TextChanges } from "../commands/attributes.ts";
 import {
   changeAttributes,
@@ -14,18 +15,22 @@ import {
 import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
+import { STATES } from "../dedup/replay.ts";
 import type { QueueId } from "../ids.ts";
 import { ACCEPT_SOURCES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
 import { rejoinGroup } from "../order/fifo.ts";
 import { changeDelays } from "../order/fifo-delay.ts";
 import { FifoState } from "../order/fifo-state.ts";
 import { STATE } from "../pages/page.ts";
-import { deleteMessage, putReady, takeOutbox, trackEnqueueSecond } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
+import {
+  deleteMessage,
+  putReady,
+  takeOutbox,
+  trackEnqueueSecond,
+} from "../pages/state-transitions.ts";
 import { QueueState } from "../queue.ts";
-import type { CatalogueRecord, Creation } from "../remembered/catalogue.ts";
-import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
-import { STATES } from "../remembered/replay.ts";
 import { type Call, finish, queueOf, reject } from "./call.ts";
 import { appendMovedMessage } from "./dead-letter.ts";
 

@@ -5,14 +5,14 @@
  */
 import { type ByteReader, ByteWriter } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
 import { ATTEMPT_BYTES_MAX, COMMAND_OPERATIONS_MAX, FIFO_IN_FLIGHT_MAX } from "../limits.ts";
 import type { FifoState } from "../order/fifo-state.ts";
 import { FLAG_REISSUED, STATE } from "../pages/page.ts";
 import { NO_REFERENCE, slotOf } from "../pages/page-pool.ts";
-import { detach, putLeased } from "../pages/places.ts";
 import { sizeOfClass } from "../pages/size-class.ts";
+import { detach, putLeased } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
-import type { Key } from "../remembered/key-index.ts";
 import type { Call } from "./call.ts";
 import { isExhausted, moveToDeadLetterQueue } from "./dead-letter.ts";
 import { type Allowance, type Grant, grant, hasToken, writeRuns } from "./granting.ts";

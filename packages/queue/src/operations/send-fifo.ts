@@ -3,14 +3,14 @@ import { ByteWriter } from "@kqueuey/base";
 import { bodyRecordLength } from "../commands/body-record.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import type { Sequence } from "../ids.ts";
 import { DEDUPLICATION_BYTES_MAX, FIFO_GROUPS_MAX } from "../limits.ts";
 import { joinGroup } from "../order/fifo.ts";
 import type { FifoState } from "../order/fifo-state.ts";
-import { appendMessage, openPage, putDelayed, putReady } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
+import { appendMessage, openPage, putDelayed, putReady } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
-import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 import { type Call, queueOf, reject } from "./call.ts";
 
 const groupKey: Key = new Uint32Array(KEY_WORDS);

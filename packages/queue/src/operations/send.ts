@@ -4,12 +4,12 @@ import { QUEUE_DEFAULT } from "../commands/command.ts";
 import { durationMs } from "../commands/duration.ts";
 import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
+import { KEY_WORDS, type Key } from "../dedup/key-index.ts";
 import type { Sequence } from "../ids.ts";
 import { joinTenant } from "../order/fair.ts";
-import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/places.ts";
 import { sizeClassOf } from "../pages/size-class.ts";
+import { openPage, putDelayed, putReady, trackEnqueueSecond } from "../pages/state-transitions.ts";
 import { takeSequence } from "../queue.ts";
-import { KEY_WORDS, type Key } from "../remembered/key-index.ts";
 import type { Call } from "./call.ts";
 import { queueOf, reject } from "./call.ts";
 

@@ -6,7 +6,7 @@ import type { Core } from "../core.ts";
 import { STEP } from "../core.ts";
 import { LEASE_TOTAL_MS_MAX } from "../limits.ts";
 import { FLAG_LEASE, FLAG_REISSUED, STATE } from "../pages/page.ts";
-import { deleteMessage, detach, putDelayed, putLeased } from "../pages/places.ts";
+import { deleteMessage, detach, putDelayed, putLeased } from "../pages/state-transitions.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
 import type { Call } from "./call.ts";
 import { queueOf } from "./call.ts";

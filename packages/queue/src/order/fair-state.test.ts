@@ -3,12 +3,12 @@ import { groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_ATTRIBUTES } from "../commands/attributes.ts";
 import { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
 import { queueId } from "../ids.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { type QueuePage, QueueState } from "../queue.ts";
-import type { Key } from "../remembered/key-index.ts";
 import { joinTenant, noisyTenants, viewFairness } from "./fair.ts";
 import { FairState } from "./fair-state.ts";
 

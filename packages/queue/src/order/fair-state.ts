@@ -8,10 +8,10 @@
  * them; they use the ready bitmaps of their pages, as in any other queue.
  */
 import { Heap } from "@kqueuey/base";
+import type { WindowHost } from "../dedup/window-log.ts";
 import { STATE, TREE_WORDS } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
-import type { Unit } from "../remembered/units.ts";
-import type { WindowHost } from "../remembered/window-log.ts";
+import type { Unit } from "../snapshot/units.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
 

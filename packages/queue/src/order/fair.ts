@@ -1,9 +1,9 @@
 /** Keeps the tenants of a standard queue up to date as their messages change state, and determines which are noisy. */
 import type { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
 import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT, FIFO_GROUPS_MAX } from "../limits.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../queue.ts";
-import type { Key } from "../remembered/key-index.ts";
 import { FairState, TOP } from "./fair-state.ts";
 
 /** Assigns a detached message to the tenant with this key, creating the tenant if necessary. */

@@ -1,7 +1,7 @@
 /** Applies a change of a FIFO queue's delay to the messages that are still delayed. */
 import type { Core } from "../core.ts";
 import { STATE } from "../pages/page.ts";
-import { detach, putDelayed } from "../pages/places.ts";
+import { detach, putDelayed } from "../pages/state-transitions.ts";
 import type { QueueState } from "../queue.ts";
 
 /** Shifts the end of every initial delay by `changeMs`, but not into the past. */

@@ -2,7 +2,7 @@
 import { groupId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
-import { HeaderUnit } from "../remembered/snapshot.ts";
+import { HeaderUnit } from "../snapshot/snapshot.ts";
 import { FifoState } from "./fifo-state.ts";
 
 const KEY = new Uint32Array([1, 2, 3, 4]);

@@ -7,10 +7,11 @@
  * and no counter is needed. The round is the round-robin list of groups whose head is ready. Each time its head becomes
  * ready, a group joins the end of the round with a ticket number that is never reused.
  */
-import type { Unit } from "../remembered/units.ts";
-import { FIFO_UNIT, type WindowHost, WindowLog } from "../remembered/window-log.ts";
+
+import { FIFO_UNIT, type WindowHost, WindowLog } from "../dedup/window-log.ts";
+import type { Unit } from "../snapshot/units.ts";
 import { GroupTable } from "./group-table.ts";
-import { ReadyHeads } from "./ready-firsts.ts";
+import { ReadyHeads } from "./ready-heads.ts";
 
 /** The message groups, deduplication log and receive attempt log of one FIFO queue. */
 export class FifoState {

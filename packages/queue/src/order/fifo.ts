@@ -1,10 +1,10 @@
 /** Maintains the group chains and the round of a FIFO queue as its messages change state. See fifo-state.ts. */
 import { must } from "@kqueuey/base";
 import type { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
 import { STATE } from "../pages/page.ts";
 import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../pages/page-pool.ts";
 import type { QueuePage } from "../queue.ts";
-import type { Key } from "../remembered/key-index.ts";
 import type { FifoState } from "./fifo-state.ts";
 
 const FIFO_STATE = "the FIFO state of the queue";

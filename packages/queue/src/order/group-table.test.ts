@@ -2,10 +2,10 @@
 import { ByteReader, ByteWriter, groupId, Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { Core } from "../core.ts";
+import type { Key } from "../dedup/key-index.ts";
+import { decodeFifoUnit } from "../dedup/window-log.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
-import type { Key } from "../remembered/key-index.ts";
-import { HeaderUnit } from "../remembered/snapshot.ts";
-import { decodeFifoUnit } from "../remembered/window-log.ts";
+import { HeaderUnit } from "../snapshot/snapshot.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 
 const QUEUE = 7;

@@ -14,11 +14,11 @@
  * Only keys and tickets are checkpointed. Everything else is rebuilt from the messages when a machine is loaded.
  */
 import { assert, type ByteReader, type ByteWriter, must } from "@kqueuey/base";
+import { KEY_WORDS, type Key, KeyIndex, type KeyOwner } from "../dedup/key-index.ts";
+import { encodeFifoUnit, FIFO_UNIT, type WindowHost } from "../dedup/window-log.ts";
 import { FIFO_GROUPS_MAX } from "../limits.ts";
 import { NO_REFERENCE } from "../pages/page-pool.ts";
-import { KEY_WORDS, type Key, KeyIndex, type KeyOwner } from "../remembered/key-index.ts";
-import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../remembered/units.ts";
-import { encodeFifoUnit, FIFO_UNIT, type WindowHost } from "../remembered/window-log.ts";
+import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
 
 const CHUNK_GROUPS = 256;
 /** The number of words per group in a FIFO queue. Standard queues append more. */

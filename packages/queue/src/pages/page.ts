@@ -28,8 +28,8 @@
  * References, links and ready bitmaps always use slot numbers.
  */
 import { assert, type ByteWriter } from "@kqueuey/base";
-import type { Key } from "../remembered/key-index.ts";
-import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../remembered/units.ts";
+import type { Key } from "../dedup/key-index.ts";
+import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../snapshot/units.ts";
 import {
   baseFor,
   COUNT_IN_TABLE,

@@ -7,8 +7,8 @@ import type { OpenRejection, SnapshotSender, StoreDone } from "@kqueuey/storage"
 import { nodeClock } from "../host/clock.ts";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { findLockHolder } from "../host/directory-lock.ts";
+import { OverlayDisk } from "../host/overlay-disk.ts";
 import { nodeRandom } from "../host/random.ts";
-import { OverlayDisk } from "../host/shadow-disk.ts";
 import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
 
 const TICK_MS = 5;

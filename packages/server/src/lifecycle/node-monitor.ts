@@ -7,7 +7,7 @@ import type { NodeAccess } from "../auth/node-access.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
-import type { DrainController } from "../members/draining.ts";
+import type { DrainController } from "../members/drain-controller.ts";
 import type { OwnZone } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";

@@ -7,7 +7,7 @@ import { REMOVED } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { readSmallFile, removeSmallFile, writeSmallFile } from "../host/small-files.ts";
 import type { Logger } from "../observe/log.ts";
-import { DRAINED } from "./draining.ts";
+import { DRAINED } from "./drain-controller.ts";
 import { INVITATIONS } from "./invitations.ts";
 
 const MARKER_FILE = "restored";

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { type ClusterSettings, memorySettings } from "../broker/cluster-settings.ts";
 import { Invitations } from "./invitations.ts";
-import { decodeToken, encodeToken } from "./token.ts";
+import { decodeToken, encodeToken } from "./join-token.ts";
 
 const HOUR_MS = 3_600_000;
 

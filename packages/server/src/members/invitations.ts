@@ -6,7 +6,7 @@ import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import * as z from "zod";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
-import { decodeToken, encodeToken } from "./token.ts";
+import { decodeToken, encodeToken } from "./join-token.ts";
 
 /** The prefix of the settings that hold invitations, followed by the invitation id. */
 export const INVITATIONS = "invitations/";

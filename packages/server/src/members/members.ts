@@ -10,7 +10,7 @@ import { LEVEL_2, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { callEngine } from "../broker/engine-call.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
-import { DRAINED } from "./draining.ts";
+import { DRAINED } from "./drain-controller.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { forgetZone, zoneOf, zoneRisk } from "./zones.ts";

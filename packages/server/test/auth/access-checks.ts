@@ -8,7 +8,7 @@ import { authorizationOf } from "@kqueuey/contract";
 import type { WebSocket } from "ws";
 import type { KeyLimits } from "../../src/auth/limits/rate-limiter.ts";
 import { Invitations } from "../../src/members/invitations.ts";
-import { decodeToken, encodeToken } from "../../src/members/token.ts";
+import { decodeToken, encodeToken } from "../../src/members/join-token.ts";
 import {
   type AccessOutcome,
   type ApiCall,

@@ -93,7 +93,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "what a group has in flight is what is leased",
     patches: [
       {
-        file: "queue/src/pages/places.ts",
+        file: "queue/src/pages/state-transitions.ts",
         find: "if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);",
         replace: `if (isOfTenant(page, slot) && page.visibleAt(slot) > core.now) {
         queue.fair?.changeInFlight(page.group(slot), -1);
@@ -109,7 +109,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "who is noisy is known alike on every replica, across restarts",
     patches: [
       {
-        file: "queue/src/remembered/snapshot.ts",
+        file: "queue/src/snapshot/snapshot.ts",
         find: "  holdForTenant(fair, page, slot);",
         // The last message of a group keeps it: a group without messages would be noticed when it is loaded.
         replace: `  if (page.place(slot) === PLACE.leased && fair.tenants.held(group) > 0) {
@@ -129,7 +129,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a node that restarts has the state that it had",
     patches: [
       {
-        file: "queue/src/remembered/snapshot.ts",
+        file: "queue/src/snapshot/snapshot.ts",
         find: "  if (page.place(slot) === PLACE.leased) fair.changeInFlight(group, 1);",
         replace: "  if (page.place(slot) === PLACE.outbox) fair.changeInFlight(group, 1);",
       },
@@ -178,7 +178,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     promise: "a moved message keeps its message group",
     patches: [
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: "const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };",
         replace: `const from = originFor(page, slot);
   const groupKey = page.queue.fifo === undefined ? undefined : from.groupKey;

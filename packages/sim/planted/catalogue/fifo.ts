@@ -118,7 +118,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a move task takes of a group only what is first in it",
     patches: [
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: "  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);",
         replace:
           "  return fifo === undefined || page.group(slot) > 0 || referenceTo(page, slot) > 0;",
@@ -139,7 +139,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id stores at most one message in five minutes, across restarts",
     patches: [
       {
-        file: "queue/src/remembered/window-log.ts",
+        file: "queue/src/dedup/window-log.ts",
         find: "      readKey(records, offset, key);\n      this.#index.set(",
         replace:
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.deduplications) this.#index.set(",
@@ -155,7 +155,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     promise: "a deduplication id stores at most one message in five minutes",
     patches: [
       {
-        file: "queue/src/remembered/window-log.ts",
+        file: "queue/src/dedup/window-log.ts",
         find: "    if (reader.u48() + FIFO_WINDOW_MS <= now) return undefined;",
         replace: "    if (reader.u48() + FIFO_WINDOW_MS / 300 <= now) return undefined;",
       },
@@ -220,7 +220,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       "a receive tried again under its attempt id is given the same messages, across restarts",
     patches: [
       {
-        file: "queue/src/remembered/window-log.ts",
+        file: "queue/src/dedup/window-log.ts",
         find: "      readKey(records, offset, key);\n      this.#index.set(",
         replace:
           "      readKey(records, offset, key);\n      if (this.#content !== FIFO_UNIT.attempts) this.#index.set(",

@@ -36,18 +36,18 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a message that a task moves is in one queue at any time",
     patches: [
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: '  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });',
         replace:
           '  arrive(core, target, { entry: page.entry(slot), offset: page.offset(slot), sizeClass: page.sizeClass(slot) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, slot);',
       },
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: "import { originFor, relocate } from",
         replace: "import { arrive, originFor, relocate } from",
       },
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: "import { takeOut } from",
         replace: "import { putReady, takeOut } from",
       },
@@ -76,7 +76,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a task goes on after a restart",
     patches: [
       {
-        file: "queue/src/remembered/move-tasks.ts",
+        file: "queue/src/moves/move-tasks.ts",
         find: "    if (tasks.running !== undefined) this.#addRunning(tasks);",
         replace: '    if (tasks.running !== undefined) this.end(tasks, "completed", "none");',
       },
@@ -90,7 +90,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a task moves no faster than its rate, across restarts",
     patches: [
       {
-        file: "queue/src/remembered/move-tasks.ts",
+        file: "queue/src/moves/move-tasks.ts",
         find: "  const credit = reader.u32();",
         replace: "  const credit = reader.u32() * 0;",
       },
@@ -104,7 +104,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     promise: "a task moves what was there when it began",
     patches: [
       {
-        file: "queue/src/operations/move.ts",
+        file: "queue/src/moves/move.ts",
         find: "const next = nextMovable(source, cursor, task.horizon);",
         replace: "const next = nextMovable(source, cursor, Number.POSITIVE_INFINITY);",
       },

@@ -67,7 +67,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the receive count is the number of grants that were handed out",
     patches: [
       {
-        file: "queue/src/remembered/snapshot.ts",
+        file: "queue/src/snapshot/snapshot.ts",
         find: "page.oldestSecond = Math.min(page.oldestSecond, second);",
         replace: `page.oldestSecond = Math.min(page.oldestSecond, second);
     if (page.receivesHere(slot) > 1) {
@@ -123,7 +123,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "a send is stored once, however often it is retried",
     patches: [
       {
-        file: "queue/src/remembered/request-ledger.ts",
+        file: "queue/src/dedup/request-ledger.ts",
         find: "if (reader.ok) generation.index(",
         replace: "if (reader.ok && false) generation.index(",
       },
@@ -184,7 +184,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     promise: "the counters equal the state at every index",
     patches: [
       {
-        file: "queue/src/pages/places.ts",
+        file: "queue/src/pages/state-transitions.ts",
         find: "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= 1;",
         replace:
           "      core.wheel.remove(referenceTo(page, slot), page.visibleAt(slot));\n      queue.inFlight -= page.receiveCount(slot) > 2 ? 0 : 1;",

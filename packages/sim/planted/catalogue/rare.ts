@@ -80,7 +80,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     promise: "a name is free once its queue is deleted",
     patches: [
       {
-        file: "queue/src/remembered/catalogue.ts",
+        file: "queue/src/catalogue/catalogue.ts",
         find: "    this.#byName.delete(record.name);",
         replace: "    this.#byName.get(record.name);",
       },

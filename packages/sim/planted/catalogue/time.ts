@@ -64,7 +64,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     promise: "an acknowledged send is kept",
     patches: [
       {
-        file: "queue/src/remembered/request-hash.ts",
+        file: "queue/src/dedup/request-hash.ts",
         find: "(hash[at] ?? 0) ^ (content >>> (8 * byte));",
         replace: "(hash[at] ?? 0) ^ (content & 0);",
       },

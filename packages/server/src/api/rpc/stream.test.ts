@@ -23,8 +23,8 @@ import {
 } from "@kqueuey/contract";
 import { afterEach, describe, expect, it } from "vitest";
 import { startRpcServer } from "../../../test/rpc/rpc-server.ts";
+import { TestClient } from "../../../test/rpc/stream-client.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { TestClient } from "../../testing/stream-client.ts";
 import type { StreamLimits } from "./stream-connection.ts";
 
 const utf8 = new TextEncoder();

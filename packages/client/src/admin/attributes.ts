@@ -1,0 +1,148 @@
+/** Validates queue attributes and converts them between the public types and their protobuf messages. */
+import { create } from "@bufbuild/protobuf";
+import {
+  type QueueAttributes as AttributesMessage,
+  type Fairness as FairnessMessage,
+  type FifoAttributes as FifoMessage,
+  isFifoQueueName,
+  KQueueyError,
+  parseQueueName,
+  QUEUE_ATTRIBUTE_DEFAULTS,
+  QueueAttributesSchema,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type {
+  Fairness,
+  FifoAttributes,
+  NewQueueAttributes,
+  QueueAttributes,
+} from "../api/client-types.ts";
+import {
+  checkValues,
+  integerInRange,
+  invalidValue,
+  isRecord,
+  oneOf,
+  type Rules,
+} from "../validation/arguments.ts";
+
+const CODE = { code: "INVALID_ATTRIBUTE" } as const;
+
+const NUMBERS: Rules = {
+  visibilityTimeoutMs: integerInRange(RELAXED_LIMITS.visibilityTimeoutMs),
+  delayMs: integerInRange(RELAXED_LIMITS.delayMs),
+  retentionMs: integerInRange(RELAXED_LIMITS.retentionMs),
+  maximumMessageBytes: integerInRange(RELAXED_LIMITS.maximumMessageBytes),
+  receiveWaitMs: integerInRange(RELAXED_LIMITS.receiveWaitMs),
+};
+const FIFO: Rules = {
+  deduplicationScope: oneOf("queue", "messageGroup"),
+  contentBasedDeduplication: oneOf(true, false),
+};
+const FAIRNESS: Rules = {
+  inFlightMin: integerInRange(RELAXED_LIMITS.fairInFlightMin),
+  inFlightPercent: integerInRange(RELAXED_LIMITS.fairPercent),
+};
+const DEAD_LETTER: Rules = {
+  queue: (name) =>
+    typeof name === "string" && parseQueueName(name).ok ? undefined : "the name of a queue",
+  maximumReceives: integerInRange(RELAXED_LIMITS.maximumReceives),
+};
+/** The attributes whose values are objects, each with an example for error messages. */
+const OBJECTS: Readonly<Record<string, string>> = {
+  deadLetter: '{ queue: "orders-dead", maximumReceives: 5 }',
+  fifo: '{ deduplicationScope: "queue", contentBasedDeduplication: true }',
+  fairness: "{ inFlightMin: 30, inFlightPercent: 10 }",
+};
+/** The names of all queue attributes. */
+export const ATTRIBUTE_NAMES: readonly string[] = [
+  ...Object.keys(NUMBERS),
+  ...Object.keys(OBJECTS),
+];
+
+const FIFO_DEFAULTS: FifoAttributes = {
+  deduplicationScope: "queue",
+  contentBasedDeduplication: false,
+};
+
+/** Throws INVALID_ATTRIBUTE for attributes that the server would reject. */
+export function checkAttributes(queue: string, attributes: unknown): void {
+  if (!isRecord(attributes)) {
+    const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
+    throw invalidValue("attributes", attributes, expected, CODE.code);
+  }
+  const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
+  if (unknown !== undefined) {
+    const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
+    throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
+  }
+  checkValues(attributes, NUMBERS, CODE);
+  for (const [name, example] of Object.entries(OBJECTS)) {
+    const value = attributes[name];
+    if (value === undefined || (value === null && name === "deadLetter")) continue;
+    if (!isRecord(value))
+      throw invalidValue(name, value, `an object, such as ${example}`, CODE.code);
+    checkObject(name, value);
+  }
+  if (attributes["fifo"] === undefined || isFifoQueueName(queue)) return;
+  const text = `the fifo attribute requires a queue name that ends with .fifo: name it ${queue}.fifo, or omit fifo`;
+  throw new KQueueyError("INVALID_QUEUE_NAME", text, { details: { queue } });
+}
+
+function checkObject(name: string, value: Readonly<Record<string, unknown>>): void {
+  const options = { prefix: `${name}.`, ...CODE };
+  if (name === "fifo") checkValues(value, FIFO, options);
+  else if (name === "fairness") checkValues(value, FAIRNESS, { required: true, ...options });
+  else checkValues(value, DEAD_LETTER, { required: true, ...options });
+}
+
+/** Converts new or changed attributes to their protobuf message. */
+export function attributesMessage(attributes: NewQueueAttributes): AttributesMessage {
+  const { deadLetter, fifo, fairness, ...numbers } = attributes;
+  return create(QueueAttributesSchema, {
+    ...numbers,
+    ...(deadLetter === undefined ? {} : { deadLetter }),
+    ...(fifo === undefined ? {} : { fifo }),
+    ...(fairness === undefined ? {} : { fairness }),
+  });
+}
+
+/** Converts the attributes of a new queue, adding the default FIFO settings if its name ends with `.fifo`. */
+export function newAttributesMessage(
+  queue: string,
+  attributes: NewQueueAttributes,
+): AttributesMessage {
+  const isBareFifo = isFifoQueueName(queue) && attributes.fifo === undefined;
+  return attributesMessage(isBareFifo ? { ...attributes, fifo: FIFO_DEFAULTS } : attributes);
+}
+
+/** Converts a protobuf message to the public attributes, filling in defaults. */
+export function attributesOf(message: AttributesMessage | undefined): QueueAttributes {
+  const defaults = QUEUE_ATTRIBUTE_DEFAULTS;
+  const deadLetter = message?.deadLetter;
+  return {
+    visibilityTimeoutMs: message?.visibilityTimeoutMs ?? defaults.visibilityTimeoutMs,
+    delayMs: message?.delayMs ?? defaults.delayMs,
+    retentionMs: message?.retentionMs ?? defaults.retentionMs,
+    maximumMessageBytes: message?.maximumMessageBytes ?? defaults.maximumMessageBytes,
+    receiveWaitMs: message?.receiveWaitMs ?? defaults.receiveWaitMs,
+    deadLetter:
+      deadLetter === undefined
+        ? undefined
+        : { queue: deadLetter.queue, maximumReceives: deadLetter.maximumReceives },
+    fifo: message?.fifo === undefined ? undefined : fifoOf(message.fifo),
+    fairness: fairnessOf(message?.fairness),
+  };
+}
+
+function fifoOf(message: FifoMessage): FifoAttributes {
+  const { contentBasedDeduplication } = message;
+  const isPerGroup = message.deduplicationScope === "messageGroup";
+  return { deduplicationScope: isPerGroup ? "messageGroup" : "queue", contentBasedDeduplication };
+}
+
+function fairnessOf(message: FairnessMessage | undefined): Fairness | undefined {
+  if (message === undefined) return undefined;
+  const { inFlightMin, inFlightPercent } = message;
+  return { inFlightMin, inFlightPercent };
+}

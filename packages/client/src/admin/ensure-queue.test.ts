@@ -1,0 +1,46 @@
+import { expect, onTestFinished, test } from "vitest";
+import { createClient } from "../client.ts";
+import { createTestCluster } from "../testing/index.ts";
+
+function start() {
+  const cluster = createTestCluster();
+  const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+test("a queue is made, then changed where it differs, then left alone", async () => {
+  const client = start();
+  await client.createQueue("dead");
+  const deadLetter = { queue: "dead", maximumReceives: 3 };
+  const attributes = { visibilityTimeoutMs: 60_000, deadLetter };
+  expect(await client.ensureQueue("q", { attributes })).toEqual({ created: true, changed: [] });
+  expect(await client.ensureQueue("q", { attributes })).toEqual({ created: false, changed: [] });
+  expect(await client.ensureQueue("q")).toEqual({ created: false, changed: [] });
+  const changes = { visibilityTimeoutMs: 5_000, delayMs: 0, deadLetter: null } as const;
+  expect(await client.ensureQueue("q", { attributes: changes })).toEqual({
+    created: false,
+    changed: ["visibilityTimeoutMs", "deadLetter"],
+  });
+  expect((await client.describeQueue("q")).attributes).toMatchObject({
+    visibilityTimeoutMs: 5_000,
+    deadLetter: undefined,
+  });
+});
+
+test("many processes may start at once, and one of them makes the queue", async () => {
+  const client = start();
+  const attributes = { delayMs: 5 };
+  const starts = Array.from({ length: 20 }, () => client.ensureQueue("q", { attributes }));
+  const ensured = await Promise.all(starts);
+  expect(ensured.filter(({ created }) => created)).toHaveLength(1);
+  expect(ensured.every(({ changed }) => changed.length === 0)).toBe(true);
+});
+
+test("createQueue alone changes nothing, and names what does", async () => {
+  const client = start();
+  await client.createQueue("q");
+  const refusal = client.createQueue("q", { attributes: { delayMs: 5 } });
+  await expect(refusal).rejects.toThrow("ensureQueue changes");
+  await expect(refusal).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
+});

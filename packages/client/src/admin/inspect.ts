@@ -1,0 +1,194 @@
+/** The read-only inspection calls: peek at messages, explain a message and list queue statistics. */
+import { create } from "@bufbuild/protobuf";
+import {
+  ExplainMessageRequestSchema,
+  ExplainMessageResponseSchema,
+  type QueueFigures as FiguresMessage,
+  ListQueueFiguresRequestSchema,
+  ListQueueFiguresResponseSchema,
+  type PeekedMessage as PeekedMessageMessage,
+  PeekMessagesRequestSchema,
+  PeekMessagesResponseSchema,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type {
+  Explanation,
+  ListQueueFiguresOptions,
+  PeekedMessage,
+  PeekedPage,
+  PeekOptions,
+  QueueFigures,
+  QueueFiguresPage,
+} from "../api/inspect-types.ts";
+import type { CallOptions } from "../api/types.ts";
+import {
+  CALL_RULES,
+  checkOptions,
+  checkQueueName,
+  integerInRange,
+  invalidValue,
+  isString,
+  oneOf,
+  type RulesOf,
+} from "../validation/arguments.ts";
+import type { Admin } from "./admin.ts";
+
+const PEEK: RulesOf<PeekOptions> = {
+  ...CALL_RULES,
+  state: oneOf("next", "ready", "delayed", "in_flight", "all", "dead_letters"),
+  after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+  limit: integerInRange(RELAXED_LIMITS.peekMessages),
+  bodyBytes: integerInRange(RELAXED_LIMITS.peekBodyBytes),
+};
+const QUEUE_STATS: RulesOf<ListQueueFiguresOptions> = {
+  ...CALL_RULES,
+  search: isString,
+  queues: (names) =>
+    Array.isArray(names) ? undefined : 'an array of queue names, such as ["orders"]',
+  sort: oneOf("name", "available", "in_flight", "delayed", "oldest", "sent", "received", "deleted"),
+  descending: oneOf(true, false),
+  offset: integerInRange({ min: 0, max: 2 ** 32 - 1 }),
+  limit: integerInRange(RELAXED_LIMITS.listLimit),
+};
+
+/** Implements the client's inspection calls, none of which leases a message. */
+export class Inspector {
+  readonly #admin: Admin;
+
+  constructor(admin: Admin) {
+    this.#admin = admin;
+  }
+
+  async peekMessages(name: string, options: PeekOptions): Promise<PeekedPage> {
+    checkOptions("peekMessages", options, PEEK);
+    const queue = checkQueueName(name);
+    const { state = "next", after = 0, limit = 0, bodyBytes } = options;
+    const request = create(PeekMessagesRequestSchema, {
+      queue,
+      state,
+      after: BigInt(after),
+      limit,
+      ...(bodyBytes === undefined ? {} : { bodyBytes }),
+    });
+    const response = await this.#admin.exchange(
+      {
+        method: "peekMessages",
+        queue,
+        mutates: false,
+        request: [PeekMessagesRequestSchema, request],
+        response: PeekMessagesResponseSchema,
+      },
+      options,
+    );
+    const { nextAfter } = response;
+    return {
+      messages: response.messages.map(peekedOf),
+      nextAfter: nextAfter === undefined ? undefined : Number(nextAfter),
+      queue: response.queue,
+    };
+  }
+
+  async explainMessage(
+    name: string,
+    messageId: string,
+    options: CallOptions,
+  ): Promise<Explanation> {
+    checkOptions("explainMessage", options, CALL_RULES);
+    const queue = checkQueueName(name);
+    if (typeof messageId !== "string") {
+      throw invalidValue("messageId", messageId, "a string: the id of a sent message");
+    }
+    const request = create(ExplainMessageRequestSchema, { queue, messageId });
+    const response = await this.#admin.exchange(
+      {
+        method: "explainMessage",
+        queue,
+        mutates: false,
+        request: [ExplainMessageRequestSchema, request],
+        response: ExplainMessageResponseSchema,
+      },
+      options,
+    );
+    const { text, reason, receiveCount, sequence, remainingMs } = response;
+    return {
+      text,
+      reason,
+      receiveCount,
+      sequence: sequence === undefined ? undefined : Number(sequence),
+      remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
+      blockedBy: response.blockedBy,
+      deadLetterQueue: response.deadLetterQueue,
+    };
+  }
+
+  async listQueueFigures(options: ListQueueFiguresOptions): Promise<QueueFiguresPage> {
+    checkOptions("listQueueFigures", options, QUEUE_STATS);
+    const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
+    const queues = (options.queues ?? []).map(checkQueueName);
+    const request = { search, queues, sort, descending, offset, limit };
+    const response = await this.#admin.exchange(
+      {
+        method: "listQueueFigures",
+        queue: "",
+        mutates: false,
+        request: [ListQueueFiguresRequestSchema, create(ListQueueFiguresRequestSchema, request)],
+        response: ListQueueFiguresResponseSchema,
+      },
+      options,
+    );
+    return {
+      queues: response.queues.map((stats) => ({
+        name: stats.queue,
+        isPaused: stats.isPaused,
+        deadLetterQueue: stats.deadLetterQueue,
+        ...statsOf(stats),
+      })),
+      found: response.found,
+      total: statsOf(response.total),
+      queueCount: response.queueCount,
+    };
+  }
+}
+
+function statsOf(stats: FiguresMessage | undefined): QueueFigures {
+  return {
+    available: stats?.available ?? 0,
+    inFlight: stats?.inFlight ?? 0,
+    delayed: stats?.delayed ?? 0,
+    oldestMs: Number(stats?.oldestMs ?? 0),
+    sentPerSecond: stats?.sentPerSecond ?? 0,
+    receivedPerSecond: stats?.receivedPerSecond ?? 0,
+    deletedPerSecond: stats?.deletedPerSecond ?? 0,
+    receivesWaiting: stats?.receivesWaiting ?? 0,
+  };
+}
+
+const encoder = new TextEncoder();
+
+function peekedOf(message: PeekedMessageMessage): PeekedMessage {
+  const { messageId: id, body, firstReceivedAtMs, remainingMs } = message;
+  const { state, bodyLength, traceHeader, sender, receiveCount } = message;
+  const { groupId, deduplicationId, deadLetterSource, isLost, lastFailure } = message;
+  return {
+    id,
+    sequence: Number(message.sequence),
+    state,
+    body: body.case === "text" ? encoder.encode(body.value) : (body.value ?? new Uint8Array(0)),
+    text: body.case === "data" ? undefined : (body.value ?? ""),
+    bodyLength,
+    attributes: Object.fromEntries(
+      message.attributes.map(({ name, value }) => [name, value.value ?? ""]),
+    ),
+    traceHeader,
+    sender,
+    sentAtMs: Number(message.sentAtMs),
+    firstReceivedAtMs: firstReceivedAtMs === undefined ? undefined : Number(firstReceivedAtMs),
+    receiveCount,
+    remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
+    groupId,
+    deduplicationId,
+    deadLetterSource,
+    isLost,
+    lastFailure,
+  };
+}

@@ -1,0 +1,352 @@
+/** Public types for the client, its options, queue administration and cluster status. */
+
+import type { AccessKey, KQueueyError } from "@kqueuey/contract";
+import type { OpenTelemetry } from "../tracing.ts";
+import type {
+  Explanation,
+  ListQueueFiguresOptions,
+  PeekedPage,
+  PeekOptions,
+  QueueFiguresPage,
+} from "./inspect-types.ts";
+import type { InputOf, OutputOf, StandardSchema } from "./standard-schema.ts";
+import type { Transport } from "./transport.ts";
+import type { CallOptions, Queue } from "./types.ts";
+
+/** Controls how concurrent sends are combined into batches. */
+export interface BatchOptions {
+  /** The maximum number of messages in a batch, from 1 to 1,000. Default: 1,000. */
+  readonly maxMessages?: number;
+  /** The maximum size of a batch in bytes, up to 4 MiB. Default: 1 MiB. */
+  readonly maxBytes?: number;
+  /**
+   * How long a partial batch may wait for more messages while another batch is in flight, in milliseconds. Default: 20,
+   * and no wait while sends arrive one at a time.
+   */
+  readonly lingerMs?: number;
+  /** The maximum number of batches in flight per queue, from 1 to 64. Default: 4. */
+  readonly maxInFlight?: number;
+  /**
+   * The maximum number of bytes per queue that may wait to be sent. Beyond it, `send` rejects with `THROTTLED`.
+   * Default: 64 MiB.
+   */
+  readonly maxPendingBytes?: number;
+}
+
+/** Options of {@link createClient}. */
+export interface ClientOptions {
+  /** The client addresses of one or more nodes, as `http://host:9324`, `https://host` or `host:9324`. */
+  readonly endpoints: readonly string[];
+  /** The default time limit of a call in milliseconds, including retries. Default: 30,000. */
+  readonly timeoutMs?: number;
+  /** If set, the client refuses to use nodes with a different cluster id. */
+  readonly clusterId?: string;
+  /**
+   * The credentials for a cluster that requires authentication. They are sent with every connection, so use `https://`
+   * endpoints on untrusted networks.
+   */
+  readonly accessKey?: AccessKey;
+  /** The client's name in the servers' log output. Default: `"kqueuey-js"`. */
+  readonly name?: string;
+  /**
+   * Whether to connect to nodes that the cluster reports but `endpoints` does not list. Default: `true`. Set it to
+   * `false` behind a proxy.
+   */
+  readonly discover?: boolean;
+  /** Controls how concurrent sends are batched. */
+  readonly batch?: BatchOptions;
+  /**
+   * The maximum number of calls in flight, from 1 to 1,024. Further calls wait in a queue. Long polls are not counted.
+   * Default: 256.
+   */
+  readonly maxCallsInFlight?: number;
+  /**
+   * Called with the reason when a call has waited for the cluster for one second, for example because no node is
+   * reachable, no leader is elected or the node is overloaded. It is called again every ten seconds while calls wait.
+   * The calls keep retrying until their `timeoutMs` elapses.
+   */
+  readonly onWaiting?: (why: KQueueyError) => void;
+  /**
+   * Pass the `@opentelemetry/api` module to trace sends and handlers. A handler's span joins the sender's trace, which
+   * is propagated in the message attributes `traceparent` and `tracestate`.
+   */
+  readonly openTelemetry?: OpenTelemetry;
+  /** Replaces the sockets, clock and random numbers, for tests. Default: WebSockets and the host's clock. */
+  readonly transport?: Transport;
+}
+
+/** The configuration of a queue. */
+export interface QueueAttributes {
+  /** How long a received message is hidden from other consumers, from 0 to 43,200,000 ms. Default: 30,000. */
+  readonly visibilityTimeoutMs: number;
+  /** How long a new message waits before it can be received, from 0 to 900,000 ms. Default: 0. */
+  readonly delayMs: number;
+  /** How long a message is kept, from 60,000 to 4,294,967,295 ms (49.7 days). Default: 345,600,000 (4 days). */
+  readonly retentionMs: number;
+  /** The maximum message size, from 1,024 to 1,048,576 bytes. Default: 1,048,576. */
+  readonly maximumMessageBytes: number;
+  /** How long a receive without its own `waitMs` waits for a message, from 0 to 20,000 ms. Default: 0. */
+  readonly receiveWaitMs: number;
+  /** Where a message goes after too many receives without an acknowledgement. Default: no dead-letter queue. */
+  readonly deadLetter: DeadLetterPolicy | undefined;
+  /**
+   * The settings of a FIFO queue, whose name ends with `.fifo`. It is `undefined` for a standard queue. The type of a
+   * queue cannot be changed.
+   */
+  readonly fifo: FifoAttributes | undefined;
+  /** The fairness thresholds of a standard queue. `undefined` means the defaults: 30 messages and 10 %. */
+  readonly fairness: Fairness | undefined;
+}
+
+/**
+ * Defines when a message group of a standard queue counts as noisy. Messages of other groups are then delivered first.
+ * A group must reach both thresholds.
+ */
+export interface Fairness {
+  /** The group has at least this many messages in flight, from 1 to 1,000,000. */
+  readonly inFlightMin: number;
+  /**
+   * The group has more than this percentage of all messages in flight, from 1 to 100. The value 100 disables fairness.
+   */
+  readonly inFlightPercent: number;
+}
+
+/** The deduplication settings of a FIFO queue. */
+export interface FifoAttributes {
+  /** Whether a deduplication id applies to the whole queue or to one message group. It cannot be changed. */
+  readonly deduplicationScope: "queue" | "messageGroup";
+  /** Whether a message without a deduplication id uses the SHA-256 hash of its body as one. */
+  readonly contentBasedDeduplication: boolean;
+}
+
+/** Moves messages that keep failing to a dead-letter queue. */
+export interface DeadLetterPolicy {
+  /** The name of the dead-letter queue. */
+  readonly queue: string;
+  /** How many times a message may be received before it is dead-lettered, from 1 to 1,000. */
+  readonly maximumReceives: number;
+}
+
+/** The attributes of a new queue. Omitted attributes take their defaults. */
+export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };
+
+/**
+ * The attributes to change. Omitted attributes keep their values. `deadLetter: null` removes the dead-letter policy.
+ */
+export type QueueAttributeChanges = {
+  readonly [K in Exclude<keyof QueueAttributes, "deadLetter">]?: QueueAttributes[K];
+} & { readonly deadLetter?: DeadLetterPolicy | null };
+
+/** Options of {@link Client.createQueue}. */
+export interface CreateQueueOptions extends CallOptions {
+  /** The queue's configuration. Omitted attributes take their defaults. */
+  readonly attributes?: NewQueueAttributes;
+  /** Labels for the queue, as names and values. */
+  readonly tags?: Readonly<Record<string, string>>;
+}
+
+/**
+ * The desired attributes of a queue. An omitted attribute keeps its value, or takes its default in a new queue.
+ * `deadLetter: null` means no dead-letter queue.
+ */
+export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter"> & {
+  readonly deadLetter?: DeadLetterPolicy | null | undefined;
+};
+
+/** Options of {@link Client.ensureQueue}. */
+export interface EnsureQueueOptions extends CallOptions {
+  /** The attributes that the queue should have. */
+  readonly attributes?: WantedQueueAttributes;
+}
+
+/** The result of {@link Client.ensureQueue}. */
+export interface EnsuredQueue {
+  /** Whether this call created the queue. */
+  readonly created: boolean;
+  /** The names of the attributes that this call changed. */
+  readonly changed: readonly (keyof QueueAttributes)[];
+}
+
+/** The configuration and message counts of a queue, from {@link Client.describeQueue}. */
+export interface QueueDescription {
+  readonly name: string;
+  readonly attributes: QueueAttributes;
+  readonly tags: Readonly<Record<string, string>>;
+  /** The number of messages that can be received now. */
+  readonly available: number;
+  /** The number of messages that are leased to consumers. */
+  readonly inFlight: number;
+  /** The number of messages whose delay has not elapsed. */
+  readonly delayed: number;
+  /** The number of noisy message groups in a standard queue. See {@link Fairness}. */
+  readonly noisyGroups: number;
+  /** The number of available messages that do not belong to a noisy group. */
+  readonly availableQuiet: number;
+  /** When the queue was created, as a Unix timestamp in milliseconds. */
+  readonly createdAtMs: number;
+  /** When the attributes were last changed, as a Unix timestamp in milliseconds. */
+  readonly modifiedAtMs: number;
+  /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
+  readonly pausedAtMs: number | undefined;
+}
+
+/** Options of {@link Client.listQueues}. */
+export interface ListQueuesOptions extends CallOptions {
+  /** Lists only the names that start with this prefix. */
+  readonly prefix?: string;
+  /** Lists only the names after this one. Pass `nextAfter` of the previous page. */
+  readonly after?: string;
+  /** The page size, from 1 to 1,000. Default: 1,000. */
+  readonly limit?: number;
+}
+
+/** One page of queue names. */
+export interface QueuePage {
+  /** The queue names, in byte order. */
+  readonly queues: readonly string[];
+  /** The value of `after` for the next page, or `undefined` on the last page. */
+  readonly nextAfter: string | undefined;
+}
+
+/** The status of one cluster member. */
+export interface NodeStatus {
+  /** The node id. */
+  readonly id: number;
+  /** One of `leader`, `follower`, `candidate`, `learner`, `probation` and `unknown`. */
+  readonly role: string;
+  /** The URL at which clients reach the node. */
+  readonly clientUrl: string;
+  /** The address at which other nodes reach the node. */
+  readonly peerAddress: string;
+  /** The index of the last Raft log entry that the node is known to have applied. */
+  readonly appliedIndex: number;
+  readonly healthy: boolean;
+  /** Problems that the node reports while it keeps running, such as `disk.full`. Empty if it reports none. */
+  readonly conditions: readonly string[];
+}
+
+/** Options of {@link Client.startMoveTask}. */
+export interface StartMoveTaskOptions extends CallOptions {
+  /** The queue to move the messages to. By default each dead letter returns to the queue that it came from. */
+  readonly destination?: string;
+  /** The maximum number of messages to move per second. By default the server chooses the rate. */
+  readonly messagesPerSecond?: number;
+}
+
+/** A background task that moves the messages of a queue, for example to redrive dead letters. */
+export interface MoveTask {
+  /** The task id, a UUID. */
+  readonly taskId: string;
+  readonly status: MoveTaskStatus;
+  /**
+   * Why the task failed, or `undefined` if it did not: `"no-source"` (a message has no source queue to return to),
+   * `"queue-gone"` (a queue was deleted) or `"too-long"` (the task ran for 36 hours).
+   */
+  readonly failure: string | undefined;
+  /**
+   * The destination queue. It is `undefined` if each message returns to its source queue, or if the destination was
+   * deleted.
+   */
+  readonly destination: string | undefined;
+  /** The rate limit that the task was started with, if any. */
+  readonly messagesPerSecond: number | undefined;
+  /** The number of messages moved so far. */
+  readonly moved: number;
+  /** The number of messages that were available when the task started. */
+  readonly toMove: number;
+  /** When the task started, as a Unix timestamp in milliseconds. */
+  readonly startedAtMs: number;
+}
+
+/** The state of a {@link MoveTask}. */
+export type MoveTaskStatus = "running" | "completed" | "cancelled" | "failed";
+
+/** The members and the leader of a cluster, from {@link Client.clusterStatus}. */
+export interface ClusterStatus {
+  readonly clusterId: string;
+  /** The node id of the leader, or `undefined` while there is none. */
+  readonly leader: number | undefined;
+  /** The current Raft term. */
+  readonly term: number;
+  readonly nodes: readonly NodeStatus[];
+  /** The names of the queues that are paused. */
+  readonly pausedQueues: readonly string[];
+}
+
+/** A client of one cluster. Create one per process. It connects on first use and reconnects automatically. */
+export interface Client extends AsyncDisposable {
+  /**
+   * Returns a handle for the named queue without checking that the queue exists. Throws `INVALID_QUEUE_NAME`. The type
+   * argument in `queue<Order>("orders")` is not checked at run time; use a schema for that.
+   */
+  queue<Data = unknown>(name: string): Queue<Data>;
+  /**
+   * Returns a handle that validates data with a Standard Schema, such as one from Zod, Valibot or ArkType. `send({ data
+   * })` rejects data that does not match, and `message.data` is the schema's output.
+   */
+  queue<S extends StandardSchema>(
+    name: string,
+    options: { readonly schema: S },
+  ): Queue<InputOf<S>, OutputOf<S>, never>;
+  /**
+   * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
+   * `QUEUE_EXISTS` if it exists with different ones.
+   */
+  createQueue(name: string, options?: CreateQueueOptions): Promise<{ readonly created: boolean }>;
+  /**
+   * Makes sure that the queue exists with the given attributes: creates it, changes the attributes that differ, or does
+   * nothing. The call is idempotent, so every process may make it at startup. A name that ends with `.fifo` creates a
+   * FIFO queue. Rejects with `QUEUE_EXISTS` if an attribute that cannot be changed differs.
+   */
+  ensureQueue(name: string, options?: EnsureQueueOptions): Promise<EnsuredQueue>;
+  /** Returns the queue's attributes, tags and message counts. */
+  describeQueue(name: string, options?: CallOptions): Promise<QueueDescription>;
+  /** Returns one page of queue names. */
+  listQueues(options?: ListQueuesOptions): Promise<QueuePage>;
+  /** Changes the given attributes of a queue and keeps the others. */
+  setQueueAttributes(
+    name: string,
+    changes: QueueAttributeChanges,
+    options?: CallOptions,
+  ): Promise<void>;
+  /** Deletes the queue and all its messages. */
+  deleteQueue(name: string, options?: CallOptions): Promise<void>;
+  /** Deletes all messages that are in the queue now. */
+  purgeQueue(name: string, options?: CallOptions): Promise<void>;
+  /**
+   * Pauses delivery: until the queue is resumed, receives return nothing, as if it were empty. Sends still succeed.
+   * Resolves to `changed: false` if the queue was already paused.
+   */
+  pauseQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
+  /**
+   * Resumes delivery, including to receives that are already waiting. Resolves to `changed: false` if the queue was not
+   * paused.
+   */
+  resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
+  /** Returns messages without leasing them or increasing their receive counts. */
+  peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
+  /** Explains why a message is not being delivered right now. */
+  explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
+  /** Returns one sorted page of per-queue message counts and rates. */
+  listQueueFigures(options?: ListQueueFiguresOptions): Promise<QueueFiguresPage>;
+  /**
+   * Starts a background task that moves the messages that are in the queue now, and returns its id. Rejects with
+   * `TASK_RUNNING` if the queue already has a running task.
+   */
+  startMoveTask(name: string, options?: StartMoveTaskOptions): Promise<{ readonly taskId: string }>;
+  /** Returns the queue's ten most recent move tasks, newest first. */
+  listMoveTasks(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
+  /** Cancels a running move task and returns how many messages it moved. Those messages are not moved back. */
+  cancelMoveTask(
+    name: string,
+    taskId: string,
+    options?: CallOptions,
+  ): Promise<{ readonly moved: number }>;
+  /** Returns the cluster's members, leader and paused queues. */
+  clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
+  /**
+   * Stops the client's workers, flushes pending sends and acknowledgements, and closes the connections. Other calls,
+   * including later ones, reject with `CANCELLED`.
+   */
+  close(): Promise<void>;
+}

@@ -1,0 +1,95 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { ManualTime } from "../testing/manual-time.ts";
+import { Batcher, type BatcherConfig } from "./batcher.ts";
+
+const CONFIG: BatcherConfig = {
+  maxEntries: 100,
+  maxBytes: 1_000,
+  lingerMs: 2,
+  maxInFlight: 4,
+  maxPendingBytes: 10_000,
+};
+
+/** A batcher whose lingers end when it is told, and the batches that it started. */
+function batcher(changes: Partial<BatcherConfig> = {}) {
+  const batches: { readonly entries: readonly string[]; readonly done: () => void }[] = [];
+  const time = new ManualTime();
+  const made = new Batcher<string>(time, { ...CONFIG, ...changes }, (entries, done) => {
+    batches.push({ entries, done });
+  });
+  return {
+    batches,
+    time,
+    made,
+    sent: () => batches.map(({ entries }) => entries.join("")),
+    add: (entry: string) => made.add(entry, 1),
+  };
+}
+
+test("callers whose batch has ended share the next one with those that waited", async () => {
+  const { batches, add } = batcher();
+  add("a1");
+  add("b1");
+  await turn();
+  add("c1");
+  await turn();
+  expect(batches.map(({ entries }) => entries)).toEqual([["a1", "b1"]]);
+  // The callers hear of it and go on some promises later.
+  batches[0]?.done();
+  for (const next of ["a2", "b2"]) {
+    void Promise.resolve()
+      .then(() => undefined)
+      .then(() => add(next));
+  }
+  await turn();
+  expect(batches.map(({ entries }) => entries)).toEqual([
+    ["a1", "b1"],
+    ["c1", "a2", "b2"],
+  ]);
+});
+
+test("who comes alone waits for nobody, and many who come together share batches", async () => {
+  const { time, sent, add } = batcher();
+  for (const entry of ["a", "b", "c"]) {
+    add(entry);
+    await turn();
+  }
+  expect(sent()).toEqual(["a", "b", "c"]);
+  for (const entry of ["d", "e"]) add(entry);
+  await turn();
+  add("f");
+  await turn();
+  expect(sent()).toEqual(["a", "b", "c", "de"]);
+  await time.advance(2);
+  expect(sent()).toEqual(["a", "b", "c", "de"]);
+});
+
+test("patient entries wait for others for a while, unless somebody is in a hurry", async () => {
+  const { batches, time, made, sent } = batcher({ deferMs: 10 });
+  const add = (entry: string, isPatient = true): void => void made.add(entry, 1, isPatient);
+  add("a");
+  await turn();
+  batches[0]?.done();
+  for (const entry of ["b", "c"]) {
+    add(entry);
+    await time.advance(4);
+  }
+  expect(sent()).toEqual(["a"]);
+  await time.advance(2);
+  batches[1]?.done();
+  add("d");
+  await turn();
+  expect(sent()).toEqual(["a", "bc"]);
+  add("e", false);
+  await turn();
+  expect(sent()).toEqual(["a", "bc", "de"]);
+  add("f");
+  made.flush();
+  expect(sent()).toEqual(["a", "bc", "de", "f"]);
+  for (const entry of "0123456789") add(entry);
+  batches[2]?.done();
+  batches[3]?.done();
+  await turn();
+  expect(sent().at(-1)).toBe("0123456789");
+});

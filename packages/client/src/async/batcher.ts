@@ -1,0 +1,185 @@
+/**
+ * Combines entries into batches.
+ *
+ * A partial batch is sent at the end of the current event-loop iteration, unless a batch that started less than
+ * `lingerMs` ago is still in flight. In that case it is sent when that batch completes or the linger time elapses. An
+ * occasional caller therefore never waits, while concurrent callers share frames. When entries arrive one at a time,
+ * far apart, they do not linger either, because no others are likely to join them.
+ *
+ * Entries that no caller awaits may be marked as deferrable. They wait a little longer, so that a stream of them costs
+ * the cluster a few WAL writes instead of one each, which keeps the disks free for calls that are awaited.
+ */
+
+import type { Timers } from "../api/transport.ts";
+import { ArrivalRate } from "./arrival-rate.ts";
+
+/** The size and concurrency limits of a batcher. */
+export interface BatcherConfig {
+  readonly maxEntries: number;
+  readonly maxBytes: number;
+  readonly lingerMs: number;
+  /** Whether entries linger even when they arrive one at a time. Default: false. */
+  readonly alwaysLingers?: boolean;
+  readonly maxInFlight: number;
+  /** The maximum number of bytes that may wait to be sent. */
+  readonly maxPendingBytes: number;
+  /** How long after the start of the previous batch a batch of only deferrable entries may start. Default: 0. */
+  readonly deferMs?: number;
+}
+
+/**
+ * This many deferrable entries are sent without further delay, which bounds the work that is repeated after a crash.
+ */
+const DEFERRED_MAX = 10;
+
+/** Sends one batch and calls `done` once when it has succeeded or failed. */
+export type StartBatch<E> = (entries: E[], done: () => void) => void;
+
+/** Batches one kind of request for one queue. */
+export class Batcher<E> {
+  readonly #timers: Timers;
+  readonly #config: BatcherConfig;
+  readonly #start: StartBatch<E>;
+  #entries: E[] = [];
+  #sizes: number[] = [];
+  #bytes = 0;
+  readonly #arrivals = new ArrivalRate();
+  #inFlight = 0;
+  #isFlushScheduled = false;
+  #lastStartMs = Number.NEGATIVE_INFINITY;
+  /** Whether a waiting entry must be sent without the delay for deferrable entries. */
+  #isUrgent = false;
+  #lingerEndsMs = 0;
+  /** The number of entries in the previous batch. */
+  #lastCount = 0;
+  #cancelLinger: (() => void) | undefined;
+  #whenIdle: (() => void)[] = [];
+
+  constructor(timers: Timers, config: BatcherConfig, start: StartBatch<E>) {
+    this.#timers = timers;
+    this.#config = config;
+    this.#start = start;
+  }
+
+  /** The entries that have not been sent yet. */
+  get waiting(): readonly E[] {
+    return this.#entries;
+  }
+
+  /** Adds an entry of the given size. Returns false, and adds nothing, if too many bytes are already waiting. */
+  add(entry: E, bytes: number, isDeferrable = false): boolean {
+    if (this.#bytes + bytes > this.#config.maxPendingBytes && this.#entries.length > 0) {
+      return false;
+    }
+    this.#entries.push(entry);
+    this.#sizes.push(bytes);
+    this.#bytes += bytes;
+    const { lingerMs, deferMs = 0 } = this.#config;
+    if (isDeferrable && deferMs > 0 && !this.#isUrgent && this.#entries.length < DEFERRED_MAX) {
+      this.#linger(deferMs);
+      return true;
+    }
+    this.#isUrgent = true;
+    if (this.#inFlight === 0 || this.#isLoneEntry()) this.#flushOnNextTick();
+    else if (this.#isFull()) this.#sendFullBatches();
+    else this.#linger(lingerMs);
+    return true;
+  }
+
+  /** Flushes, and resolves when no entry is waiting or in flight. */
+  idle(): Promise<void> {
+    this.flush();
+    if (this.#inFlight === 0 && this.#entries.length === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenIdle.push(resolve));
+  }
+
+  #isFull(): boolean {
+    return this.#entries.length >= this.#config.maxEntries || this.#bytes >= this.#config.maxBytes;
+  }
+
+  #isLoneEntry(): boolean {
+    if (this.#config.alwaysLingers === true) return false;
+    return this.#lastCount === 1 && this.#entries.length === 1 && this.#arrivals.isSparse;
+  }
+
+  #flushOnNextTick(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    // Flush after pending promises have run, so that the callers of a batch that just completed can join the next one.
+    process.nextTick(() => {
+      this.#isFlushScheduled = false;
+      this.flush();
+    });
+  }
+
+  /**
+   * Schedules a flush for `ms` after the start of the previous batch, or for this iteration if that time has passed.
+   */
+  #linger(ms: number): void {
+    const endsMs = this.#lastStartMs + ms;
+    if (this.#cancelLinger !== undefined && this.#lingerEndsMs <= endsMs) return;
+    const delayMs = endsMs - this.#timers.nowMs();
+    if (delayMs <= 0) {
+      this.#flushOnNextTick();
+      return;
+    }
+    this.#cancelLinger?.();
+    this.#lingerEndsMs = endsMs;
+    this.#cancelLinger = this.#timers.schedule(delayMs, () => {
+      this.#cancelLinger = undefined;
+      this.flush();
+    });
+  }
+
+  #sendFullBatches(): void {
+    while (this.#isFull() && this.#inFlight < this.#config.maxInFlight) this.#startOne();
+  }
+
+  /**
+   * Sends the waiting entries, including deferrable ones, up to `maxInFlight`. The rest is sent as batches complete.
+   */
+  flush(): void {
+    this.#isUrgent = this.#entries.length > 0;
+    while (this.#entries.length > 0 && this.#inFlight < this.#config.maxInFlight) this.#startOne();
+  }
+
+  #startOne(): void {
+    const { maxEntries, maxBytes } = this.#config;
+    let count = 0;
+    let bytes = 0;
+    while (count < this.#entries.length && count < maxEntries) {
+      const size = this.#sizes[count] ?? 0;
+      if (count > 0 && bytes + size > maxBytes) break;
+      bytes += size;
+      count += 1;
+    }
+    const batch = this.#entries.splice(0, count);
+    this.#sizes.splice(0, count);
+    this.#bytes -= bytes;
+    this.#inFlight += 1;
+    this.#lastStartMs = this.#timers.nowMs();
+    this.#arrivals.record(count, this.#lastStartMs);
+    this.#lastCount = count;
+    if (this.#entries.length === 0) {
+      this.#isUrgent = false;
+      this.#cancelLinger?.();
+      this.#cancelLinger = undefined;
+    }
+    let ended = false;
+    this.#start(batch, () => {
+      if (ended) return;
+      ended = true;
+      this.#onBatchDone();
+    });
+  }
+
+  #onBatchDone(): void {
+    this.#inFlight -= 1;
+    // The entries that arrived while this batch was in flight form the next one.
+    if (this.#isUrgent) this.#flushOnNextTick();
+    if (this.#inFlight > 0 || this.#entries.length > 0) return;
+    const waiting = this.#whenIdle;
+    this.#whenIdle = [];
+    for (const resolve of waiting) resolve();
+  }
+}

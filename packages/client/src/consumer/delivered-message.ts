@@ -1,0 +1,271 @@
+/** A received message: a lazy view of the response bytes, with methods to acknowledge, extend and release it. */
+import { inspect } from "node:util";
+import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
+import type { Timers } from "../api/transport.ts";
+import type { CallOptions, Message, ReceiptOutcome } from "../api/types.ts";
+import { noop } from "../async/noop.ts";
+import { withDeadline } from "../rpc/with-deadline.ts";
+import { CALL_RULES, checkLease, checkOptions, RELEASE_RULES } from "../validation/arguments.ts";
+import type { ParsedData } from "../validation/data-schema.ts";
+import type { LeaseBatch, Leased } from "./lease-batch.ts";
+import { PackedMessage } from "./packed-message.ts";
+import type { ReceiptAction, ReceiptRef, Receipts } from "./receipts.ts";
+
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** What a message needs from the queue that it was received from. */
+export interface MessageContext {
+  readonly queue: string;
+  readonly receipts: Receipts;
+  readonly timers: Timers;
+}
+
+/** The implementation of `Message`. Members outside that interface are internal to workers and lease tracking. */
+export class DeliveredMessage implements Message, Leased {
+  readonly #hot: HotReceivedMessage;
+  readonly #context: MessageContext;
+  #attributes: Record<string, string | Uint8Array> | undefined;
+  /** The earliest monotonic time at which the lease may expire. */
+  deadlineMs: number;
+  /** The length of the lease when it was granted. */
+  readonly leaseMs: number;
+  #parsed: ParsedData | undefined;
+  /** Whether a tombstone or release has been requested, so that the worker need not request one. */
+  settled = false;
+  /** Private, so that cloning a message does not also clone the other messages of its batch. */
+  #batch: LeaseBatch | undefined;
+  batchIndex = 0;
+  isStarted = false;
+  handlerIndex = 0;
+  /** Private for the same reason. */
+  #onSettled: (isDeleted: boolean) => void = noop;
+
+  /** `respondedMs` is the earliest monotonic time at which the node may have sent the response. */
+  constructor(hot: HotReceivedMessage, context: MessageContext, respondedMs: number) {
+    this.#hot = hot;
+    this.#context = context;
+    this.leaseMs = hot.leaseRemainingMs;
+    // Round down, because V8 stores small integers inline but allocates for other numbers, and many messages may be
+    // held.
+    this.deadlineMs = Math.floor(respondedMs) + hot.leaseRemainingMs;
+  }
+
+  get batch(): LeaseBatch | undefined {
+    return this.#batch;
+  }
+
+  set batch(batch: LeaseBatch | undefined) {
+    this.#batch = batch;
+  }
+
+  /** Returns the fields that loggers and `JSON.stringify` show. */
+  toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
+    const { id, queue, text, attributes, receiveCount } = this;
+    return { id, queue, text, attributes, receiveCount };
+  }
+
+  get id(): string {
+    return this.#hot.messageId;
+  }
+
+  get queue(): string {
+    return this.#context.queue;
+  }
+
+  get body(): Uint8Array {
+    return this.#hot.body;
+  }
+
+  get text(): string {
+    return utf8.decode(this.#hot.body);
+  }
+
+  json(): unknown {
+    try {
+      return JSON.parse(this.text);
+    } catch (cause) {
+      throw new KQueueyError("INVALID_MESSAGE", `the body of message ${this.id} is not JSON`, {
+        cause,
+      });
+    }
+  }
+
+  get data(): unknown {
+    this.#parsed ??= this.#readJson();
+    if ("dataError" in this.#parsed) throw this.#parsed.dataError;
+    return this.#parsed.value;
+  }
+
+  #readJson(): ParsedData {
+    try {
+      return { value: this.json() };
+    } catch (error) {
+      return { dataError: KQueueyError.from(error) };
+    }
+  }
+
+  /** The error that reading `data` throws, if any. Without a schema it is undefined until `data` has been read. */
+  get dataError(): KQueueyError | undefined {
+    return this.#parsed !== undefined && "dataError" in this.#parsed
+      ? this.#parsed.dataError
+      : undefined;
+  }
+
+  /** Stores the result of validating the body against a schema. */
+  setData(parsed: ParsedData): void {
+    this.#parsed = parsed;
+  }
+
+  get attributes(): Readonly<Record<string, string | Uint8Array>> {
+    // `Object.fromEntries` is safe for an attribute named `__proto__`, unlike assignment.
+    this.#attributes ??= Object.fromEntries(
+      this.#hot.attributes.map(({ name, type, value }) => {
+        const isBinary = type === "Binary" || type.startsWith("Binary.");
+        return [name, isBinary ? value : utf8.decode(value)];
+      }),
+    );
+    return this.#attributes;
+  }
+
+  /** The attributes as they were sent, with their data types. */
+  get typedAttributes(): readonly HotAttribute[] {
+    return this.#hot.attributes;
+  }
+
+  get traceHeader(): string | undefined {
+    return this.#hot.traceHeader;
+  }
+
+  get sender(): string {
+    return this.#hot.sender;
+  }
+
+  get sentAtMs(): number {
+    return this.#hot.sentAtMs;
+  }
+
+  get firstReceivedAtMs(): number {
+    return this.#hot.firstReceivedAtMs;
+  }
+
+  get receiveCount(): number {
+    return this.#hot.receiveCount;
+  }
+
+  get lastError(): string | undefined {
+    const { lastFailure } = this.#hot;
+    if (lastFailure !== undefined) return lastFailure;
+    // A dead letter that a worker copied carries its reason in an attribute.
+    const { DeadLetterReason: reason } = this.attributes;
+    return typeof reason === "string" ? reason : undefined;
+  }
+
+  get fencingToken(): number {
+    return this.#hot.fencingToken;
+  }
+
+  get deadLetterSource(): string | undefined {
+    const { deadLetterSource } = this.#hot;
+    if (deadLetterSource !== undefined) return deadLetterSource;
+    // A dead letter that a worker copied carries its source in an attribute.
+    const { DeadLetterSource: source } = this.attributes;
+    return typeof source === "string" ? source : undefined;
+  }
+
+  get groupId(): string | undefined {
+    return this.#hot.groupId;
+  }
+
+  get sequenceNumber(): string | undefined {
+    return this.#hot.sequenceNumber;
+  }
+
+  get deduplicationId(): string | undefined {
+    return this.#hot.deduplicationId;
+  }
+
+  /** The internal reference to this delivery, which avoids building the receipt handle where possible. */
+  get receipt(): ReceiptRef {
+    return this.#hot instanceof PackedMessage ? this.#hot : this.#hot.receiptHandle;
+  }
+
+  get receiptHandle(): string {
+    return this.#hot.receiptHandle;
+  }
+
+  remainingMs(): number {
+    return Math.max(0, this.deadlineMs - this.#context.timers.nowMs());
+  }
+
+  async ack(options: CallOptions = {}): Promise<boolean> {
+    checkOptions("ack", options, CALL_RULES);
+    this.settled = true;
+    try {
+      const isDeleted = await this.#perform("tombstone", 0, options);
+      if (!isDeleted) this.#onSettled(false);
+      return isDeleted;
+    } catch (error) {
+      // The message may still exist, so let the handler's result decide. A failed release is not reset in this way,
+      // because the worker would then delete the message.
+      this.settled = false;
+      this.#onSettled(false);
+      throw error;
+    }
+  }
+
+  async release(options: CallOptions & { readonly delayMs?: number } = {}): Promise<boolean> {
+    checkOptions("release", options, RELEASE_RULES);
+    this.settled = true;
+    this.#onSettled(false);
+    return this.#perform("release", options.delayMs ?? 0, options);
+  }
+
+  async extend(visibilityTimeoutMs: number, options: CallOptions = {}): Promise<boolean> {
+    checkOptions("extend", options, CALL_RULES);
+    checkLease(visibilityTimeoutMs);
+    return this.#perform("extend", visibilityTimeoutMs, options);
+  }
+
+  /** Records a successful extension: the lease lasts at least `ms` from `sentMs`. */
+  extended(ms: number, sentMs: number): void {
+    this.deadlineMs = sentMs + ms;
+    // As in Amazon SQS, a visibility timeout of 0 releases the message.
+    if (ms === 0) this.done(false);
+    else this.#batch?.policy.extended(this);
+  }
+
+  /** Records a successful tombstone or release. The lease has ended, even if the handler keeps running. */
+  done(isDeleted: boolean): void {
+    this.settled = true;
+    this.#batch?.policy.done(this);
+    this.#onSettled(isDeleted);
+  }
+
+  /** Registers a callback that learns whether the message was deleted, each time it is acknowledged or released. */
+  whenSettled(callback: (isDeleted: boolean) => void): void {
+    this.#onSettled = callback;
+  }
+
+  #perform(action: ReceiptAction, ms: number, options: CallOptions): Promise<boolean> {
+    return withDeadline(this.#context.timers, options, (resolve, reject) => {
+      const settle = (result: ReceiptOutcome, sentMs: number): void => {
+        if (result.outcome === "error") {
+          reject(result.error);
+          return;
+        }
+        const effective = result.outcome === "effective";
+        if (effective && action === "extend") this.extended(ms, sentMs);
+        else if (effective) this.done(action === "tombstone");
+        resolve(effective);
+      };
+      const entry = { receipt: this.receipt, ms, settle, endsMs: 0 };
+      this.#context.receipts.addAwaited(action, entry, options.timeoutMs);
+    });
+  }
+}
+
+Object.defineProperty(DeliveredMessage.prototype, inspect.custom, {
+  value(this: DeliveredMessage): unknown {
+    return this.toJSON();
+  },
+});

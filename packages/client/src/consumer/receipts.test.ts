@@ -1,0 +1,69 @@
+/** How long tombstones, extensions and releases wait for the cluster: each as long as its caller says. */
+import { KQueueyError } from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import type { Message } from "../api/types.ts";
+import { createClient } from "../client.ts";
+import { createTestCluster } from "../testing/index.ts";
+
+async function start(count: number) {
+  const cluster = createTestCluster({ time: "manual" });
+  const { endpoints, transport } = cluster;
+  const client = createClient({ endpoints, transport });
+  await client.createQueue("jobs");
+  const jobs = client.queue("jobs");
+  await jobs.sendBatch(Array.from({ length: count }, (_, i) => `${i}`));
+  const messages = await jobs.receive({ maxMessages: count, visibilityTimeoutMs: 3_600_000 });
+  const ended: string[] = [];
+  const note = (name: string, call: Promise<unknown>): void => {
+    const tell = (outcome: unknown): void => {
+      const text = KQueueyError.is(outcome) ? outcome.code : String(outcome);
+      ended.push(`${name} ${text} ${transport.timers.nowMs() - sinceMs}`);
+    };
+    call.then(tell, tell);
+  };
+  const sinceMs = transport.timers.nowMs();
+  return { cluster, client, jobs, messages, ended, note };
+}
+
+test.each<[string, (message: Message, timeoutMs: number) => Promise<boolean>]>([
+  ["ack", (message, timeoutMs) => message.ack({ timeoutMs })],
+  ["release", (message, timeoutMs) => message.release({ timeoutMs })],
+  ["extend", (message, timeoutMs) => message.extend(60_000, { timeoutMs })],
+])("%s waits as long as its caller says, beside others that do not", async (_, act) => {
+  const { cluster, messages, ended, note } = await start(3);
+  cluster.elect(undefined);
+  const [patient, hurried, usual] = messages;
+  if (patient !== undefined) note("patient", act(patient, 120_000));
+  if (hurried !== undefined) note("hurried", act(hurried, 5_000));
+  if (usual !== undefined) note("usual", usual.ack());
+  await cluster.advance(60_000);
+  expect(ended).toEqual(["hurried DEADLINE_EXCEEDED 5000", "usual UNAVAILABLE 30000"]);
+  cluster.elect(1);
+  await cluster.advance(5_000);
+  expect(ended.at(-1)).toMatch(/^patient true /);
+});
+
+test("whoever comes while nothing goes on waits no longer than others", async () => {
+  const { cluster, jobs, messages, ended, note } = await start(20);
+  cluster.elect(undefined);
+  const acks = messages.slice(0, 10);
+  for (const message of acks) {
+    note("ack", message.ack());
+    await cluster.advance(100);
+  }
+  note("list", jobs.tombstone(messages.slice(10)));
+  await cluster.advance(31_000);
+  expect(ended).toHaveLength(11);
+});
+
+test("a client closes within a minute, though somebody would wait for an ack for ever", async () => {
+  const { cluster, client, messages, ended, note } = await start(1);
+  cluster.elect(undefined);
+  for (const message of messages) {
+    note("ack", message.ack({ timeoutMs: Number.POSITIVE_INFINITY }));
+  }
+  await cluster.settle();
+  note("close", client.close());
+  await cluster.advance(61_000);
+  expect(ended).toEqual(["close undefined 60000", "ack CANCELLED 60000"]);
+});

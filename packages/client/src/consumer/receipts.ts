@@ -1,0 +1,319 @@
+/**
+ * Sends the tombstones, extensions and releases of one queue. Single entries and short lists are combined into shared
+ * batches, without a promise per entry. Long lists get their own batches.
+ */
+import {
+  decodeReceiptResponse,
+  encodeExtendRequest,
+  encodeReleaseRequest,
+  encodeTombstoneRequest,
+  type HotIndexedReceiptResult,
+  KQueueyError,
+  METHOD,
+  RELAXED_LIMITS,
+  type WireWriter,
+} from "@kqueuey/contract";
+import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
+import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import { noop } from "../async/noop.ts";
+import type { RequestIds } from "../rpc/request-ids.ts";
+import type { Call, RpcClient } from "../rpc/rpc-client.ts";
+import { timeLeft, withDeadline } from "../rpc/with-deadline.ts";
+import { type PackedMessage, receiptRunsOf } from "./packed-message.ts";
+
+/** Refers to a delivery by its receipt handle or, more cheaply, by its row in a packed response. */
+export type ReceiptRef = string | PackedMessage;
+
+/**
+ * An operation on a delivery. `releaseUnprocessed` releases a message that no handler started, and undoes its receive
+ * count.
+ */
+export type ReceiptAction = "tombstone" | "extend" | "release" | "releaseUnprocessed";
+
+/** A delivery and the arguments of the operation on it. */
+export interface ReceiptOperation {
+  readonly receipt: ReceiptRef;
+  /** The new lease length for an extension, or the delay for a release, in milliseconds. Other actions ignore it. */
+  readonly ms: number;
+  /** For a release: why processing failed. The next consumer reads it as `lastError`. */
+  readonly failure?: string | undefined;
+  /** For a release: the failure is permanent, so the message is dead-lettered. */
+  readonly isFinal?: true | undefined;
+}
+
+/** An operation with callbacks, one of which is called once with its result. */
+export interface ReceiptEntry extends ReceiptOperation {
+  /** `sentMs` is the monotonic time of the first attempt. The node cannot have acted before it. */
+  settle(outcome: ReceiptOutcome, sentMs: number): void;
+  /** If present, this is called instead of `settle` when the whole batch fails. */
+  fail?(error: KQueueyError): void;
+}
+
+/** An entry that a caller is awaiting. */
+export interface AwaitedEntry extends ReceiptEntry {
+  /** The caller's deadline in monotonic milliseconds. It is set when the entry is added. */
+  endsMs: number;
+}
+
+interface BatchResponse {
+  readonly exceptions: readonly HotIndexedReceiptResult[];
+  readonly sentMs: number;
+}
+
+const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
+const BATCH_MAX = RELAXED_LIMITS.batchEntries.max;
+/** The maximum number of batches in flight per batcher. */
+const IN_FLIGHT_MAX = 4;
+/** As with sends, an entry that arrives while a batch is in flight joins the next batch. */
+const LINGER_MS = 20;
+/** Lists up to this length share batches with other entries. Longer lists justify their own calls. */
+const SHORT_LIST_MAX = 64;
+/** A safety limit only. Pending receipts are normally bounded by the number of messages that the client holds. */
+const PENDING_BYTES_MAX = 67_108_864;
+/** The approximate size of one receipt in a request. */
+const RECEIPT_BYTES = 55;
+const BATCHES: BatcherConfig = {
+  maxEntries: BATCH_MAX,
+  maxBytes: Number.POSITIVE_INFINITY,
+  lingerMs: LINGER_MS,
+  maxInFlight: IN_FLIGHT_MAX,
+  maxPendingBytes: PENDING_BYTES_MAX,
+};
+
+/** Batches the receipt operations of one queue. */
+export class Receipts {
+  readonly #queue: string;
+  readonly #rpc: RpcClient;
+  readonly #ids: RequestIds;
+  /** The batchers for entries that no caller awaits. */
+  readonly #batchers: { readonly [A in ReceiptAction]: Batcher<ReceiptEntry> };
+  /**
+   * The batchers for awaited entries, created on demand. Entries with a longer timeout than the default get separate
+   * batchers, because during an outage they would delay the entries that are queued behind them.
+   */
+  readonly #awaited = new Map<string, Batcher<AwaitedEntry>>();
+
+  /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds, deferMs = 0) {
+    this.#queue = queue;
+    this.#rpc = rpc;
+    this.#ids = ids;
+    const batcher = (action: ReceiptAction) => {
+      const config = { ...BATCHES, patienceMs: action === "tombstone" ? deferMs : 0 };
+      return new Batcher<ReceiptEntry>(rpc.timers, config, (entries, done) =>
+        this.#runBatch(action, entries, { options: {}, done }),
+      );
+    };
+    this.#batchers = {
+      tombstone: batcher("tombstone"),
+      extend: batcher("extend"),
+      release: batcher("release"),
+      releaseUnprocessed: batcher("releaseUnprocessed"),
+    };
+  }
+
+  /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
+  add(action: ReceiptAction, entry: ReceiptEntry, isDeferrable = false): void {
+    if (!this.#batchers[action].add(entry, RECEIPT_BYTES, isDeferrable)) this.#rejectEntry(entry);
+  }
+
+  /** Like `add`, for a caller that awaits the result for up to `timeoutMs`. */
+  addAwaited(
+    action: ReceiptAction,
+    entry: AwaitedEntry,
+    timeoutMs: number = this.#rpc.timeoutMs,
+  ): void {
+    entry.endsMs = this.#rpc.timers.nowMs() + timeoutMs;
+    const batcher = this.#awaitedBatcher(action, timeoutMs > this.#rpc.timeoutMs);
+    if (!batcher.add(entry, RECEIPT_BYTES)) this.#rejectEntry(entry);
+  }
+
+  #awaitedBatcher(action: ReceiptAction, isLonger: boolean): Batcher<AwaitedEntry> {
+    const name = isLonger ? `${action} longer` : action;
+    let batcher = this.#awaited.get(name);
+    if (batcher === undefined) {
+      const { timers } = this.#rpc;
+      batcher = new Batcher<AwaitedEntry>(timers, BATCHES, (entries, done) => {
+        const options = { timeoutMs: timeLeft(entries, timers.nowMs()) };
+        this.#runBatch(action, entries, { options, done });
+      });
+      this.#awaited.set(name, batcher);
+    }
+    return batcher;
+  }
+
+  #rejectEntry(entry: ReceiptEntry): void {
+    const message =
+      "too many acknowledgements, extensions or releases are pending in this client; await some";
+    failEntry(entry, new KQueueyError("THROTTLED", message), this.#rpc.timers.nowMs());
+  }
+
+  /** Sends deferred tombstones now. */
+  flush(): void {
+    this.#batchers.tombstone.flush();
+  }
+
+  /** Applies the action to all entries and returns their outcomes in order. Rejects if a whole batch fails. */
+  async all(
+    action: ReceiptAction,
+    entries: readonly ReceiptOperation[],
+    options: CallOptions,
+  ): Promise<ReceiptOutcome[]> {
+    const isShort = entries.length > 0 && entries.length <= SHORT_LIST_MAX;
+    if (isShort && options.signal === undefined && options.timeoutMs === undefined) {
+      return this.#allInSharedBatches(action, entries);
+    }
+    const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
+    const batches: Promise<void>[] = [];
+    for (let start = 0; start < entries.length; start += BATCH_MAX) {
+      const batch = entries.slice(start, start + BATCH_MAX);
+      const response = this.#rpc.call(this.#call(action, batch), options);
+      batches.push(
+        response.then(({ exceptions }) => {
+          for (const result of exceptions) outcomes[start + result.index] = toOutcome(result);
+        }),
+      );
+    }
+    await allSettledOrThrow(batches);
+    return outcomes;
+  }
+
+  /** Like `all`, but shares batches with other callers. */
+  #allInSharedBatches(
+    action: ReceiptAction,
+    entries: readonly ReceiptOperation[],
+  ): Promise<ReceiptOutcome[]> {
+    return new Promise((resolve, reject) => {
+      const outcomes: ReceiptOutcome[] = entries.map(() => EFFECTIVE);
+      let pending = entries.length;
+      let failed: KQueueyError | undefined;
+      const end = (): void => {
+        pending -= 1;
+        if (pending > 0) return;
+        if (failed === undefined) resolve(outcomes);
+        else reject(failed);
+      };
+      entries.forEach(({ receipt, ms }, at) => {
+        const settle = (outcome: ReceiptOutcome): void => {
+          outcomes[at] = outcome;
+          end();
+        };
+        const fail = (error: KQueueyError): void => {
+          failed ??= error;
+          end();
+        };
+        this.addAwaited(action, { receipt, ms, settle, fail, endsMs: 0 });
+      });
+    });
+  }
+
+  /**
+   * Flushes, and resolves when no entry is waiting or in flight. It waits at most twice the default timeout, which is
+   * enough for an entry with that timeout to be queued and then sent.
+   */
+  async idle(): Promise<void> {
+    const { timers, timeoutMs } = this.#rpc;
+    const batchers = [...Object.values(this.#batchers), ...this.#awaited.values()];
+    const all = Promise.all(batchers.map((batcher) => batcher.idle()));
+    const whenIdle = (resolve: () => void): void => void all.then(resolve);
+    await withDeadline<void>(timers, { timeoutMs: 2 * timeoutMs }, whenIdle).catch(noop);
+  }
+
+  #runBatch(
+    action: ReceiptAction,
+    entries: readonly ReceiptEntry[],
+    { options, done }: { readonly options: CallOptions; readonly done: () => void },
+  ): void {
+    this.#rpc.call(this.#call(action, entries), options).then(
+      ({ exceptions, sentMs }) => {
+        done();
+        const byIndex = new Map(exceptions.map((result) => [result.index, result]));
+        entries.forEach((entry, index) => {
+          const exception = byIndex.get(index);
+          entry.settle(exception === undefined ? EFFECTIVE : toOutcome(exception), sentMs);
+        });
+      },
+      (thrown: unknown) => {
+        done();
+        const error = KQueueyError.from(thrown);
+        const nowMs = this.#rpc.timers.nowMs();
+        for (const entry of entries) failEntry(entry, error, nowMs);
+      },
+    );
+  }
+
+  #call(action: ReceiptAction, entries: readonly ReceiptOperation[]): Call<BatchResponse> {
+    const head = { queue: this.#queue, omitSuccesses: true, requestId: this.#ids.next() };
+    return {
+      method: METHOD[action === "releaseUnprocessed" ? "release" : action],
+      queue: this.#queue,
+      mutates: true,
+      isLongPoll: false,
+      write: (writer) => writeRequest(writer, action, head, entries),
+      read: (bytes, start, timing) => ({
+        exceptions: decodeReceiptResponse(bytes, start),
+        sentMs: timing.firstSentMs,
+      }),
+    };
+  }
+}
+
+function writeRequest(
+  writer: WireWriter,
+  action: ReceiptAction,
+  head: { readonly queue: string; readonly omitSuccesses: boolean; readonly requestId: string },
+  entries: readonly ReceiptOperation[],
+): void {
+  switch (action) {
+    case "tombstone": {
+      const receipts = entries.map(({ receipt }) => receipt);
+      const runs = receiptRunsOf(receipts);
+      const receiptHandles = runs === undefined ? receipts.map(handleOf) : [];
+      encodeTombstoneRequest(writer, { receiptHandles, runs: runs ?? [], ...head });
+      return;
+    }
+    case "extend":
+      encodeExtendRequest(writer, {
+        ...head,
+        entries: entries.map(({ receipt, ms }) => ({
+          receiptHandle: handleOf(receipt),
+          visibilityTimeoutMs: ms,
+        })),
+      });
+      return;
+    case "release":
+    case "releaseUnprocessed":
+      encodeReleaseRequest(writer, {
+        ...head,
+        notBegun: action === "releaseUnprocessed",
+        entries: entries.map(({ receipt, ms, failure, isFinal }) => ({
+          receiptHandle: handleOf(receipt),
+          delayMs: ms,
+          ...(failure !== undefined && { failure }),
+          ...(isFinal && { isFinal }),
+        })),
+      });
+      return;
+  }
+}
+
+function failEntry(entry: ReceiptEntry, error: KQueueyError, nowMs: number): void {
+  if (entry.fail === undefined) entry.settle({ outcome: "error", error }, nowMs);
+  else entry.fail(error);
+}
+
+function handleOf(receipt: ReceiptRef): string {
+  return typeof receipt === "string" ? receipt : receipt.receiptHandle;
+}
+
+function toOutcome(result: HotIndexedReceiptResult): ReceiptOutcome {
+  if (!result.ok) return { outcome: "error", error: result.error };
+  return result.effective ? EFFECTIVE : { outcome: result.reason };
+}
+
+/** Waits for all promises and then throws the first error, so that nothing is still running when the caller resumes. */
+export async function allSettledOrThrow(promises: readonly Promise<void>[]): Promise<void> {
+  for (const settled of await Promise.allSettled(promises)) {
+    if (settled.status === "rejected") throw settled.reason;
+  }
+}

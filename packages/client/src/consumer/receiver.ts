@@ -1,0 +1,166 @@
+/**
+ * Receives messages from one queue. Compatible long polls share one call. Messages that arrive after their caller has
+ * cancelled are released without counting the receive.
+ */
+import {
+  decodeReceiveResponse,
+  encodeReceiveRequest,
+  isFifoQueueName,
+  METHOD,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { ReceiveOptions } from "../api/types.ts";
+import type { RequestIds } from "../rpc/request-ids.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
+import { DeliveredMessage, type MessageContext } from "./delivered-message.ts";
+import { unpackMessages } from "./packed-message.ts";
+import { SharedPolls } from "./shared-polls.ts";
+
+/** How much longer than its wait time a receive may take before it times out. */
+const TRANSIT_MS = 10_000;
+/** The maximum number of distinct visibility timeouts for which polls are shared. */
+const SHARED_TIMEOUTS_MAX = 16;
+
+/** Implements `receive` for one queue. */
+export class Receiver {
+  readonly #context: MessageContext;
+  readonly #rpc: RpcClient;
+  readonly #ids: RequestIds;
+  /** Shared polls by visibility timeout. The key undefined stands for the queue's default. */
+  readonly #shared = new Map<number | undefined, SharedPolls>();
+
+  /** The number of cancelled calls that may still get a response, plus the messages that are being released. */
+  #pendingCleanups = 0;
+  #whenDrained: (() => void)[] = [];
+
+  constructor(context: MessageContext, rpc: RpcClient, ids: RequestIds) {
+    this.#context = context;
+    this.#rpc = rpc;
+    this.#ids = ids;
+  }
+
+  /** `isUnshared` forces a separate call, for a worker that wants several concurrent polls. */
+  receive(options: ReceiveOptions, isUnshared = false): Promise<DeliveredMessage[]> {
+    if (isUnshared) return this.#receive(options);
+    const { maxMessages = 1, waitMs = 0, maxBytes, attemptId, visibilityTimeoutMs } = options;
+    // FIFO receives are never shared, because one response could give messages of the same group to two callers.
+    const isPlain = maxBytes === undefined && attemptId === undefined;
+    if (!isPlain || isFifoQueueName(this.#context.queue)) return this.#receive(options);
+    if (!isShareable(maxMessages, 1, RELAXED_LIMITS.batchEntries.max / 10)) {
+      return this.#receive(options);
+    }
+    if (!isShareable(waitMs, 1, RELAXED_LIMITS.receiveWaitMs.max)) return this.#receive(options);
+    const { signal, timeoutMs } = options;
+    return this.#sharedWith(visibilityTimeoutMs).poll(
+      { maxMessages, waitMs },
+      { signal, timeoutMs },
+    );
+  }
+
+  get isDrained(): boolean {
+    return this.#pendingCleanups === 0;
+  }
+
+  /** Resolves when all cancelled calls have ended and any messages that they received have been released. */
+  drained(): Promise<void> {
+    if (this.#pendingCleanups === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenDrained.push(resolve));
+  }
+
+  #sharedWith(visibilityTimeoutMs: number | undefined): SharedPolls {
+    let shared = this.#shared.get(visibilityTimeoutMs);
+    if (shared === undefined) {
+      // A program that keeps using new timeouts gains nothing from this cache.
+      if (this.#shared.size >= SHARED_TIMEOUTS_MAX) this.#shared.clear();
+      shared = new SharedPolls({
+        timers: this.#context.timers,
+        receive: (request, signal) => this.#receive({ visibilityTimeoutMs, signal, ...request }),
+        releaseUnprocessed: (messages) => this.#releaseUnprocessed(messages),
+      });
+      this.#shared.set(visibilityTimeoutMs, shared);
+    }
+    return shared;
+  }
+
+  #receive(options: ReceiveOptions): Promise<DeliveredMessage[]> {
+    const { queue, timers } = this.#context;
+    const { visibilityTimeoutMs, waitMs, maxBytes, attemptId, signal } = options;
+    const isLongPoll = waitMs !== 0;
+    const endsMs = timers.nowMs() + (waitMs ?? 0);
+    // Recomputed for each attempt. It stays at least 1 ms, because 0 would turn a long poll into a short poll.
+    const waitLeft = () =>
+      waitMs && Math.min(waitMs, Math.max(1, Math.ceil(endsMs - timers.nowMs())));
+    const newRequest = () => ({
+      queue,
+      maxMessages: options.maxMessages ?? 1,
+      visibilityTimeoutMs,
+      maxBytes,
+      attemptId,
+      bodiesAsData: true,
+      packed: true,
+      requestId: this.#ids.next(),
+      waitMs: waitLeft(),
+    });
+    let request: ReturnType<typeof newRequest> | undefined;
+    // The queue's default wait time is unknown here, so assume the maximum.
+    const longestMs = (waitMs ?? RELAXED_LIMITS.receiveWaitMs.max) + TRANSIT_MS;
+    return this.#rpc.call<DeliveredMessage[]>(
+      {
+        method: METHOD.receive,
+        queue,
+        mutates: true,
+        isLongPoll,
+        permitTimeoutMs: isLongPoll ? longestMs : undefined,
+        begin: () => {
+          request = undefined;
+        },
+        // A second request with the same attempt id would get the messages that the first request is releasing.
+        mayYieldPermit: () =>
+          waitMs !== undefined && attemptId === undefined && timers.nowMs() < endsMs,
+        write: (writer) => {
+          if (request === undefined) request = newRequest();
+          else request.waitMs = waitLeft();
+          encodeReceiveRequest(writer, request);
+        },
+        read: (bytes, start, { roundTripMs }) => {
+          const { messages, packed } = decodeReceiveResponse(bytes, start);
+          const all = packed === undefined ? messages : unpackMessages(packed);
+          const respondedMs = this.#context.timers.nowMs() - roundTripMs;
+          return all.map((hot) => new DeliveredMessage(hot, this.#context, respondedMs));
+        },
+        abandoned: () => {
+          this.#pendingCleanups += 1;
+        },
+        late: (messages = []) => {
+          this.#releaseUnprocessed(messages);
+          this.#onCleanupDone();
+        },
+      },
+      { signal, timeoutMs: options.timeoutMs ?? (isLongPoll ? undefined : longestMs) },
+    );
+  }
+
+  /** If the release fails, the messages are redelivered when their leases expire. */
+  #releaseUnprocessed(messages: readonly DeliveredMessage[]): void {
+    this.#pendingCleanups += messages.length;
+    for (const { receipt } of messages) {
+      this.#context.receipts.add("releaseUnprocessed", {
+        receipt,
+        ms: 0,
+        settle: () => this.#onCleanupDone(),
+      });
+    }
+  }
+
+  #onCleanupDone(): void {
+    this.#pendingCleanups -= 1;
+    if (this.#pendingCleanups > 0) return;
+    const waiting = this.#whenDrained;
+    this.#whenDrained = [];
+    for (const resolve of waiting) resolve();
+  }
+}
+
+function isShareable(value: number, min: number, max: number): boolean {
+  return Number.isInteger(value) && value >= min && value <= max;
+}

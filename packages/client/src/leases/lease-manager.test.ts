@@ -1,0 +1,156 @@
+import { expect, test } from "vitest";
+import type { Message, Queue } from "../api/types.ts";
+import { createClient } from "../client.ts";
+import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { LeaseBatch, type Leased } from "../consumer/lease-batch.ts";
+import type { ReceiptEntry } from "../consumer/receipts.ts";
+import { createTestCluster } from "../testing/index.ts";
+import { LeaseManager } from "./lease-manager.ts";
+
+test.each([{ others: [] }, { others: ["renewed"] }])(
+  "a handler that extends its lease by more than renewals do keeps its message: $others",
+  async ({ others }) => {
+    const cluster = createTestCluster({ time: "manual" });
+    const { endpoints, transport } = cluster;
+    const client = createClient({ endpoints, transport });
+    await client.createQueue("jobs");
+    const jobs = client.queue("jobs");
+    const texts = ["extended", ...others];
+    await jobs.sendBatch(texts);
+    const messages: Message[] = [];
+    const finish: (() => void)[] = [];
+    const errors: unknown[] = [];
+    const worker = jobs.work(
+      async (message) => {
+        messages.push(message);
+        if (message.text === "extended") {
+          expect(await message.extend(120_000)).toBe(true);
+          expect(message.remainingMs()).toBe(120_000);
+        }
+        await new Promise<void>((resolve) => finish.push(resolve));
+      },
+      { onError: (error) => errors.push(error) },
+    );
+    await cluster.advance(60_000);
+    expect(messages[0]?.remainingMs()).toBe(60_000);
+    await cluster.advance(600_000);
+    expect(messages.map(({ text }) => text)).toEqual(texts);
+    expect(await client.describeQueue("jobs")).toMatchObject({
+      available: 0,
+      inFlight: texts.length,
+    });
+    for (const end of finish) end();
+    await cluster.advance(100);
+    expect(worker.stats()).toMatchObject({ completed: texts.length, lost: 0 });
+    expect(errors).toEqual([]);
+    await worker.stop();
+  },
+);
+
+test("a lease that is cut counts as no longer than it was", () => {
+  const lease = (deadlineMs: number): Leased => ({
+    id: "",
+    queue: "jobs",
+    receipt: "",
+    receiptHandle: "",
+    receiveCount: 1,
+    deadlineMs,
+    batch: undefined,
+    batchIndex: 0,
+    isStarted: true,
+    handlerIndex: 0,
+    settled: false,
+  });
+  const leases = [lease(32_000), lease(60_000)];
+  const terms = {
+    used: 1 / 3,
+    marginMs: 1_000,
+    ended: () => {},
+    extended: () => {},
+    done: () => {},
+  };
+  const batch = new LeaseBatch(leases, 30_000, terms);
+  batch.shorten(10_000, 30_000);
+  expect(leases.map(({ deadlineMs }) => deadlineMs)).toEqual([32_000, 40_000]);
+  expect(batch).toMatchObject({ untilMs: 32_000, renewAtMs: 30_000 });
+});
+
+test.each<[string, (message: Message, queue: Queue) => Promise<unknown>]>([
+  ["its message", (message) => message.extend(2_000)],
+  ["its queue", (message, queue) => queue.extend([message], 2_000)],
+])("a handler that makes its lease shorter by %s keeps its message, too", async (_, shorten) => {
+  const cluster = createTestCluster({ time: "manual" });
+  const { endpoints, transport } = cluster;
+  const client = createClient({ endpoints, transport });
+  await client.createQueue("jobs");
+  const jobs = client.queue("jobs");
+  await jobs.send("x");
+  const left: number[] = [];
+  const errors: unknown[] = [];
+  const worker = jobs.work(
+    async (message) => {
+      await shorten(message, jobs);
+      left.push(message.remainingMs());
+      await new Promise(() => undefined);
+    },
+    { onError: (error) => errors.push(error), stopTimeoutMs: 0 },
+  );
+  await cluster.advance(600_000);
+  expect(left).toEqual([2_000]);
+  expect(errors).toEqual([]);
+  expect(worker.stats()).toMatchObject({ running: 1, lost: 0 });
+});
+
+test.each(["work", "messages"] as const)(
+  "%s gets the messages of a queue whose own leases are too short for anything",
+  async (how) => {
+    const cluster = createTestCluster({ time: "manual" });
+    const { endpoints, transport } = cluster;
+    const client = createClient({ endpoints, transport });
+    await client.createQueue("jobs", { attributes: { visibilityTimeoutMs: 0 } });
+    const jobs = client.queue("jobs");
+    await jobs.send("x");
+    const counts: number[] = [];
+    const handle = async (message: Message): Promise<void> => {
+      counts.push(message.receiveCount);
+      await new Promise<void>((resolve) => void transport.timers.schedule(5_000, resolve));
+      await message.ack();
+    };
+    const loop = async (): Promise<void> => {
+      for await (const message of jobs.messages()) await handle(message);
+    };
+    if (how === "work") jobs.work(handle);
+    else void loop().catch(() => undefined);
+    await cluster.advance(10_000);
+    expect(counts).toEqual([2]);
+    expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
+    await client.close();
+  },
+);
+
+test("a lease that its handler made shorter while it was renewed is renewed again in time", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const { timers } = cluster.transport;
+  const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
+  await client.createQueue("jobs");
+  await client.queue("jobs").send("x");
+  const [message] = await client.queue("jobs").receive();
+  if (!(message instanceof DeliveredMessage)) throw new Error("there is no message");
+  const renewals: ReceiptEntry[] = [];
+  const receipts = { add: (_: string, entry: ReceiptEntry) => void renewals.push(entry) };
+  const lost: Leased[] = [];
+  const parts = { timers, receipts, guard: undefined };
+  const keeper = new LeaseManager(parts, (each) => void lost.push(each));
+  keeper.track([message], 30_000);
+  await cluster.advance(15_000);
+  expect(renewals).toHaveLength(1);
+  // The node did this after the renewal, whose answer comes later.
+  const sentMs = timers.nowMs();
+  message.extended(2_000, sentMs);
+  renewals[0]?.settle({ outcome: "effective" }, sentMs);
+  expect(message.remainingMs()).toBe(2_000);
+  await cluster.advance(100);
+  expect(renewals).toHaveLength(2);
+  expect(lost).toEqual([]);
+  keeper.close();
+});

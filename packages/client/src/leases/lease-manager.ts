@@ -1,0 +1,273 @@
+/**
+ * Renews leases before they expire, and reports in time when one cannot be renewed. One timer serves all leases, and
+ * leases that are due together are renewed in one batch. While the main thread is blocked, the renewal thread takes
+ * over.
+ */
+
+import { KQueueyError } from "@kqueuey/contract";
+import type { Timers } from "../api/transport.ts";
+import type { ReceiptOutcome } from "../api/types.ts";
+import { noop } from "../async/noop.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { LeaseBatch, type Leased, type LeasePolicy } from "../consumer/lease-batch.ts";
+import type { Receipts } from "../consumer/receipts.ts";
+import type { RenewalThread } from "./renewal-thread.ts";
+
+/** A lease is considered lost a tenth of its length before it expires, within these bounds. */
+const MARGIN_MIN_MS = 50;
+const MARGIN_MAX_MS = 5_000;
+/** Renewals that are due within this time of each other are sent together. */
+const COALESCE_MS = 20;
+/**
+ * If the queue's visibility timeout is below this, leases expire before they can be used, so longer ones are requested.
+ */
+const USABLE_MIN_MS = 500;
+const LEASE_MIN_MS = 1_000;
+const RENEWAL_FAILED = "the lease is about to expire and could not be renewed";
+/**
+ * Once the renewal thread has connected, leases that use the queue's visibility timeout are shortened to this length,
+ * so that the messages of a killed process are redelivered quickly. They are renewed early enough to survive a leader
+ * election.
+ */
+const SHORT_LEASE_MS = 10_000;
+const SHORT_LEASE_RENEW_FRACTION = 1 / 3;
+/** When to first check whether the renewal thread has connected, and how often to check again. */
+const SHORTEN_FIRST_MS = 500;
+const SHORTEN_RETRY_MS = 5_000;
+/**
+ * By default, a process whose main thread is blocked for longer than this is considered hung, and its leases expire.
+ */
+export const BLOCKED_MAX_MS = 600_000;
+
+/** Called at most once per message, when its lease is lost. The lease is no longer tracked afterwards. */
+type OnLost = (message: Leased, error: KQueueyError) => void;
+
+/** The collaborators of a `LeaseManager`. */
+export interface LeaseManagerDeps {
+  readonly timers: Timers;
+  readonly receipts: Pick<Receipts, "add">;
+  /** If undefined, leases can expire while the main thread is blocked. */
+  readonly renewalThread: RenewalThread | undefined;
+}
+
+interface LeaseManagerOptions {
+  /** How long leases are renewed while the main thread is blocked. */
+  readonly blockedMaxMs?: number;
+  /**
+   * Whether to shorten leases that use the queue's visibility timeout. This suits holders that renew until they are
+   * done.
+   */
+  readonly shortensLeases?: boolean;
+}
+
+/** Renews the leases of one worker or one `messages()` iteration. */
+export class LeaseManager {
+  readonly #timers: Timers;
+  readonly #receipts: LeaseManagerDeps["receipts"];
+  readonly #renewalThread: RenewalThread | undefined;
+  readonly #onLost: OnLost;
+  readonly #blockedMaxMs: number;
+  readonly #shortensLeases: boolean;
+  /** Whether the queue's visibility timeout is long enough to be shortened. */
+  #isLong = false;
+  /** Whether the queue's visibility timeout is too short to be usable. */
+  #isShort = false;
+  readonly #batches = new Set<LeaseBatch>();
+  /** Messages whose handler changed the lease while a renewal was in flight. */
+  readonly #racedRenewal = new WeakSet<Leased>();
+  #wakeAtMs = Number.POSITIVE_INFINITY;
+  #cancelWake: () => void = noop;
+
+  constructor(deps: LeaseManagerDeps, onLost: OnLost, options: LeaseManagerOptions = {}) {
+    const { blockedMaxMs = BLOCKED_MAX_MS, shortensLeases = false } = options;
+    this.#timers = deps.timers;
+    this.#receipts = deps.receipts;
+    this.#onLost = onLost;
+    this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
+    this.#blockedMaxMs = blockedMaxMs;
+    this.#shortensLeases = shortensLeases && this.#renewalThread !== undefined;
+  }
+
+  /** The visibility timeout that the next receive should request, or undefined for the queue's default. */
+  get firstLeaseMs(): number | undefined {
+    if (this.#isShort) return LEASE_MIN_MS;
+    return this.#isLong && this.#renewalThread?.isConnected === true ? SHORT_LEASE_MS : undefined;
+  }
+
+  /**
+   * Renews the leases of `messages`, which were received together, until they are dropped. If `leaseMs` is undefined,
+   * renewals request the length that was granted.
+   */
+  track(messages: readonly DeliveredMessage[], leaseMs: number | undefined): void {
+    const [first] = messages;
+    if (first === undefined) return;
+    const requestedMs = leaseMs ?? Math.max(LEASE_MIN_MS, first.leaseMs);
+    this.#isShort ||= leaseMs === undefined && first.leaseMs < USABLE_MIN_MS;
+    const shouldShorten = this.#shortensLeases && requestedMs > SHORT_LEASE_MS;
+    this.#isLong ||= shouldShorten;
+    const shortMs = shouldShorten ? SHORT_LEASE_MS : requestedMs;
+    const batch = new LeaseBatch(messages, requestedMs, this.#policyFor(shortMs));
+    if (shouldShorten) batch.shortenAtMs = this.#timers.nowMs() + SHORTEN_FIRST_MS;
+    this.#batches.add(batch);
+    this.#wakeBy(batch.dueMs);
+    this.#renewalThread?.track(batch, messages, {
+      leaseMs: shortMs,
+      blockedMaxMs: this.#blockedMaxMs,
+    });
+  }
+
+  /** Whether enough of the lease is left to start processing the message. */
+  isSafe(message: DeliveredMessage): boolean {
+    if (message.batch === undefined) return false;
+    if (!this.#isLost(message)) return true;
+    this.#renewalThread?.collect();
+    return !this.#isLost(message);
+  }
+
+  /** Stops tracking a lease. Returns false if it was not tracked. */
+  drop(message: Leased): boolean {
+    const { batch } = message;
+    if (batch === undefined) return false;
+    batch.drop(message);
+    if (batch.count === 0) this.#batches.delete(batch);
+    this.#renewalThread?.dropped(batch);
+    return true;
+  }
+
+  /** Stops tracking all leases. */
+  close(): void {
+    for (const batch of this.#batches) for (const message of batch.held()) this.drop(message);
+    this.#cancelWake();
+    this.#cancelWake = noop;
+    this.#wakeAtMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** Checks synchronously whether a lease is lost, which also works when timers could not run for a while. */
+  checkLease(message: DeliveredMessage): void {
+    this.#renewalThread?.collect();
+    if (message.batch !== undefined && this.#isLost(message)) this.#lose(message, RENEWAL_FAILED);
+  }
+
+  #policyFor(leaseMs: number): LeasePolicy {
+    return {
+      renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
+      marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
+      ended: (message) => this.#onLeaseEnded(message, "the lease has expired"),
+      extended: (message) => {
+        const { batch, deadlineMs } = message;
+        if (batch !== undefined && batch.renewing > 0) this.#racedRenewal.add(message);
+        if (batch === undefined || deadlineMs >= batch.untilMs) return;
+        // The lease would expire before the next scheduled renewal.
+        batch.renewAtMs = this.#timers.nowMs();
+        this.#wakeBy(batch.dueMs);
+      },
+      done: (message) => void this.drop(message),
+    };
+  }
+
+  #isLost({ batch, deadlineMs }: Leased): boolean {
+    return batch === undefined || this.#timers.nowMs() >= deadlineMs - batch.policy.marginMs;
+  }
+
+  /**
+   * Makes sure that the timer fires by `atMs`. It stays set when all leases are dropped, since new ones will be due
+   * later.
+   */
+  #wakeBy(atMs: number): void {
+    if (atMs >= this.#wakeAtMs) return;
+    this.#cancelWake();
+    this.#wakeAtMs = atMs;
+    const delayMs = Math.max(0, atMs - this.#timers.nowMs());
+    this.#cancelWake = this.#timers.schedule(delayMs, () => {
+      this.#wakeAtMs = Number.POSITIVE_INFINITY;
+      this.#wake();
+    });
+  }
+
+  #wake(): void {
+    this.#renewalThread?.collect();
+    const nowMs = this.#timers.nowMs();
+    for (const batch of [...this.#batches]) {
+      for (const message of batch.lostAt(nowMs)) this.#lose(message, RENEWAL_FAILED);
+      if (batch.count === 0) continue;
+      if (nowMs >= batch.lostMs) batch.recomputeDeadlines();
+      if (batch.renewing > 0) continue;
+      if (nowMs >= batch.shortenAtMs) this.#shorten(batch, nowMs);
+      if (nowMs + COALESCE_MS >= batch.renewAtMs) this.#renew(batch);
+    }
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { dueMs } of this.#batches) nextMs = Math.min(nextMs, dueMs);
+    if (this.#batches.size > 0) this.#wakeBy(nextMs);
+  }
+
+  #shorten(batch: LeaseBatch, nowMs: number): void {
+    if (this.#renewalThread?.isConnected === true) {
+      batch.shorten(SHORT_LEASE_MS, nowMs);
+      for (const message of batch.held()) this.#renewalThread.renewed(message);
+    } else batch.shortenAtMs = nowMs + SHORTEN_RETRY_MS;
+  }
+
+  #renew(batch: LeaseBatch): void {
+    const { leaseMs } = batch;
+    const due = this.#shorterThan(leaseMs, batch);
+    if (due.length === 0) {
+      batch.recomputeDeadlines();
+      return;
+    }
+    batch.renewing = due.length;
+    let hasFailed = false;
+    let anyRaced = false;
+    const onResponse = (message: Leased, outcome: ReceiptOutcome, sentMs: number): void => {
+      const hasRaced = this.#racedRenewal.delete(message);
+      anyRaced ||= hasRaced;
+      if (outcome.outcome === "effective") {
+        const { deadlineMs } = message;
+        // If the handler's own extension raced with this renewal, the shorter of the two may be in effect.
+        const latestMs = this.#timers.nowMs() + leaseMs;
+        const renewedMs = hasRaced ? deadlineMs : Math.max(deadlineMs, sentMs + leaseMs);
+        message.deadlineMs = Math.min(latestMs, renewedMs);
+        this.#renewalThread?.renewed(message);
+      } else if (outcome.outcome === "error") hasFailed = true;
+      else this.#onLeaseEnded(message, `the lease has expired: the receipt is ${outcome.outcome}`);
+      batch.renewing -= 1;
+      if (batch.renewing > 0 || batch.count === 0) return;
+      const nowMs = this.#timers.nowMs();
+      // Renew again at once, before the shorter lease is considered lost.
+      if (anyRaced) batch.renewAtMs = nowMs;
+      else batch.recomputeDeadlines();
+      // Retry after a pause until the safety margin is reached. A permanent error also ends there.
+      if (hasFailed && !anyRaced) batch.renewAtMs = nowMs + Math.max(100, leaseMs / 20);
+      this.#wakeBy(batch.dueMs);
+    };
+    for (const message of due) {
+      this.#receipts.add("extend", {
+        receipt: message.receipt,
+        ms: leaseMs,
+        settle: (outcome, sentMs) => onResponse(message, outcome, sentMs),
+      });
+    }
+  }
+
+  /** Returns the messages whose leases a renewal would lengthen. A handler may have extended its own lease further. */
+  #shorterThan(leaseMs: number, batch: LeaseBatch): Leased[] {
+    const latestMs = this.#timers.nowMs() + leaseMs;
+    return batch.held().filter((message) => {
+      const isShorter = message.deadlineMs <= latestMs;
+      if (!isShorter) this.#renewalThread?.renewed(message);
+      return isShorter;
+    });
+  }
+
+  /** Handles a node's report that the lease has ended. */
+  #onLeaseEnded(message: Leased, reason: string): void {
+    // The cause may be the message's own tombstone or release, whose response has not arrived yet.
+    if (message.settled) this.drop(message);
+    else this.#lose(message, reason);
+  }
+
+  #lose(message: Leased, reason: string): void {
+    if (!this.drop(message)) return;
+    const details = { messageId: message.id };
+    this.#onLost(message, new KQueueyError("RECEIPT_STALE", reason, { details }));
+  }
+}

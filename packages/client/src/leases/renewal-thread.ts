@@ -1,0 +1,307 @@
+/**
+ * Manages the background thread that renews leases while the main thread is blocked.
+ *
+ * The main thread reports which leases it holds and collects the thread's renewals and losses. The thread starts with
+ * the first lease and ends after an idle period. If the process exits while leases are held, the thread releases the
+ * messages first. If no thread can be started, the client emits a warning and works without one.
+ */
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  Worker,
+} from "node:worker_threads";
+import { STREAM_PATH } from "@kqueuey/contract";
+import type { Timers } from "../api/transport.ts";
+import type { LeaseBatch, Leased } from "../consumer/lease-batch.ts";
+import { receiptRunsOf } from "../consumer/packed-message.ts";
+import { defaultRetryDelay } from "../consumer/retry-delays.ts";
+import { LEASE_THREAD } from "../gen/lease-thread.ts";
+import type { FromThread, LeaseRef, Release, ThreadData, ToThread } from "./renewal-thread-main.ts";
+import { batchIdAfter, SharedRing } from "./shared-ring.ts";
+import { ThreadTime } from "./thread-time.ts";
+
+/** Ended leases are reported after this delay, so that one message covers many of them. */
+const REPORT_DELAY_MS = 200;
+/** How long a thread without leases is kept alive. */
+const IDLE_MS = 10_000;
+/** How long process exit may be delayed to release messages. */
+const EXIT_TIMEOUT_MS = 3_000;
+/** Node addresses rarely change, so they are resent with new leases at most this often. */
+const ADDRESSES_EVERY_MS = 1_000;
+/** The maximum number of entries in one release request. */
+const RELEASE_MAX = 1_000;
+
+/** How the thread renews the leases of one batch. */
+export interface RenewalOptions {
+  readonly leaseMs: number;
+  readonly blockedMaxMs: number;
+}
+
+interface Thread {
+  readonly worker: Worker;
+  readonly port: MessagePort;
+  readonly ring: SharedRing;
+  /** A shared flag that wakes the thread from its sleep. */
+  readonly wakeFlag: Int32Array;
+}
+
+/** The exit callbacks of all clients. They share one listener, because Node warns of a leak at the eleventh. */
+const atExit = new Set<() => void>();
+
+function runExitCallbacks(): void {
+  for (const callback of atExit) callback();
+}
+
+/** The main thread's handle on one client's renewal thread. */
+export class RenewalThread {
+  readonly #timers: Timers;
+  readonly #time: ThreadTime;
+  readonly #urls: () => readonly string[];
+  readonly #authorization: string | undefined;
+  readonly #batches = new Map<number, LeaseBatch>();
+  #lastId = 0;
+  #thread: Thread | undefined;
+  #failed = false;
+  #isConnected = false;
+  #renewed: (LeaseRef & { readonly untilMs: number })[] = [];
+  #ended: number[] = [];
+  #changesLater: NodeJS.Timeout | undefined;
+  #idle: NodeJS.Timeout | undefined;
+  #isReportScheduled = false;
+  #addressesDueMs = Number.NEGATIVE_INFINITY;
+
+  /** `urls` returns the nodes' stream URLs in order of preference. `authorization` is the HTTP header value. */
+  constructor(timers: Timers, urls: () => readonly string[], authorization: string | undefined) {
+    this.#authorization = authorization;
+    this.#timers = timers;
+    this.#time = new ThreadTime(timers);
+    this.#urls = urls;
+  }
+
+  /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
+  track(batch: LeaseBatch, messages: readonly Leased[], options: RenewalOptions): void {
+    const [first] = messages;
+    const thread = this.#start();
+    if (first === undefined || thread === undefined) return;
+    const { queue } = first;
+    const id = this.#newId();
+    batch.threadBatchId = id;
+    this.#batches.set(id, batch);
+    const nowMs = this.#timers.nowMs();
+    if (nowMs >= this.#addressesDueMs) {
+      this.#addressesDueMs = nowMs + ADDRESSES_EVERY_MS;
+      this.#post({ urls: this.#addresses() });
+    }
+    const times = { untilMs: this.#time.toShared(batch.untilMs), ...options };
+    const runs = receiptRunsOf(messages.map(({ receipt }) => receipt)) ?? [];
+    const [run] = runs;
+    // Nearly always, all messages come from one packed response and fit into the ring.
+    if (runs.length === 1 && run !== undefined && thread.ring.write(id, queue, run, times)) return;
+    const receipts = messages.map(({ receiptHandle }) => receiptHandle);
+    this.#post({ added: { id, queue, receipts, ...times } });
+  }
+
+  #newId(): number {
+    do this.#lastId = batchIdAfter(this.#lastId);
+    while (this.#batches.has(this.#lastId));
+    return this.#lastId;
+  }
+
+  /** Reports that the main thread has renewed a lease. */
+  renewed({ batch, batchIndex: at, deadlineMs }: Leased): void {
+    if (batch === undefined || batch.threadBatchId === 0) return;
+    this.#renewed.push({
+      batch: batch.threadBatchId,
+      at,
+      untilMs: this.#time.toShared(deadlineMs),
+    });
+    if (this.#isReportScheduled) return;
+    this.#isReportScheduled = true;
+    process.nextTick(() => {
+      this.#isReportScheduled = false;
+      this.#reportChanges();
+    });
+  }
+
+  /** Reports that one of the batch's leases no longer needs renewal. */
+  dropped(batch: LeaseBatch): void {
+    const { threadBatchId, count } = batch;
+    if (threadBatchId === 0) return;
+    this.#changesLater ??= setTimeout(() => this.#reportChanges(), REPORT_DELAY_MS).unref();
+    if (count > 0) return;
+    this.#batches.delete(threadBatchId);
+    this.#ended.push(threadBatchId);
+    if (this.#batches.size > 0) return;
+    this.#idle ??= setTimeout(() => this.#endIdle(), IDLE_MS).unref();
+  }
+
+  /** Whether the thread has reached a node. Until it has, it may be unable to renew leases. */
+  get isConnected(): boolean {
+    if (!this.#isConnected) this.collect();
+    return this.#isConnected;
+  }
+
+  /** Applies the renewals and losses that the thread has reported, for example while the main thread was blocked. */
+  collect(): void {
+    while (this.#thread !== undefined) {
+      const received: { message: FromThread } | undefined = receiveMessageOnPort(this.#thread.port);
+      if (received === undefined) return;
+      const { leases, renewal, isConnected = false } = received.message;
+      const untilMs = renewal && this.#time.toClient(renewal.untilMs, renewal.sentMs);
+      this.#isConnected ||= isConnected;
+      const changed = new Set<LeaseBatch>();
+      for (const { batch: id, at } of leases) {
+        const batch = this.#batches.get(id);
+        const message = batch?.messages[at];
+        if (batch === undefined || message === undefined) continue;
+        if (untilMs === undefined) batch.policy.ended(message);
+        else {
+          message.deadlineMs = Math.max(message.deadlineMs, untilMs);
+          changed.add(batch);
+        }
+      }
+      for (const batch of changed) batch.recomputeDeadlines();
+    }
+  }
+
+  close(): void {
+    clearTimeout(this.#changesLater);
+    clearTimeout(this.#idle);
+    this.#idle = undefined;
+    this.#changesLater = undefined;
+    for (const batch of this.#batches.values()) batch.threadBatchId = 0;
+    this.#batches.clear();
+    this.#renewed = [];
+    this.#ended = [];
+    const thread = this.#thread;
+    this.#thread = undefined;
+    if (atExit.delete(this.#releaseOnExit) && atExit.size === 0)
+      process.off("exit", runExitCallbacks);
+    thread?.port.close();
+    void thread?.worker.terminate();
+  }
+
+  /**
+   * Releases the held messages on an uncaught exception or `process.exit`. No asynchronous code runs on the main thread
+   * at that point, so it blocks while the renewal thread sends the requests.
+   */
+  readonly #releaseOnExit = (): void => {
+    const releases = [...this.#batches.values()].flatMap(releasesOf);
+    if (releases.length === 0) return;
+    const done = new SharedArrayBuffer(4);
+    this.#post({ exit: { releases, done } });
+    if (this.#thread !== undefined) {
+      Atomics.store(this.#thread.wakeFlag, 0, 1);
+      Atomics.notify(this.#thread.wakeFlag, 0);
+    }
+    Atomics.wait(new Int32Array(done), 0, 0, EXIT_TIMEOUT_MS);
+  };
+
+  #endIdle(): void {
+    this.#idle = undefined;
+    if (this.#batches.size === 0) this.close();
+  }
+
+  #reportChanges(): void {
+    clearTimeout(this.#changesLater);
+    this.#changesLater = undefined;
+    const remaining = [...this.#batches.values()].flatMap((batch) => {
+      if (batch.count === batch.threadCount) return [];
+      batch.threadCount = batch.count;
+      return {
+        batch: batch.threadBatchId,
+        places: batch.held().map(({ batchIndex }) => batchIndex),
+      };
+    });
+    this.#post({ renewed: this.#renewed, remaining, ended: this.#ended });
+    this.#renewed = [];
+    this.#ended = [];
+  }
+
+  #post(message: ToThread): void {
+    this.#thread?.port.postMessage(message);
+  }
+
+  /** Returns the nodes' HTTP base URLs, which share their ports with the stream endpoints. */
+  #addresses(): string[] {
+    return this.#urls().map((url) => url.slice(0, -STREAM_PATH.length).replace(/^ws/, "http"));
+  }
+
+  #start(): Thread | undefined {
+    clearTimeout(this.#idle);
+    this.#idle = undefined;
+    if (this.#thread !== undefined || this.#failed) return this.#thread;
+    const { port1, port2 } = new MessageChannel();
+    const wakeFlag = new SharedArrayBuffer(4);
+    const ring = new SharedRing();
+    const { memory } = ring;
+    const workerData: ThreadData = {
+      port: port2,
+      ring: memory,
+      authorization: this.#authorization,
+      wakeFlag,
+    };
+    try {
+      const worker = new Worker(LEASE_THREAD, {
+        eval: true,
+        name: "kqueuey leases",
+        workerData,
+        transferList: [port2],
+        // The application's preloaded modules must not run in this thread.
+        execArgv: [],
+        env: tlsEnvironment(),
+        resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 4 },
+      });
+      worker.on("error", (error) => this.#fail(error));
+      worker.unref();
+      port1.unref();
+      if (atExit.size === 0) process.on("exit", runExitCallbacks);
+      atExit.add(this.#releaseOnExit);
+      this.#addressesDueMs = Number.NEGATIVE_INFINITY;
+      this.#thread = { worker, port: port1, ring, wakeFlag: new Int32Array(wakeFlag) };
+    } catch (error) {
+      port1.close();
+      this.#fail(error);
+    }
+    return this.#thread;
+  }
+
+  #fail(error: unknown): void {
+    this.#failed = true;
+    // Without the thread, leases must not be shortened below the queue's visibility timeout.
+    this.#isConnected = false;
+    this.close();
+    const text = `the lease renewal thread failed, so leases are not renewed while a handler blocks the event loop: ${String(error)}`;
+    process.emitWarning(text, "KQueueyWorkerWarning");
+  }
+}
+
+/**
+ * Builds the releases for process exit. Unstarted messages are not counted as received. Started ones count as failed
+ * and get the default retry delay.
+ */
+function releasesOf(batch: LeaseBatch): Release[] {
+  const held = batch.held();
+  return [true, false].flatMap((notBegun) => {
+    const some = held.filter(({ isStarted }) => isStarted !== notBegun);
+    const releases: Release[] = [];
+    for (let at = 0; at < some.length; at += RELEASE_MAX) {
+      const entries = some.slice(at, at + RELEASE_MAX).map((message) => {
+        const { receiptHandle } = message;
+        if (notBegun) return { receiptHandle, delayMs: 0 };
+        const failure = "the worker's process exited while processing this message";
+        return { receiptHandle, delayMs: defaultRetryDelay(message), failure };
+      });
+      const queue = some[at]?.queue ?? "";
+      releases.push({ queue, entries, notBegun, omitSuccesses: true });
+    }
+    return releases;
+  });
+}
+
+function tlsEnvironment(): Record<string, string> {
+  const name = "NODE_TLS_REJECT_UNAUTHORIZED";
+  const value = process.env[name];
+  return value === undefined ? {} : { [name]: value };
+}

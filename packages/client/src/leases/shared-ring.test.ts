@@ -1,0 +1,68 @@
+/** The ring on which the thread of leases reads: whatever comes is read whole and in order, or refused. */
+import { expect, test } from "vitest";
+import { BATCH_ID_MAX, batchIdAfter, SharedRing } from "./shared-ring.ts";
+
+const TIMES = { untilMs: 1_234.5, leaseMs: 30_000, blockedMaxMs: 600_000 };
+
+/** As the thread does it. */
+class Reader {
+  readonly #ends: Int32Array;
+  readonly #ring: Buffer;
+
+  constructor({ memory }: SharedRing) {
+    this.#ends = new Int32Array(memory, 0, 2);
+    this.#ring = Buffer.from(memory, 8);
+  }
+
+  next(): { readonly id: number; readonly texts: string; readonly times: number[] } | undefined {
+    const at = Atomics.load(this.#ends, 0);
+    if (at === Atomics.load(this.#ends, 1)) return undefined;
+    const [length = 0, id = 0, ...sizes] = [0, 1, 2, 3, 4, 5].map((field) =>
+      this.#ring.readInt32LE(at + field * 4),
+    );
+    Atomics.store(this.#ends, 0, length === 0 ? 0 : (at + length) % this.#ring.length);
+    if (length === 0) return this.next();
+    const bytes = sizes.reduce((sum, size) => sum + size, 0);
+    const texts = this.#ring.toString("latin1", at + 48, at + 48 + bytes);
+    return { id, texts, times: [24, 32, 40].map((from) => this.#ring.readDoubleLE(at + from)) };
+  }
+}
+
+/** Of many sizes and bytes, the same for an id. */
+function runOf(id: number): Readonly<Record<"head" | "parts" | "tail", Uint8Array>> {
+  const bytes = (count: number): Uint8Array =>
+    Uint8Array.from({ length: count }, (_, at) => (id * 31 + at * 7) % 256);
+  return { head: bytes(17), parts: bytes(8 * (1 + ((id * 7_919) % 4_000))), tail: bytes(9) };
+}
+
+test("what is written is read in order, round after round, and nothing is written over", () => {
+  const board = new SharedRing();
+  const reader = new Reader(board);
+  const expected: string[] = [];
+  let refused = 0;
+  for (let id = 1; id <= 1_000; id++) {
+    const run = runOf(id);
+    if (board.write(id, "orders", run, TIMES)) {
+      const texts = [run.head, run.parts, run.tail].map((part) => Buffer.from(part));
+      expected.push(`${id} orders${Buffer.concat(texts).toString("latin1")}`);
+    } else refused += 1;
+    // The reader naps, then catches up.
+    for (let reads = id % 40 < 20 ? 0 : 2; reads > 0; reads--) {
+      const record = reader.next();
+      if (record === undefined) break;
+      expect(record.times).toEqual([TIMES.untilMs, TIMES.leaseMs, TIMES.blockedMaxMs]);
+      expect(`${record.id} ${record.texts}`).toBe(expected.shift());
+    }
+  }
+  expect(refused).toBeGreaterThan(0);
+  expect(refused).toBeLessThan(500);
+});
+
+test("a batch is read under its own id, however many there were before", () => {
+  const board = new SharedRing();
+  const reader = new Reader(board);
+  for (let id = BATCH_ID_MAX - 1, i = 0; i < 4; i++, id = batchIdAfter(id)) {
+    expect(board.write(id, "orders", runOf(1), TIMES)).toBe(true);
+    expect(reader.next()?.id).toBe(id);
+  }
+});

@@ -1,0 +1,178 @@
+/** Validates the messages that users send and converts them to the form that the codec encodes. */
+import { type HotAttribute, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type {
+  AttributeValue,
+  BodyMessage,
+  DataMessage,
+  MessageOptions,
+  NewMessage,
+} from "../api/new-message.ts";
+import { isPromiseLike } from "../async/promise-like.ts";
+import {
+  checkedLater,
+  checkValues,
+  integerInRange,
+  invalidValue,
+  isId,
+  isRecord,
+  isTraceHeader,
+  type RulesOf,
+} from "../validation/arguments.ts";
+import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
+import { warnUnknownOptions } from "../validation/unknown-options.ts";
+
+/** A message ready for encoding, with its size as the size limits count it. */
+export interface OutgoingMessage {
+  readonly body: Uint8Array | string;
+  readonly delayMs: number | undefined;
+  readonly attributes: readonly HotAttribute[] | undefined;
+  readonly traceHeader: string | undefined;
+  readonly groupId?: string | undefined;
+  readonly deduplicationId?: string | undefined;
+  readonly bytes: number;
+}
+
+const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
+
+/** The properties of a queue that affect message validation. */
+export interface QueueTraits {
+  readonly name: string;
+  readonly isFifo: boolean;
+}
+
+const OPTIONS: RulesOf<MessageOptions> = {
+  delayMs: integerInRange(RELAXED_LIMITS.messageDelayMs),
+  at: isDate,
+  traceHeader: isTraceHeader,
+  groupId: isId,
+  deduplicationId: isId,
+  key: isId,
+  attributes: checkedLater,
+};
+const MESSAGE: RulesOf<BodyMessage> = { data: checkedLater, body: checkedLater, ...OPTIONS };
+
+/** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
+export function toOutgoingMessage(
+  input: NewMessage | InvalidMessage,
+  queue: QueueTraits,
+): OutgoingMessage {
+  if (typeof input === "string" || input instanceof Uint8Array) {
+    if (queue.isFifo) throw missingGroupError(queue);
+    return {
+      body: input,
+      delayMs: undefined,
+      attributes: undefined,
+      traceHeader: undefined,
+      bytes: checkSize(bodyBytes(input)),
+    };
+  }
+  checkIsObject(input);
+  if (input instanceof InvalidMessage) throw input.error;
+  const { traceHeader, groupId, key, deduplicationId = key } = input;
+  checkValues(
+    { delayMs: input.delayMs, at: input.at, traceHeader, groupId, key, deduplicationId },
+    OPTIONS,
+  );
+  if (key !== undefined && deduplicationId !== key) {
+    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
+  }
+  warnUnknownOptions("a message", input, MESSAGE);
+  const delayMs = delayOf(input);
+  const body = bodyOf(input);
+  if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
+  const attributes = input.attributes === undefined ? undefined : attributesOf(input.attributes);
+  let bytes = bodyBytes(body);
+  for (const { name, type, value } of attributes ?? []) {
+    bytes += Buffer.byteLength(name) + type.length + value.length;
+  }
+  const message = { body, delayMs, attributes, traceHeader, bytes: checkSize(bytes) };
+  if (groupId === undefined && deduplicationId === undefined) return message;
+  return { ...message, groupId, deduplicationId };
+}
+
+function isDate(value: unknown): string | undefined {
+  if (value instanceof Date && !Number.isNaN(value.getTime())) return undefined;
+  return "a Date, such as new Date(Date.now() + 60000)";
+}
+
+function delayOf({ delayMs, at }: MessageOptions): number | undefined {
+  if (at === undefined) return delayMs;
+  if (delayMs !== undefined) {
+    throw new KQueueyError("INVALID_ARGUMENT", "set either at or delayMs on a message, not both");
+  }
+  const untilMs = Math.max(0, at.getTime() - Date.now());
+  if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
+  const text = `at is ${at.toISOString()}; it must be within 49 days from now`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function bodyOf({ body, data }: BodyMessage | DataMessage<unknown>): string | Uint8Array {
+  if (body === undefined) {
+    if (data !== undefined) return jsonOf(data);
+    const text =
+      "a message needs data (JSON) or a body (string or Uint8Array), such as { data: { id: 7 } }";
+    throw new KQueueyError("INVALID_MESSAGE", text);
+  }
+  if (data !== undefined) {
+    throw new KQueueyError("INVALID_MESSAGE", "set either data or body on a message, not both");
+  }
+  if (typeof body === "string" || body instanceof Uint8Array) return body;
+  const expected = "a string or a Uint8Array; use data to send JSON";
+  throw invalidValue("a message's body", body, expected, "INVALID_MESSAGE");
+}
+
+/** JavaScript callers can pass values that the types forbid. */
+function checkIsObject(input: unknown): void {
+  if (isRecord(input) && !isPromiseLike(input)) {
+    if (!("receiptHandle" in input)) return;
+    const text =
+      "a received message cannot be sent directly: write { body: message.body, attributes: message.attributes }";
+    throw new KQueueyError("INVALID_MESSAGE", text);
+  }
+  const expected = "a string, a Uint8Array or an object such as { data: { id: 7 } }";
+  throw invalidValue("a message", input, expected, "INVALID_MESSAGE");
+}
+
+/** Checked here because the server would reject the whole batch for one such message. */
+function checkFifo({ groupId, delayMs = 0 }: MessageOptions, queue: QueueTraits): void {
+  if (groupId === undefined) throw missingGroupError(queue);
+  if (delayMs === 0) return;
+  const text = `a message to the FIFO queue ${queue.name} cannot have its own delay: set the queue's delayMs`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function missingGroupError({ name }: QueueTraits): KQueueyError {
+  const text =
+    `a message to the FIFO queue ${name} needs a groupId, such as { data: …, groupId: "customer-7" }: ` +
+    "messages of one group are received in order";
+  return new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function bodyBytes(body: Uint8Array | string): number {
+  const bytes = typeof body === "string" ? Buffer.byteLength(body) : body.length;
+  if (bytes === 0) throw new KQueueyError("INVALID_MESSAGE", "a message's body must not be empty");
+  return bytes;
+}
+
+function checkSize(bytes: number): number {
+  if (bytes <= MESSAGE_BYTES_MAX) return bytes;
+  throw new KQueueyError(
+    "MESSAGE_TOO_LARGE",
+    `the message has ${bytes} bytes including its attributes; the limit is ${MESSAGE_BYTES_MAX}`,
+  );
+}
+
+function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttribute[] {
+  if (!isRecord(record))
+    throw invalidValue("attributes", record, 'an object, such as { kind: "new" }');
+  return Object.entries(record).map(([name, value]) => {
+    if (typeof value === "string") return { name, type: "String", value: Buffer.from(value) };
+    if (value instanceof Uint8Array) return { name, type: "Binary", value };
+    const { type, value: raw } = isRecord(value) ? value : { type: undefined, value: undefined };
+    const bytes = typeof raw === "string" ? Buffer.from(raw) : raw;
+    if (typeof type === "string" && bytes instanceof Uint8Array)
+      return { name, type, value: bytes };
+    const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
+    throw invalidValue(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
+  });
+}

@@ -1,0 +1,368 @@
+/**
+ * Sends messages to one queue. Single sends are combined into batches, and large collections are split into batches.
+ */
+
+import {
+  decodeSendResponse,
+  encodePackedSendRequest,
+  encodeSendRequest,
+  type HotIndexedSendResult,
+  isFifoQueueName,
+  KQueueyError,
+  METHOD,
+  RELAXED_LIMITS,
+  type WireWriter,
+} from "@kqueuey/contract";
+import type { BatchOptions } from "../api/client-types.ts";
+import type { NewMessage } from "../api/new-message.ts";
+import type {
+  CallOptions,
+  SendBatchOptions,
+  SendBatchResult,
+  SendFailure,
+  Sent,
+} from "../api/types.ts";
+import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import { noop } from "../async/noop.ts";
+import type { RequestIds } from "../rpc/request-ids.ts";
+import type { RpcClient } from "../rpc/rpc-client.ts";
+import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
+import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
+import type { InvalidMessage } from "../validation/data-schema.ts";
+import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
+import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
+
+/**
+ * The default linger time. Waiting for the batch in flight is faster than alternating half-size batches, each with its
+ * own WAL write.
+ */
+const LINGER_MS = 20;
+/** How often queued sends are checked for timeouts while a batch with a longer timeout is in flight. */
+const TIMEOUT_CHECK_MS = 250;
+const BATCH: RulesOf<BatchOptions> = {
+  maxMessages: checkedLater,
+  maxBytes: checkedLater,
+  lingerMs: checkedLater,
+  maxInFlight: checkedLater,
+  maxPendingBytes: checkedLater,
+};
+
+/** A message in a batch, with the callbacks of its caller. */
+interface SendEntry {
+  readonly message: OutgoingMessage;
+  readonly resolve: (sent: Sent) => void;
+  readonly reject: (error: unknown) => void;
+  /** The caller's deadline, in monotonic milliseconds. */
+  readonly endsMs: number;
+  /** Whether the caller set its own timeout, in which case it also has its own timer. */
+  readonly hasOwnTimeout: boolean;
+  /** Whether the caller has stopped waiting. If the batch has not been sent yet, it leaves the message out. */
+  isAbandoned: boolean;
+}
+
+/** Implements `send` and `sendBatch` for one queue. */
+export class Sender {
+  readonly #queue: string;
+  readonly #rpc: RpcClient;
+  readonly #ids: RequestIds;
+  readonly #config: BatcherConfig;
+  readonly #batcher: Batcher<SendEntry>;
+  readonly #traits: QueueTraits;
+
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds, config: BatcherConfig) {
+    this.#queue = queue;
+    this.#traits = { name: queue, isFifo: isFifoQueueName(queue) };
+    this.#rpc = rpc;
+    this.#ids = ids;
+    this.#config = config;
+    this.#batcher = new Batcher(rpc.timers, config, (entries, done) =>
+      this.#runBatch(entries, done),
+    );
+  }
+
+  send(input: NewMessage, options: CallOptions): Promise<Sent> {
+    let entry: SendEntry | undefined;
+    return withDeadline<Sent>(
+      this.#rpc.timers,
+      options,
+      (resolve, reject) => {
+        const message = toOutgoingMessage(input, this.#traits);
+        const { timers, timeoutMs } = this.#rpc;
+        const endsMs = timers.nowMs() + (options.timeoutMs ?? timeoutMs);
+        const hasOwnTimeout = options.timeoutMs !== undefined;
+        entry = { message, resolve, reject, endsMs, hasOwnTimeout, isAbandoned: false };
+        if (!this.#batcher.add(entry, message.bytes)) {
+          const { maxPendingBytes } = this.#config;
+          const text = `the send buffer for ${this.#queue} is full (${maxPendingBytes} bytes); await some sends`;
+          reject(new KQueueyError("THROTTLED", text));
+        }
+      },
+      () => {
+        if (entry !== undefined) entry.isAbandoned = true;
+      },
+    );
+  }
+
+  async sendMany(
+    source: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
+    options: SendBatchOptions,
+  ): Promise<SendBatchResult> {
+    const wantIds = options.ids === true;
+    const ids: (Sent | undefined)[] = [];
+    const failures: SendFailure[] = [];
+    let stored = 0;
+    const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
+      if (wantIds) for (const _ of messages) ids.push(undefined);
+      try {
+        const results = await this.#call(messages, !wantIds, options);
+        stored += messages.length;
+        for (const result of results) {
+          const index = first + result.index;
+          if (!result.ok) {
+            failures.push({ index, error: result.error });
+            stored -= 1;
+          } else if (wantIds) ids[index] = sentOf(result);
+        }
+      } catch (thrown) {
+        const error = KQueueyError.from(this.#translateError(thrown));
+        messages.forEach((_, index) => {
+          failures.push({ index: first + index, error });
+        });
+        // The remaining chunks would fail in the same way, so leave the rest of the source unread.
+        if (options.failures !== "return" || error.code === "CANCELLED") throw error;
+      }
+    };
+    const onInvalid = (index: number, error: KQueueyError): void => {
+      failures.push({ index, error });
+      if (wantIds) ids.push(undefined);
+    };
+    const read = (input: NewMessage | InvalidMessage): OutgoingMessage =>
+      toOutgoingMessage(input, this.#traits);
+    const sendNext = this.#traits.isFifo ? sequentially(send) : send;
+    const deps = {
+      read,
+      send: sendNext,
+      ...(options.failures === "return" ? { refuse: onInvalid } : {}),
+    };
+    const chunks = new ChunkedSender(this.#rpc.timers, this.#config, deps);
+    let count: number;
+    try {
+      count = await chunks.run(source, options.signal);
+    } catch (thrown) {
+      // Pass on an error from the source unchanged.
+      if (!KQueueyError.is(thrown)) throw thrown;
+      const firstFailed = failures.reduce(
+        (least, { index }) => Math.min(least, index),
+        chunks.count,
+      );
+      throw endedEarly(thrown, { sent: stored, firstFailed });
+    }
+    const sent = count - failures.length;
+    failures.sort((a, b) => a.index - b.index);
+    const first = failures[0];
+    if (first !== undefined && options.failures !== "return")
+      throw batchError(first, sent, failures);
+    return { sent, failures, ids: wantIds ? ids : undefined };
+  }
+
+  /** Flushes, and resolves when no send is waiting or in flight. */
+  idle(): Promise<void> {
+    return this.#batcher.idle();
+  }
+
+  #runBatch(entries: SendEntry[], done: () => void): void {
+    const live = entries.filter((entry) => !entry.isAbandoned);
+    if (live.length === 0) {
+      done();
+      return;
+    }
+    const messages = live.map((entry) => entry.message);
+    const timeoutMs = timeLeft(live, this.#rpc.timers.nowMs());
+    const cancelBatchTimeout = this.#enforceBatchTimeout(live, timeoutMs);
+    const cancelQueuedTimeout = this.#enforceQueuedTimeout(timeoutMs);
+    const cancelTimeouts = (): void => {
+      cancelBatchTimeout();
+      cancelQueuedTimeout();
+    };
+    this.#call(messages, false, { timeoutMs }).then(
+      (results) => {
+        cancelTimeouts();
+        done();
+        for (const result of results) {
+          const entry = live[result.index];
+          if (result.ok) entry?.resolve(sentOf(result));
+          else entry?.reject(result.error);
+        }
+        if (results.length >= live.length) return;
+        // A response must have a result for every message. If it does not, no caller may be left waiting forever.
+        const error = new KQueueyError(
+          "INTERNAL",
+          "the node's response has no result for some messages",
+        );
+        for (const entry of live) entry.reject(error);
+      },
+      (thrown: unknown) => {
+        cancelTimeouts();
+        const toReject = isMissingIdError(thrown)
+          ? live.filter(({ message }) => !hasId(message))
+          : live;
+        const error = this.#translateError(thrown);
+        for (const entry of toReject) entry.reject(error);
+        // A FIFO queue rejects the whole request if one message lacks a deduplication id, so resend the others.
+        const rejected = new Set(toReject);
+        this.#runBatch(
+          live.filter((entry) => !rejected.has(entry)),
+          done,
+        );
+      },
+    );
+  }
+
+  /**
+   * Applies the default timeout to sends in a batch that runs longer because another send in it has a longer timeout.
+   */
+  #enforceBatchTimeout(entries: readonly SendEntry[], batchMs: number): () => void {
+    if (!entries.some(({ hasOwnTimeout }) => hasOwnTimeout)) return noop;
+    const others = entries.filter(({ hasOwnTimeout }) => !hasOwnTimeout);
+    const { timers, timeoutMs } = this.#rpc;
+    const leftMs = timeLeft(others, timers.nowMs());
+    if (others.length === 0 || leftMs >= batchMs) return noop;
+    return timers.schedule(leftMs, () => {
+      for (const entry of others) entry.reject(timeoutError(timeoutMs));
+    });
+  }
+
+  /** Applies the default timeout to sends that are queued behind such a batch. */
+  #enforceQueuedTimeout(batchMs: number): () => void {
+    const { timers, timeoutMs } = this.#rpc;
+    if (batchMs <= timeoutMs) return noop;
+    let end = noop;
+    const expireQueued = (): void => {
+      const nowMs = timers.nowMs();
+      for (const entry of this.#batcher.waiting) {
+        if (entry.hasOwnTimeout || entry.isAbandoned || entry.endsMs > nowMs) continue;
+        entry.isAbandoned = true;
+        entry.reject(timeoutError(timeoutMs));
+      }
+      end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
+    };
+    end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
+    return () => end();
+  }
+
+  /** Rephrases the server's SQS-style error about a missing deduplication id in terms of this client's API. */
+  #translateError(thrown: unknown): unknown {
+    if (!isMissingIdError(thrown)) return thrown;
+    const text =
+      `a message to ${this.#queue} needs a deduplicationId, unless the queue derives one from the ` +
+      "body: ensureQueue with fifo.contentBasedDeduplication";
+    return new KQueueyError("INVALID_ARGUMENT", text, { cause: thrown });
+  }
+
+  #call(
+    messages: readonly OutgoingMessage[],
+    omitSuccesses: boolean,
+    options: CallOptions,
+  ): Promise<HotIndexedSendResult[]> {
+    const head = { queue: this.#queue, omitSuccesses, requestId: this.#ids.next() };
+    const write = messages.every(isPlain)
+      ? packedWriter(head, messages)
+      : (writer: WireWriter): void => encodeSendRequest(writer, { messages, ...head });
+    return this.#rpc.call(
+      {
+        method: METHOD.send,
+        queue: this.#queue,
+        mutates: true,
+        isLongPoll: false,
+        write,
+        read: (bytes, start) => decodeSendResponse(bytes, start),
+      },
+      options,
+    );
+  }
+}
+
+/** Validates the user's batch options and fills in the defaults. */
+export function senderConfig(options: BatchOptions): BatcherConfig {
+  checkOptions("batch", options, BATCH);
+  const { batchEntries, batchBytes } = RELAXED_LIMITS;
+  return {
+    maxEntries: checkRange("batch.maxMessages", options.maxMessages ?? 1_000, 1, batchEntries.max),
+    maxBytes: checkRange("batch.maxBytes", options.maxBytes ?? 1_048_576, 1, batchBytes.max),
+    lingerMs: checkRange("batch.lingerMs", options.lingerMs ?? LINGER_MS, 0, 1_000),
+    alwaysLingers: options.lingerMs !== undefined,
+    maxInFlight: checkRange("batch.maxInFlight", options.maxInFlight ?? 4, 1, 64),
+    maxPendingBytes: checkRange(
+      "batch.maxPendingBytes",
+      options.maxPendingBytes ?? 67_108_864,
+      1,
+      Number.MAX_SAFE_INTEGER,
+    ),
+  };
+}
+
+/** Sends chunks strictly in sequence. Otherwise a retried chunk could be stored after a later one. */
+function sequentially(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["send"] {
+  let last: Promise<void> = Promise.resolve();
+  return (messages, first) => {
+    last = last.then(() => send(messages, first));
+    return last;
+  };
+}
+
+/** Whether a message has only a body, so that it can use the packed encoding. */
+function isPlain(message: OutgoingMessage): boolean {
+  const { delayMs, attributes, traceHeader, groupId, deduplicationId } = message;
+  if (groupId !== undefined || deduplicationId !== undefined) return false;
+  return delayMs === undefined && attributes === undefined && traceHeader === undefined;
+}
+
+function packedWriter(
+  head: { readonly queue: string; readonly omitSuccesses: boolean; readonly requestId: string },
+  messages: readonly OutgoingMessage[],
+): (writer: WireWriter) => void {
+  const bodies = messages.map(({ body }) => body);
+  const bodyBytes = new Uint32Array(messages.length);
+  messages.forEach(({ bytes }, at) => {
+    bodyBytes[at] = bytes;
+  });
+  return (writer) => encodePackedSendRequest(writer, { bodies, bodyBytes, ...head });
+}
+
+/** Whether this is the error of a FIFO queue without content-based deduplication for a message without an id. */
+function isMissingIdError(error: unknown): boolean {
+  if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") return false;
+  return error.message.includes("ContentBasedDeduplication");
+}
+
+function hasId({ deduplicationId }: OutgoingMessage): boolean {
+  return deduplicationId !== undefined;
+}
+
+function sentOf(result: { readonly messageId: string; readonly sequence: number }): Sent {
+  return { messageId: result.messageId, sequence: result.sequence };
+}
+
+/** Adds the progress so far to the error that ended `sendBatch`, so that the caller can resume from there. */
+function endedEarly(
+  error: KQueueyError,
+  reached: { readonly sent: number; readonly firstFailed: number },
+): KQueueyError {
+  const { code, message } = error;
+  const text = `${message}; ${reached.sent} messages were stored`;
+  return new KQueueyError(code, text, { details: { ...reached, ...error.details }, cause: error });
+}
+
+function batchError(
+  first: SendFailure,
+  sent: number,
+  failures: readonly SendFailure[],
+): KQueueyError {
+  const { code, message, details } = first.error;
+  const failed = failures.length;
+  const text = `${failed} of ${sent + failed} messages were not stored; message ${first.index}: ${message}`;
+  return new KQueueyError(code, text, {
+    details: { ...details, sent, failed, firstFailed: first.index },
+    cause: first.error,
+  });
+}

@@ -1,0 +1,359 @@
+/**
+ * One stream connection to one node: the handshake, pipelined calls and a ping-based liveness check.
+ *
+ * The states are connecting (until the welcome frame), ready and closed. When a connection closes, its calls in flight
+ * fail with OUTCOME_UNKNOWN, and `RpcClient` retries them with the same request id on any node.
+ */
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import {
+  beginFrame,
+  decodeErrorPayload,
+  decodeFrame,
+  FRAME_KIND,
+  type Frame,
+  HANDSHAKE_TIMEOUT_MS,
+  KQueueyError,
+  type Method,
+  PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MIN,
+  REQUESTS_IN_FLIGHT_MAX,
+  StreamGoAwaySchema,
+  StreamHelloSchema,
+  StreamWelcomeSchema,
+  WireWriter,
+} from "@kqueuey/contract";
+import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+
+/** The interval of the liveness check. */
+const CHECK_INTERVAL_MS = 1_000;
+/** How long the node may be silent before it is pinged, with and without calls in flight. */
+const PING_BUSY_MS = 2_000;
+const PING_IDLE_MS = 15_000;
+/** The connection is considered dead if a ping gets no response within this time. */
+const PONG_MS = 4_000;
+/** How long a node that announced its shutdown may take to finish the calls in flight. */
+const DRAIN_TIMEOUT_MS = 15_000;
+/** The maximum number of cancelled calls that are tracked for a late response. */
+const ABANDONED_MAX = 1_024;
+/** The connection accepts no more calls while the socket has more unsent bytes than this. */
+const UNSENT_BYTES_MAX = 16_777_216;
+
+/** Receives the result of one call. Exactly one method is called once, unless the call is cancelled. */
+export interface ResponseSink {
+  /** The payload is `bytes` from `start` on. `leaderUrl` is set if the node forwarded the call to the leader. */
+  response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void;
+  /** `mayHaveHappened` is true if the call may have taken effect despite the error. */
+  failed(error: KQueueyError, mayHaveHappened: boolean): void;
+}
+
+/** Receives the response to a cancelled call, or undefined once it is certain that none will arrive. */
+export type LateResponseCallback = (bytes: Uint8Array | undefined, start: number) => void;
+
+/** The events that a connection reports to its pool. */
+export interface ConnectionEvents {
+  ready(connection: Connection): void;
+  /** The node is shutting down, so new calls must use another node. */
+  goingAway(connection: Connection, leaderUrl: string | undefined): void;
+  /** The node requires a valid access key. A `closed` event follows. */
+  refused(): void;
+  /** `wasReady` distinguishes a lost connection from a failed connection attempt. */
+  closed(connection: Connection, reason: string, wasReady: boolean): void;
+}
+
+/** The address of a connection and the values that it sends in the handshake. */
+export interface ConnectionConfig {
+  readonly url: string;
+  readonly clientName: string;
+  /** The expected cluster id, or undefined to accept any cluster. */
+  readonly clusterId: string | undefined;
+  /** The value of the HTTP `Authorization` header. */
+  readonly authorization: string | undefined;
+}
+
+/** A connection to one node, which multiplexes calls by frame id. */
+export class Connection {
+  readonly url: string;
+  readonly #config: ConnectionConfig;
+  readonly #transport: Transport;
+  readonly #events: ConnectionEvents;
+  readonly #socket: StreamSocket;
+  readonly #writer = new WireWriter();
+  readonly #calls = new Map<number, ResponseSink>();
+  readonly #abandoned = new Map<number, LateResponseCallback | undefined>();
+  #state: "connecting" | "ready" | "closed" = "connecting";
+  /** When the node announced its shutdown. */
+  #drainingSinceMs: number | undefined;
+  #nextId = 1;
+  #maxInFlight = REQUESTS_IN_FLIGHT_MAX;
+  #cancelTimer: () => void;
+  #lastReceivedMs: number;
+  #lastCheckMs = 0;
+  /**
+   * When a stall of this process began. It is set until the next liveness check, while old frames are still being read.
+   */
+  #stalledSinceMs: number | undefined;
+  #pingSentMs: number | undefined;
+  #roundTripMs = 0;
+  /** The following fields are set by the welcome frame. */
+  nodeId = 0;
+  clusterId = "";
+  leaderUrl: string | undefined;
+  /** The feature level that all nodes of the cluster support. It may increase. */
+  featureLevel = 0;
+
+  constructor(config: ConnectionConfig, transport: Transport, events: ConnectionEvents) {
+    this.url = config.url;
+    this.#config = config;
+    this.#transport = transport;
+    this.#events = events;
+    this.#lastReceivedMs = transport.timers.nowMs();
+    this.#cancelTimer = transport.timers.schedule(HANDSHAKE_TIMEOUT_MS, () =>
+      this.#close(`the handshake timed out after ${HANDSHAKE_TIMEOUT_MS} ms`),
+    );
+    const socketEvents: SocketEvents = {
+      opened: () => this.#hello(),
+      received: (bytes) => this.#received(bytes),
+      ponged: () => this.#ponged(),
+      closed: (reason, refused = false) => {
+        if (refused) events.refused();
+        this.#close(reason);
+      },
+    };
+    this.#socket = transport.connect(config.url, socketEvents, config.authorization);
+  }
+
+  /** Whether the connection accepts new calls. */
+  get usable(): boolean {
+    return this.#state === "ready" && this.#drainingSinceMs === undefined;
+  }
+
+  get closed(): boolean {
+    return this.#state === "closed";
+  }
+
+  get inFlight(): number {
+    return this.#calls.size;
+  }
+
+  /** Estimates the age of a response that arrives now: the last ping's round trip, or the length of a recent stall. */
+  get responseAgeMs(): number {
+    const nowMs = this.#transport.timers.nowMs();
+    const sinceMs = this.#stalledSinceMs ?? this.#lastCheckMs;
+    const silentMs = nowMs - sinceMs;
+    return silentMs > CHECK_INTERVAL_MS * 2 ? silentMs : this.#roundTripMs;
+  }
+
+  /**
+   * Sends a request and returns its id. Returns undefined, and sends nothing, if the connection is full or unusable.
+   */
+  request(
+    method: Method,
+    write: (writer: WireWriter) => void,
+    sink: ResponseSink,
+  ): number | undefined {
+    if (!this.usable || this.#calls.size >= this.#maxInFlight) return undefined;
+    if (this.#socket.bufferedBytes() > UNSENT_BYTES_MAX) return undefined;
+    const id = this.#newId();
+    const writer = this.#writer;
+    try {
+      beginFrame(writer, { requestId: id, kind: FRAME_KIND.request, method });
+      write(writer);
+    } catch (error) {
+      writer.reset();
+      throw error;
+    }
+    this.#calls.set(id, sink);
+    this.#socket.send(writer.take());
+    return id;
+  }
+
+  /** Cancels a call. `late` is called once, with the response if one still arrives. */
+  cancel(id: number, late: LateResponseCallback | undefined): void {
+    if (!this.#calls.delete(id) || this.#state === "closed") return;
+    this.#abandoned.set(id, late);
+    if (this.#abandoned.size > ABANDONED_MAX) {
+      for (const [oldest, callback] of this.#abandoned) {
+        this.#abandoned.delete(oldest);
+        callback?.(undefined, 0);
+        break;
+      }
+    }
+    beginFrame(this.#writer, { requestId: id, kind: FRAME_KIND.cancel });
+    this.#socket.send(this.#writer.take());
+  }
+
+  /** Closes the connection and fails its calls in flight. */
+  terminate(reason: string): void {
+    this.#close(reason);
+  }
+
+  #newId(): number {
+    let id = this.#nextId;
+    while (this.#calls.has(id) || this.#abandoned.has(id)) id = id === 0xffff_ffff ? 1 : id + 1;
+    this.#nextId = id === 0xffff_ffff ? 1 : id + 1;
+    return id;
+  }
+
+  #hello(): void {
+    if (this.#state !== "connecting") return;
+    const { clientName, clusterId } = this.#config;
+    const hello = create(StreamHelloSchema, {
+      protocolVersion: PROTOCOL_VERSION,
+      protocolVersionMin: PROTOCOL_VERSION_MIN,
+      client: clientName,
+      ...(clusterId === undefined ? {} : { clusterId }),
+    });
+    beginFrame(this.#writer, { requestId: 0, kind: FRAME_KIND.hello });
+    this.#writer.raw(toBinary(StreamHelloSchema, hello));
+    this.#socket.send(this.#writer.take());
+  }
+
+  #received(bytes: Uint8Array): void {
+    if (this.#state === "closed") return;
+    this.#lastReceivedMs = this.#transport.timers.nowMs();
+    this.#pingSentMs = undefined;
+    try {
+      this.#dispatch(decodeFrame(bytes));
+    } catch (error) {
+      // After a malformed frame the rest of the stream cannot be trusted.
+      this.#close(error instanceof Error ? error.message : String(error));
+    }
+  }
+
+  #dispatch(frame: Frame): void {
+    const { bytes, payloadStart, requestId } = frame;
+    switch (frame.kind) {
+      case FRAME_KIND.response:
+        this.#response(frame);
+        return;
+      case FRAME_KIND.error: {
+        const error = decodeErrorPayload(bytes, payloadStart);
+        if (this.#state === "connecting") {
+          this.#close(`the node rejected the handshake: ${error.message}`);
+          return;
+        }
+        this.#abandoned.get(requestId)?.(undefined, 0);
+        const sink = this.#take(requestId);
+        // Only these two errors leave open whether the call took effect.
+        const unknown = error.code === "OUTCOME_UNKNOWN" || error.code === "DEADLINE_EXCEEDED";
+        sink?.failed(error, unknown);
+        return;
+      }
+      case FRAME_KIND.welcome:
+        this.#welcome(bytes.subarray(payloadStart));
+        return;
+      case FRAME_KIND.goAway: {
+        const { leaderUrl } = fromBinary(StreamGoAwaySchema, bytes.subarray(payloadStart));
+        this.#drainingSinceMs ??= this.#transport.timers.nowMs();
+        this.#events.goingAway(this, leaderUrl);
+        return;
+      }
+      case FRAME_KIND.hello:
+      case FRAME_KIND.request:
+      case FRAME_KIND.cancel:
+        this.#close("protocol error: the node sent a frame that only clients may send");
+        return;
+    }
+  }
+
+  #response(frame: Frame): void {
+    const late = this.#abandoned.get(frame.requestId);
+    if (late !== undefined) late(frame.bytes, frame.payloadStart);
+    this.#take(frame.requestId)?.response(frame.bytes, frame.payloadStart, frame.leaderUrl);
+  }
+
+  #take(id: number): ResponseSink | undefined {
+    const sink = this.#calls.get(id);
+    if (sink === undefined) this.#abandoned.delete(id);
+    else this.#calls.delete(id);
+    return sink;
+  }
+
+  #welcome(payload: Uint8Array): void {
+    const welcome = fromBinary(StreamWelcomeSchema, payload);
+    this.featureLevel = welcome.featureLevel;
+    // The node repeats the welcome frame when the feature level increases.
+    if (this.#state !== "connecting") return;
+    const expected = this.#config.clusterId;
+    if (expected !== undefined && welcome.clusterId !== expected) {
+      this.#close(`the node belongs to cluster ${welcome.clusterId}, not to ${expected}`);
+      return;
+    }
+    this.#state = "ready";
+    this.nodeId = welcome.nodeId;
+    this.clusterId = welcome.clusterId;
+    this.leaderUrl = welcome.leaderUrl;
+    if (welcome.maxRequestsInFlight > 0) this.#maxInFlight = welcome.maxRequestsInFlight;
+    this.#cancelTimer();
+    this.#ping();
+    this.#scheduleCheck();
+    this.#events.ready(this);
+  }
+
+  #scheduleCheck(): void {
+    this.#lastCheckMs = this.#transport.timers.nowMs();
+    this.#cancelTimer = this.#transport.timers.schedule(CHECK_INTERVAL_MS, () =>
+      this.#checkLiveness(),
+    );
+  }
+
+  #checkLiveness(): void {
+    const nowMs = this.#transport.timers.nowMs();
+    // If this process stalled, the node's frames may still be unread, so skip the ping check this time.
+    const hasStalled = nowMs - this.#lastCheckMs > CHECK_INTERVAL_MS * 2;
+    this.#stalledSinceMs = hasStalled ? this.#lastCheckMs : undefined;
+    if (this.#isDrained(nowMs)) {
+      // Do not wait for the node to close the connection. It may stay up after all, which a reconnect will show.
+      this.#close("the node announced that it is shutting down");
+      return;
+    }
+    if (!hasStalled) {
+      const pingedMs = this.#pingSentMs;
+      if (pingedMs !== undefined && nowMs - pingedMs >= PONG_MS) {
+        this.#close(`no response to a ping within ${PONG_MS} ms`);
+        return;
+      }
+      const silenceMaxMs = this.#calls.size > 0 ? PING_BUSY_MS : PING_IDLE_MS;
+      if (pingedMs === undefined && nowMs - this.#lastReceivedMs >= silenceMaxMs) this.#ping();
+    }
+    this.#scheduleCheck();
+  }
+
+  /** Whether a node that is shutting down has no calls left to finish, or has run out of time for them. */
+  #isDrained(nowMs: number): boolean {
+    if (this.#drainingSinceMs === undefined) return false;
+    const idle = this.#calls.size === 0 && this.#abandoned.size === 0;
+    return idle || nowMs - this.#drainingSinceMs >= DRAIN_TIMEOUT_MS;
+  }
+
+  #ping(): void {
+    this.#pingSentMs = this.#transport.timers.nowMs();
+    this.#socket.ping();
+  }
+
+  #ponged(): void {
+    if (this.#state === "closed") return;
+    const nowMs = this.#transport.timers.nowMs();
+    if (this.#pingSentMs !== undefined) this.#roundTripMs = nowMs - this.#pingSentMs;
+    this.#lastReceivedMs = nowMs;
+    this.#pingSentMs = undefined;
+  }
+
+  #close(reason: string): void {
+    if (this.#state === "closed") return;
+    const wasReady = this.#state === "ready";
+    this.#state = "closed";
+    this.#cancelTimer();
+    this.#socket.terminate();
+    const calls = [...this.#calls.values()];
+    this.#calls.clear();
+    const abandoned = [...this.#abandoned.values()];
+    this.#abandoned.clear();
+    for (const late of abandoned) late?.(undefined, 0);
+    this.#events.closed(this, reason, wasReady);
+    for (const sink of calls) {
+      const message = `the connection to ${this.url} closed before the response arrived: ${reason}`;
+      sink.failed(new KQueueyError("OUTCOME_UNKNOWN", message), true);
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import { expect, test } from "vitest";
+import type { Transport } from "../api/transport.ts";
+import { createClient } from "../client.ts";
+import { createTestCluster, startTestCluster } from "../testing/index.ts";
+import { streamUrl } from "./endpoint.ts";
+import { Pool } from "./pool.ts";
+
+test("one node under two names is one connection, and the second name serves when the first is gone", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const { transport } = cluster;
+  const [endpoint = ""] = cluster.endpoints;
+  const aliased: Transport = {
+    ...transport,
+    connect: (url, events) => transport.connect(url.replace("alias", "node-1"), events),
+  };
+  const endpoints = [endpoint, endpoint.replace("node-1", "alias")];
+  const client = createClient({ endpoints, transport: aliased });
+  await client.createQueue("q");
+  await cluster.settle();
+  expect(cluster.nodes[0]?.connections).toBe(1);
+  cluster.nodes[0]?.crash();
+  await cluster.settle();
+  cluster.nodes[0]?.restart();
+  await cluster.advance(10_000);
+  await client.queue("q").send("x");
+  expect(cluster.nodes[0]?.connections).toBe(1);
+  await client.close();
+  await cluster.settle();
+  expect(cluster.nodes[0]?.connections).toBe(0);
+});
+
+test("a hint to a node that cannot be reached does not stop the work", async () => {
+  const cluster = createTestCluster({ time: "manual", nodes: 2 });
+  const { endpoints, transport } = cluster;
+  cluster.elect(2);
+  cluster.nodes[1]?.crash();
+  const client = createClient({ endpoints, transport });
+  await client.createQueue("q");
+  for (let i = 0; i < 5; i++) {
+    await client.queue("q").send(`${i}`);
+    await cluster.advance(1_000);
+  }
+  expect(await client.describeQueue("q")).toMatchObject({ available: 5 });
+});
+
+test("a client learns new nodes however many it has seen come and go", async () => {
+  const cluster = createTestCluster({ time: "manual" });
+  const { endpoints, transport } = cluster;
+  const urls = endpoints.map((endpoint) => streamUrl(endpoint) ?? "");
+  const config = { urls, clientName: "", clusterId: undefined, authorization: undefined };
+  const pool = new Pool({ ...config, discover: true }, transport);
+  for (let i = 0; i < 200; i++) {
+    pool.learnLeader("", `http://replaced-${i}.test:9324`);
+    await cluster.settle();
+  }
+  const known = pool.urls();
+  expect(known).toHaveLength(64);
+  expect(known).toContain(streamUrl("http://replaced-199.test:9324"));
+  expect(known).toContain(urls[0]);
+  pool.close();
+});
+
+test("what a cluster's nodes know is not forgotten while none of them can be reached", async () => {
+  const kq = await startTestCluster();
+  const { endpoints, transport } = kq;
+  const urls = endpoints.map((endpoint) => streamUrl(endpoint) ?? "");
+  const config = { urls, clientName: "", clusterId: undefined, authorization: undefined };
+  const pool = new Pool({ ...config, discover: true }, transport);
+  await kq.until(() => pool.pick("", undefined) !== undefined);
+  const known = pool.featureLevel;
+  expect(known).toBeGreaterThan(1);
+  await kq.stop();
+  expect(pool.pick("", undefined)).toBeUndefined();
+  expect(pool.featureLevel).toBe(known);
+  pool.close();
+});

@@ -1,0 +1,434 @@
+/**
+ * Executes RPC calls: waits for a permit and a connection, retries transient errors and enforces the timeout.
+ *
+ * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
+ * twice. The cluster remembers ids only for a limited window. Once most of that window has passed, a lost response is
+ * reported to the caller as OUTCOME_UNKNOWN.
+ */
+
+import {
+  KQueueyError,
+  METHOD,
+  type Method,
+  REQUEST_ID_WINDOW_MS,
+  type WireWriter,
+} from "@kqueuey/contract";
+import type { Timers, Transport } from "../api/transport.ts";
+import type { CallOptions } from "../api/types.ts";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { noop } from "../async/noop.ts";
+import { Semaphore } from "../async/semaphore.ts";
+import type { Connection, ResponseSink } from "./connection.ts";
+import { type LongPoll, LongPollScheduler } from "./long-poll-scheduler.ts";
+import { type Pool, unreachableCluster } from "./pool.ts";
+import { type StuckCall, StuckCalls } from "./stuck-calls.ts";
+
+/** Backoff between attempts is random between 0 and a bound that doubles with each attempt. */
+const BACKOFF_FIRST_MS = 20;
+const BACKOFF_MAX_MS = 2_000;
+/** How many retries may follow a leader hint or a closed connection immediately, before backoff starts. */
+const IMMEDIATE_RETRIES_MAX = 3;
+/** A call whose response was lost is retried only within this time of its first attempt. */
+const RETRY_WINDOW_MS = REQUEST_ID_WINDOW_MS * 0.75;
+
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+  "THROTTLED",
+  "UNAVAILABLE",
+  "OUTCOME_UNKNOWN",
+  "DEADLINE_EXCEEDED",
+  "STORAGE_FULL",
+]);
+
+/** Describes one call: how to encode the request, decode the response and schedule it. */
+export interface Call<A> {
+  readonly method: Method;
+  /** Selects the node to call. It is "" if the call does not concern a queue. */
+  readonly queue: string;
+  /** Whether executing the call twice would have an additional effect. Such a call carries a request id. */
+  readonly mutates: boolean;
+  /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
+  readonly isLongPoll: boolean;
+  /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
+  readonly permitTimeoutMs?: number | undefined;
+  /** Called each time the call gets a permit. The next `write` must encode a new request. */
+  begin?(): void;
+  /** Whether the call may yield its permit to other calls now and start again later. */
+  mayYieldPermit?(): boolean;
+  write(writer: WireWriter): void;
+  /** Decodes the response, whose payload is `bytes` from `start` on. */
+  read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
+  /** Called when the call is cancelled after its request was sent. A call to `late` follows. */
+  abandoned?(): void;
+  /** Receives the response to a cancelled request, or undefined if none will arrive. */
+  late?(response: A | undefined): void;
+}
+
+/** Timing information about a response. */
+export interface ResponseTiming {
+  /** The monotonic time at which the first attempt was sent. The node cannot have acted before it. */
+  readonly firstSentMs: number;
+  /** An estimate of how long ago the node sent the response, in milliseconds. */
+  readonly roundTripMs: number;
+}
+
+/** Executes the calls of one client over its connection pool. */
+export class RpcClient {
+  readonly #pool: Pool;
+  readonly #transport: Transport;
+  /** The default timeout of a call. */
+  readonly timeoutMs: number;
+  readonly #permits: Semaphore;
+  readonly #longPolls: LongPollScheduler;
+  readonly #running = new Set<{ fail(error: KQueueyError): void }>();
+  readonly #stuck: StuckCalls | undefined;
+  #closed = false;
+
+  constructor(
+    pool: Pool,
+    transport: Transport,
+    limits: { readonly timeoutMs: number; readonly maxCallsInFlight: number },
+    onWaiting?: (why: KQueueyError) => void,
+  ) {
+    if (onWaiting !== undefined || transport.stuckCalls !== undefined) {
+      this.#stuck = new StuckCalls(transport, onWaiting);
+    }
+    this.#pool = pool;
+    this.#transport = transport;
+    this.timeoutMs = limits.timeoutMs;
+    this.#permits = new Semaphore(limits.maxCallsInFlight);
+    this.#longPolls = new LongPollScheduler(transport.timers);
+  }
+
+  get closed(): boolean {
+    return this.#closed;
+  }
+
+  get timers(): Timers {
+    return this.#transport.timers;
+  }
+
+  /** Executes a call. Rejects with a `KQueueyError`. `options.timeoutMs` overrides the default timeout. */
+  call<A>(call: Call<A>, options: CallOptions): Promise<A> {
+    return new Promise<A>((resolve, reject) => {
+      if (this.#closed) throw new KQueueyError("CANCELLED", "the client is closed");
+      if (options.signal?.aborted === true) throw cancelled(options.signal);
+      const timeoutMs = options.timeoutMs ?? call.permitTimeoutMs ?? this.timeoutMs;
+      if (!(timeoutMs > 0)) {
+        throw new KQueueyError("INVALID_ARGUMENT", `timeoutMs is ${timeoutMs}; it must be above 0`);
+      }
+      const running = new RunningCall<A>(call, this.#pool, this.#transport, {
+        timeoutMs,
+        isTimedPerPermit: options.timeoutMs === undefined && call.permitTimeoutMs !== undefined,
+        signal: options.signal,
+        permits: call.isLongPoll ? this.#longPolls : this.#permits,
+        stuck: this.#stuck,
+        resolve,
+        reject,
+        onEnd: () => this.#running.delete(running),
+      });
+      this.#running.add(running);
+      running.start();
+    });
+  }
+
+  /** Rejects all current and future calls with CANCELLED. */
+  close(): void {
+    this.#closed = true;
+    for (const running of [...this.#running]) {
+      running.fail(new KQueueyError("CANCELLED", "the client was closed"));
+    }
+  }
+}
+
+/** A source of permits: the semaphore for ordinary calls, or the scheduler for long polls. */
+interface PermitSource {
+  acquire(run: () => void, call: LongPoll): () => void;
+  release(call: LongPoll): void;
+}
+
+interface RunningOptions<A> {
+  readonly timeoutMs: number;
+  /** Whether the timeout runs per permit instead of for the whole call. */
+  readonly isTimedPerPermit: boolean;
+  readonly signal: AbortSignal | undefined;
+  readonly permits: PermitSource;
+  readonly stuck: StuckCalls | undefined;
+  readonly resolve: (response: A) => void;
+  readonly reject: (error: KQueueyError) => void;
+  readonly onEnd: () => void;
+}
+
+/** Replaces the call once it has ended, so that its payload can be garbage-collected. */
+const NO_CALL: Call<never> = {
+  method: METHOD.send,
+  queue: "",
+  mutates: false,
+  isLongPoll: false,
+  write: noop,
+  read: () => {
+    throw new KQueueyError("INTERNAL", "the call has ended");
+  },
+};
+const NO_OPTIONS: RunningOptions<unknown> = {
+  timeoutMs: 0,
+  isTimedPerPermit: false,
+  signal: undefined,
+  permits: { acquire: () => noop, release: noop },
+  stuck: undefined,
+  resolve: noop,
+  reject: noop,
+  onEnd: noop,
+};
+
+/** The state of one call across its attempts. */
+class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
+  #call: Call<A>;
+  readonly #pool: Pool;
+  readonly #transport: Transport;
+  #options: RunningOptions<A>;
+  #ended = false;
+  #hasPermit = false;
+  #attempts = 0;
+  #immediateRetries = 0;
+  #firstSentMs: number | undefined;
+  #mayHaveHappened = false;
+  #lastError: KQueueyError | undefined;
+  #connection: Connection | undefined;
+  #id: number | undefined;
+  /** Cancels what the call is currently waiting for: a permit, a connection or a backoff timer. */
+  #cancelWait: () => void = noop;
+  #cancelDeadline: () => void = noop;
+  #endAbort: () => void = noop;
+
+  constructor(call: Call<A>, pool: Pool, transport: Transport, options: RunningOptions<A>) {
+    this.#call = call;
+    this.#pool = pool;
+    this.#transport = transport;
+    this.#options = options;
+  }
+
+  start(): void {
+    const { signal, isTimedPerPermit } = this.#options;
+    if (!isTimedPerPermit) this.#startTimeout();
+    this.#endAbort = whenAborted(signal, this.#onAbort);
+    this.#awaitPermit();
+  }
+
+  yieldPermit(): boolean {
+    // If a response may have been lost, the call must keep retrying the same request until it gets one.
+    if (this.#id === undefined || this.#mayHaveHappened) return false;
+    if (this.#call.mayYieldPermit?.() !== true) return false;
+    this.#abandon();
+    this.#firstSentMs = undefined;
+    this.#attempts = 0;
+    this.#immediateRetries = 0;
+    this.#lastError = undefined;
+    if (this.#options.isTimedPerPermit) this.#cancelDeadline();
+    this.#hasPermit = false;
+    this.#options.permits.release(this);
+    this.#awaitPermit();
+    return true;
+  }
+
+  #startTimeout(): void {
+    const { timeoutMs } = this.#options;
+    this.#cancelDeadline = this.#transport.timers.schedule(timeoutMs, () => this.#onTimeout());
+  }
+
+  #awaitPermit(): void {
+    const { isTimedPerPermit, permits } = this.#options;
+    try {
+      const endWait = permits.acquire(() => {
+        this.#hasPermit = true;
+        if (isTimedPerPermit) this.#startTimeout();
+        this.#call.begin?.();
+        this.#attempt(undefined);
+      }, this);
+      // If the permit was granted synchronously, `#cancelWait` already belongs to the next wait.
+      if (!this.#hasPermit) this.#cancelWait = endWait;
+    } catch (error) {
+      this.fail(KQueueyError.from(error));
+    }
+  }
+
+  waitReason(): KQueueyError {
+    return this.#lastError ?? unreachableCluster(this.#pool);
+  }
+
+  /** Rejects the call and cancels its request if one is in flight. */
+  fail(error: KQueueyError): void {
+    if (this.#ended) return;
+    this.#abandon();
+    this.#end().reject(error);
+  }
+
+  response(bytes: Uint8Array, start: number, leaderUrl: string | undefined): void {
+    const connection = this.#connection;
+    this.#id = undefined;
+    if (leaderUrl !== undefined) this.#pool.learnLeader(this.#call.queue, leaderUrl);
+    let response: A;
+    try {
+      response = this.#call.read(bytes, start, this.#timing(connection));
+    } catch (cause) {
+      const message = "the node's response could not be decoded";
+      this.fail(new KQueueyError("INTERNAL", message, { cause }));
+      return;
+    }
+    this.#end().resolve(response);
+  }
+
+  failed(error: KQueueyError, mayHaveHappened: boolean): void {
+    const connection = this.#connection;
+    this.#id = undefined;
+    this.#mayHaveHappened ||= mayHaveHappened;
+    if (!RETRYABLE_CODES.has(error.code)) {
+      this.fail(error);
+      return;
+    }
+    this.#lastError = error;
+    this.#options.stuck?.add(this);
+    const { leaderUrl, retryAfterMs } = error.details;
+    const hinted = typeof leaderUrl === "string";
+    if (hinted) this.#pool.learnLeader(this.#call.queue, leaderUrl);
+    else if (connection !== undefined && error.code === "UNAVAILABLE") {
+      this.#pool.forgetLeader(this.#call.queue, connection);
+    }
+    if (this.#tooLateToRetry()) {
+      const message =
+        "the response was lost, and it is too late to retry safely: the call may have taken effect";
+      this.fail(new KQueueyError("OUTCOME_UNKNOWN", message, { cause: error }));
+      return;
+    }
+    const isImmediate =
+      (hinted || connection?.closed === true) && this.#immediateRetries < IMMEDIATE_RETRIES_MAX;
+    if (isImmediate) this.#immediateRetries += 1;
+    const delayMs = isImmediate
+      ? 0
+      : this.#backoff(typeof retryAfterMs === "number" ? retryAfterMs : 0);
+    const avoid = error.code === "UNAVAILABLE" && !hinted ? connection : undefined;
+    this.#cancelWait = this.#transport.timers.schedule(delayMs, () => this.#attempt(avoid));
+  }
+
+  #attempt(avoid: Connection | undefined): void {
+    if (this.#ended) return;
+    if (this.#options.signal?.aborted === true) {
+      // Another call with the same signal was aborted first, and its permit passed to this one.
+      this.#onAbort();
+      return;
+    }
+    const { queue, method } = this.#call;
+    const connection = this.#pool.pick(queue, avoid);
+    if (connection === undefined) {
+      const rejection = this.#pool.authenticationError();
+      if (rejection !== undefined) {
+        this.fail(rejection);
+        return;
+      }
+      this.#options.stuck?.add(this);
+      this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
+      return;
+    }
+    this.#cancelWait = noop;
+    this.#connection = connection;
+    let id: number | undefined;
+    try {
+      id = connection.request(method, (writer) => this.#call.write(writer), this);
+    } catch (error) {
+      this.fail(KQueueyError.from(error));
+      return;
+    }
+    if (id === undefined) {
+      const message = `the connection to ${connection.url} has reached its limit of calls in flight`;
+      this.failed(new KQueueyError("THROTTLED", message), false);
+      return;
+    }
+    this.#id = id;
+    this.#attempts += 1;
+    this.#firstSentMs ??= this.#transport.timers.nowMs();
+    // A long poll that has been sent is waiting for a message, not for the cluster.
+    if (this.#call.isLongPoll) this.#options.stuck?.delete(this);
+  }
+
+  #backoff(atLeastMs: number): number {
+    const bound = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(this.#attempts, 16));
+    // Add jitter to the delay that the node requested, so that its clients do not all retry at once.
+    return atLeastMs + bound * this.#transport.random();
+  }
+
+  #tooLateToRetry(): boolean {
+    if (!this.#call.mutates || !this.#mayHaveHappened || this.#firstSentMs === undefined) {
+      return false;
+    }
+    return this.#transport.timers.nowMs() - this.#firstSentMs > RETRY_WINDOW_MS;
+  }
+
+  #timing(connection: Connection | undefined): ResponseTiming {
+    const nowMs = this.#transport.timers.nowMs();
+    const firstSentMs = this.#firstSentMs ?? nowMs;
+    // A response cannot be older than its request.
+    const roundTripMs = Math.min(connection?.responseAgeMs ?? 0, nowMs - firstSentMs);
+    return { firstSentMs, roundTripMs };
+  }
+
+  #onTimeout(): void {
+    const { timeoutMs } = this.#options;
+    const last = this.#lastError;
+    if (this.#id === undefined && !this.#mayHaveHappened && this.#hasPermit) {
+      // No request is in flight, so the error that prevented it is more informative than a timeout.
+      this.fail(last ?? unreachableCluster(this.#pool));
+      return;
+    }
+    const message = this.#hasPermit
+      ? `timed out: no response within ${timeoutMs} ms`
+      : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
+    const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
+    const options = last === undefined ? { details } : { details, cause: last };
+    this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
+  }
+
+  readonly #onAbort = (): void => {
+    const { signal } = this.#options;
+    if (signal !== undefined) this.fail(cancelled(signal));
+  };
+
+  /** Cancels the request on the node. A response that is already on its way is passed to `late`. */
+  #abandon(): void {
+    const connection = this.#connection;
+    if (this.#id === undefined || connection === undefined) return;
+    const call = this.#call;
+    const late =
+      call.late === undefined
+        ? undefined
+        : (bytes: Uint8Array | undefined, start: number) =>
+            call.late?.(bytes && call.read(bytes, start, this.#timing(connection)));
+    call.abandoned?.();
+    connection.cancel(this.#id, late);
+    this.#id = undefined;
+  }
+
+  /** Releases the call's resources and returns the functions that settle its promise. */
+  #end(): Pick<RunningOptions<A>, "resolve" | "reject"> {
+    const options = this.#options;
+    this.#ended = true;
+    this.#cancelWait();
+    this.#cancelDeadline();
+    this.#endAbort();
+    if (this.#hasPermit) {
+      this.#hasPermit = false;
+      options.permits.release(this);
+    }
+    options.stuck?.delete(this);
+    options.onEnd();
+    // Maps and sets that held this object keep it alive until a full garbage collection, so drop its messages now.
+    this.#call = NO_CALL;
+    this.#options = NO_OPTIONS;
+    return options;
+  }
+}
+
+/** Creates the error for a call whose signal was aborted. */
+export function cancelled(signal: AbortSignal): KQueueyError {
+  return new KQueueyError("CANCELLED", "the call was cancelled by its abort signal", {
+    cause: signal.reason,
+  });
+}

@@ -1,0 +1,100 @@
+/** The production transport: WebSockets from the `ws` package, with the host's clock and timers. */
+import type { Socket } from "node:net";
+import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS } from "@kqueuey/contract";
+import { WebSocket } from "ws";
+import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+import { HostTime } from "../async/host-time.ts";
+
+/** The default value of `ClientOptions.transport`. */
+export const webSocketTransport: Transport = {
+  connect: connectWebSocket,
+  timers: new HostTime(),
+  random: () => Math.random(),
+};
+
+function connectWebSocket(url: string, events: SocketEvents, authorization?: string): StreamSocket {
+  const socket = new WebSocket(url, {
+    ...(authorization === undefined ? {} : { headers: { authorization } }),
+    perMessageDeflate: false,
+    maxPayload: FRAME_BYTES_MAX,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    // Masking protects proxy caches from scripts in browsers (RFC 6455, section 10.3). No untrusted script runs here,
+    // and an all-zero mask saves both sides a pass over every frame.
+    generateMask: (mask) => mask.fill(0),
+  });
+  let reason = "";
+  let refused = false;
+  const coalescer = new WriteCoalescer();
+  socket.on("upgrade", (response) => coalescer.begin(response.socket));
+  socket.on("unexpected-response", (_request, { statusCode }) => {
+    refused = statusCode === 401;
+    reason = refused
+      ? "the node requires a valid access key"
+      : `unexpected HTTP status ${statusCode}`;
+    socket.terminate();
+  });
+  socket.on("open", () => events.opened());
+  socket.on("message", (data: unknown, isBinary: boolean) => {
+    if (isBinary && data instanceof Uint8Array) events.received(data);
+    else socket.close(1003, "binary frames only");
+  });
+  socket.on("pong", () => events.ponged());
+  socket.on("error", (error) => {
+    if (reason === "") reason = describe(error);
+  });
+  socket.on("close", (code, text) => {
+    if (reason === "") reason = text.length > 0 ? text.toString() : `closed with code ${code}`;
+    events.closed(reason, refused);
+  });
+  return {
+    send: (bytes) => {
+      if (socket.readyState !== WebSocket.OPEN) return;
+      coalescer.cork();
+      socket.send(bytes, ignoreError);
+    },
+    ping: () => {
+      if (socket.readyState === WebSocket.OPEN) socket.ping(undefined, undefined, ignoreError);
+    },
+    terminate: () => socket.terminate(),
+    bufferedBytes: () => socket.bufferedAmount,
+  };
+}
+
+/**
+ * Combines the frames of one event-loop iteration into one write. The socket is corked at the first frame and uncorked
+ * after the iteration's promises and batch flushes have run. The node then receives the frames together and can store
+ * them in one Raft log entry.
+ */
+class WriteCoalescer {
+  #socket: Socket | undefined;
+  #corked = false;
+
+  begin(socket: Socket): void {
+    this.#socket = socket;
+  }
+
+  cork(): void {
+    const socket = this.#socket;
+    if (this.#corked || socket === undefined) return;
+    this.#corked = true;
+    socket.cork();
+    process.nextTick(() => {
+      // Batchers also flush on the next tick, so wait one more tick for their frames.
+      process.nextTick(() => {
+        this.#corked = false;
+        socket.uncork();
+      });
+    });
+  }
+}
+
+/** A failed write is followed by a `close` event, which reports the error. */
+function ignoreError(): void {}
+
+function describe(error: Error): string {
+  // Node tries several addresses for a host name and reports their errors together, without a message.
+  if (error instanceof AggregateError && error.message === "") {
+    return error.errors.map((part: unknown) => String(part)).join(", ");
+  }
+  return error.message;
+}

@@ -1,0 +1,71 @@
+/** Applies one caller's signal and timeout to an operation that shares a batch with other callers. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { Timers } from "../api/transport.ts";
+import type { CallOptions } from "../api/types.ts";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { cancelled } from "./rpc-client.ts";
+
+/** Creates the error for a batched operation that timed out. */
+export function timeoutError(timeoutMs: number): KQueueyError {
+  const details = { timeoutMs, mayHaveHappened: true };
+  return new KQueueyError("DEADLINE_EXCEEDED", `timed out: no response within ${timeoutMs} ms`, {
+    details,
+  });
+}
+
+/** Returns the time until the latest deadline in a batch. It is at least 1 ms, so that the call can report a cause. */
+export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs: number): number {
+  const endsMs = entries.reduce((latest, entry) => Math.max(latest, entry.endsMs), nowMs);
+  return Math.max(1, Math.ceil(endsMs - nowMs));
+}
+
+/**
+ * Returns a promise that `start` settles. If the caller's signal is aborted or its timeout elapses first, this calls
+ * `onAbandon` and rejects with CANCELLED or DEADLINE_EXCEEDED, while the batch continues without the caller.
+ */
+export function withDeadline<T>(
+  timers: Timers,
+  options: CallOptions,
+  start: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
+  onAbandon?: () => void,
+): Promise<T> {
+  const { signal, timeoutMs } = options;
+  if (signal === undefined && timeoutMs === undefined) return new Promise(start);
+  return new Promise((resolve, reject) => {
+    if (signal?.aborted === true) {
+      reject(cancelled(signal));
+      return;
+    }
+    const abandon = (error: KQueueyError): void => {
+      cleanUp();
+      onAbandon?.();
+      reject(error);
+    };
+    const onAbort = (): void => {
+      if (signal !== undefined) abandon(cancelled(signal));
+    };
+    const cancelTimer =
+      timeoutMs === undefined
+        ? undefined
+        : timers.schedule(timeoutMs, () => {
+            abandon(timeoutError(timeoutMs));
+          });
+    const cleanUp = (): void => {
+      cancelTimer?.();
+      endAbort();
+    };
+    const endAbort = whenAborted(signal, onAbort);
+    const fail = (error: unknown): void => {
+      cleanUp();
+      reject(error);
+    };
+    try {
+      start((value) => {
+        cleanUp();
+        resolve(value);
+      }, fail);
+    } catch (error) {
+      fail(error);
+    }
+  });
+}

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { HangDetector } from "./hang-detector.ts";
+import { ManualTime } from "./manual-time.ts";
+
+test("a test that hangs is told once that time stands still; one that goes on is not", async () => {
+  const host = new ManualTime();
+  const warnings: string[] = [];
+  let state = 0;
+  new HangDetector(
+    host,
+    () => state,
+    (text) => warnings.push(text),
+  );
+  for (state = 1; state < 10; state++) await host.advance(1_000);
+  expect(warnings).toEqual([]);
+  await host.advance(10_000);
+  expect(warnings).toHaveLength(1);
+  expect(warnings[0]).toContain("advance()");
+});

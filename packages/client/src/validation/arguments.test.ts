@@ -1,0 +1,191 @@
+/** Whatever is wrong with a call, the error names what the caller wrote and says what would be right. */
+import { KQueueyError } from "@kqueuey/contract";
+import { beforeAll, describe, expect, test, vi } from "vitest";
+import type { Client } from "../api/client-types.ts";
+import type { Message, Queue } from "../api/types.ts";
+import { createClient } from "../client.ts";
+import { createTestCluster } from "../testing/index.ts";
+
+let client: Client;
+let queue: Queue;
+let fifo: Queue;
+let message: Message;
+
+beforeAll(async () => {
+  const { endpoints, transport } = createTestCluster();
+  client = createClient({ endpoints, transport });
+  await client.createQueue("q");
+  queue = client.queue("q");
+  fifo = client.queue("q.fifo");
+  await queue.send("x");
+  const [received] = await queue.receive();
+  if (received === undefined) throw new Error("it was sent");
+  message = received;
+  return () => client.close();
+});
+
+/** What a program in JavaScript may pass anywhere. */
+// biome-ignore lint/suspicious/noExplicitAny: such a program has no types.
+const js = (value: unknown): any => value;
+
+const CASES: readonly (readonly [call: string, make: () => unknown, says: string])[] = [
+  ["createClient({})", () => createClient(js({})), "endpoints must be a list of addresses"],
+  ["createClient()", () => createClient(js(undefined)), "endpoints must be a list of addresses"],
+  [
+    "createClient with a text",
+    () => createClient(js({ endpoints: "http://x" })),
+    'such as ["http://127.0.0.1:9324"]',
+  ],
+  [
+    "createClient, openTelemetry",
+    () => createClient(js({ endpoints: ["x"], openTelemetry: "on" })),
+    'it must be the module: import * as openTelemetry from "@opentelemetry/api"',
+  ],
+  [
+    "createClient, onWaiting",
+    () => createClient(js({ endpoints: ["x"], onWaiting: 1 })),
+    "onWaiting is 1; it must be a function",
+  ],
+  ["queue()", () => client.queue(js(undefined)), "the queue's name is undefined"],
+  ["send()", () => queue.send(js(undefined)), "a message is undefined; it must be a text"],
+  ["send(promise)", () => queue.send(js(Promise.resolve("x"))), "a promise (await it)"],
+  [
+    "send(object)",
+    () => queue.send(js({ id: 1 })),
+    "a message has data (whatever JSON has) or a body",
+  ],
+  [
+    "send, delay",
+    () => queue.send({ body: "x", delayMs: -1 }),
+    "delayMs is -1; it must be a whole",
+  ],
+  ["send, received", () => queue.send(js(message)), "write { body: message.body, attributes:"],
+  ["send, group", () => queue.send({ body: "x", groupId: "a b" }), 'groupId is "a b"; it must be'],
+  [
+    "send, attribute",
+    () => queue.send(js({ body: "x", attributes: { n: 7 } })),
+    'attributes.n is 7; it must be a text, bytes, or such as { type: "Number", value: "7" }',
+  ],
+  [
+    "send, option in the wrong place",
+    () => queue.send("x", js({ delayMs: 5 })),
+    "delayMs does nothing here: write it into the message",
+  ],
+  ["send, signal", () => queue.send("x", js({ signal: 5 })), "signal is 5; it must be an AbortS"],
+  ["send, no group", () => fifo.send("x"), "q.fifo needs a groupId"],
+  ["sendBatch, no group", () => fifo.sendBatch(["x"]), "message 0: a message to the FIFO queue"],
+  [
+    "send, delay of a FIFO message",
+    () => fifo.send({ body: "x", groupId: "a", delayMs: 5 }),
+    "set the queue's",
+  ],
+  ["sendBatch()", () => queue.sendBatch(js(undefined)), "is undefined; it must be a list of mess"],
+  ["sendBatch(text)", () => queue.sendBatch("one"), "send takes a single one"],
+  ["receive(null)", () => queue.receive(js(null)), "the last argument of receive is null"],
+  [
+    "receive, lease",
+    () => queue.receive({ visibilityTimeoutMs: 2_592_000_000 }),
+    "visibilityTimeoutMs is 2592000000; it must be a number from 0 to 43200000",
+  ],
+  ["receive, wait", () => queue.receive({ waitMs: 30_000 }), "waitMs is 30000; it must be"],
+  ["receive, attempt", () => queue.receive({ attemptId: "é" }), 'attemptId is "é"; it must be'],
+  ["receive, many", () => queue.receive({ maxMessages: 5_000 }), "maxMessages is 5000; it must"],
+  ["tombstone(message)", () => queue.tombstone(js(message)), "it must be a list of messages"],
+  ["tombstone, hole", () => queue.tombstone([js(undefined)]), "entry 0 of the list is undefined"],
+  ["extend()", () => queue.extend([message], js(undefined)), "visibilityTimeoutMs is undefined"],
+  ["release", () => queue.release([message], { delayMs: -5 }), "delayMs is -5; it must be a num"],
+  ["message.extend", () => message.extend(js("1m")), 'visibilityTimeoutMs is "1m"; it must be'],
+  ["message.release", () => message.release(js(5)), "the last argument of release is 5"],
+  ["work()", () => queue.work(js(undefined)), "the handler is undefined; it must be a function"],
+  [
+    "work, concurrency",
+    () => queue.work(() => undefined, { concurrency: 0 }),
+    "concurrency is 0; it must be 1 to 10000",
+  ],
+  ["messages", () => queue.messages(js(5)), "the last argument of messages is 5"],
+  [
+    "createQueue, attribute outside",
+    () => client.createQueue("n", js({ delayMs: 5 })),
+    'delayMs does nothing here: write createQueue("n", { attributes: { … } })',
+  ],
+  [
+    "ensureQueue, unknown attribute",
+    () => client.ensureQueue("n", js({ attributes: { visibilityTimeout: 30 } })),
+    "a queue has no attribute visibilityTimeout; it has visibilityTimeoutMs, delayMs",
+  ],
+  [
+    "ensureQueue, dead letters",
+    () => client.ensureQueue("n", js({ attributes: { deadLetter: "dead" } })),
+    'deadLetter is "dead"; it must be an object, such as { queue: "orders-dead"',
+  ],
+  [
+    "ensureQueue, half of it",
+    () => client.ensureQueue("n", js({ attributes: { deadLetter: { queue: "dead" } } })),
+    "deadLetter.maximumReceives is undefined; it must be a whole number from 1 to 1000",
+  ],
+  [
+    "createQueue, FIFO by its attribute alone",
+    () => client.createQueue("n", js({ attributes: { fifo: {} } })),
+    "name it n.fifo, or leave fifo out",
+  ],
+  ["createQueue, tags", () => client.createQueue("n", js({ tags: { a: 1 } })), "tags.a is 1; it"],
+  [
+    "setQueueAttributes",
+    () => client.setQueueAttributes("q", { retentionMs: 5 }),
+    "retentionMs is 5; it must be a whole number from 60000",
+  ],
+  ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a text"],
+  ["cancelMoveTask", () => client.cancelMoveTask("q", js(undefined)), "taskId is undefined"],
+  [
+    "listQueueFigures",
+    () => client.listQueueFigures(js({ queues: "q" })),
+    'queues is "q"; it must be a list of names, such as ["orders"]',
+  ],
+  ["clusterStatus", () => client.clusterStatus({ timeoutMs: 0 }), "timeoutMs is 0; it must be a"],
+];
+
+test("options that exist are told by no warning", async () => {
+  const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  const all = { search: "", queues: ["q"], sort: "name", descending: true, offset: 0, limit: 1 };
+  // The cluster of these tests has no figures.
+  await client.listQueueFigures(js(all)).catch(() => undefined);
+  const warnings = emitted.mock.calls;
+  emitted.mockRestore();
+  expect(warnings).toEqual([]);
+});
+
+describe("wrong arguments", () => {
+  test.each(CASES)("%s", async (_call, make, says) => {
+    const error: unknown = await Promise.resolve()
+      .then(make)
+      .then(() => "nothing was wrong")
+      .catch((thrown: unknown) => thrown);
+    expect(String(error)).toContain(says);
+    expect(KQueueyError.is(error)).toBe(true);
+  });
+});
+
+test("options that do not exist are told once each, with what was meant", async () => {
+  const warnings: unknown[] = [];
+  const emitted = vi.spyOn(process, "emitWarning").mockImplementation((text) => {
+    warnings.push(text);
+  });
+  for (let i = 0; i < 2; i++) {
+    await queue.send(js({ body: "x", delay: 5, priority: 1, absent: undefined }));
+    await queue.receive(js({ max: 1 }));
+    await queue
+      .work(
+        js(() => undefined),
+        js({ concurency: 1, retry: { initial: 1 } }),
+      )
+      .stop();
+  }
+  emitted.mockRestore();
+  expect(warnings).toEqual([
+    "a message has no option delay: did you mean delayMs?",
+    expect.stringContaining("a message has no option priority: it has data, body, delayMs, at,"),
+    "receive has no option max: did you mean maxMessages?",
+    "work has no option concurency: did you mean concurrency?",
+    "retry has no option initial: it has first, factor, max, jitter",
+  ]);
+});

@@ -1,0 +1,196 @@
+/**
+ * Validates arguments before anything is sent. JavaScript callers can pass values that the types forbid, and any caller
+ * can pass a number that is out of range. Each error names the argument, shows its value and says what is expected.
+ */
+import { type ErrorCode, KQueueyError, parseQueueName, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { CallOptions } from "../api/types.ts";
+import { isPromiseLike } from "../async/promise-like.ts";
+import { warnUnknownOptions } from "./unknown-options.ts";
+
+/** Returns undefined if `value` is valid, and otherwise a description of what is expected. */
+export type Rule = (value: unknown) => string | undefined;
+/** Rules by option name. An omitted or undefined option is valid. */
+export type Rules = Readonly<Record<string, Rule>>;
+/** Requires a rule for every option of a type, so that unknown options can be detected. */
+export type RulesOf<Options> = { readonly [Name in keyof Required<Options>]: Rule };
+/** The rule for an option that is validated where it is used. */
+export const checkedLater: Rule = () => undefined;
+
+const SHOWN_LENGTH_MAX = 60;
+const TRACE_HEADER_LENGTH_MAX = 1_024;
+
+/** Formats a value briefly for an error message. */
+export function describeValue(value: unknown): string {
+  if (typeof value === "string") {
+    const isLong = value.length > SHOWN_LENGTH_MAX;
+    return JSON.stringify(isLong ? `${value.slice(0, SHOWN_LENGTH_MAX)}…` : value);
+  }
+  if (Array.isArray(value)) return "an array";
+  if (isPromiseLike(value)) return "a promise (await it)";
+  if (typeof value === "function") return "a function";
+  if (typeof value === "symbol") return "a symbol";
+  if (typeof value !== "object" || value === null) return String(value);
+  return "an object";
+}
+
+/** Creates the error "NAME is VALUE; it must be EXPECTED". */
+export function invalidValue(
+  name: string,
+  value: unknown,
+  expected: string,
+  code: ErrorCode = "INVALID_ARGUMENT",
+): KQueueyError {
+  return new KQueueyError(code, `${name} is ${describeValue(value)}; it must be ${expected}`);
+}
+
+/** Whether the value is an object other than null or an array. */
+export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/**
+ * Throws if a value breaks its rule, or if `required` is set and a value is missing. `prefix` is prepended to option
+ * names in errors.
+ */
+export function checkValues(
+  values: Readonly<Record<string, unknown>>,
+  rules: Rules,
+  options: {
+    readonly prefix?: string;
+    readonly code?: ErrorCode;
+    readonly required?: boolean;
+  } = {},
+): void {
+  const { prefix = "", code, required = false } = options;
+  for (const [name, rule] of Object.entries(rules)) {
+    const value = values[name];
+    const expected = value === undefined && !required ? undefined : rule(value);
+    if (expected !== undefined) throw invalidValue(`${prefix}${name}`, value, expected, code);
+  }
+}
+
+/** Throws unless `options` is an object that satisfies the rules. Warns about options that have no rule. */
+export function checkOptions(call: string, options: unknown, rules: Rules): void {
+  if (!isRecord(options)) {
+    throw invalidValue(`the last argument of ${call}`, options, "an options object, or omitted");
+  }
+  checkValues(options, rules);
+  warnUnknownOptions(call, options, rules);
+}
+
+/**
+ * Throws if `options` has an option that belongs elsewhere. Ignoring it silently would hide the mistake until
+ * production.
+ */
+export function rejectMisplacedOptions(
+  options: object,
+  names: readonly string[],
+  advice: string,
+): void {
+  const misplaced = names.find(
+    (name) => name in options && Reflect.get(options, name) !== undefined,
+  );
+  if (misplaced === undefined) return;
+  throw new KQueueyError("INVALID_ARGUMENT", `${misplaced} has no effect here: write ${advice}`);
+}
+
+/**
+ * Accepts a number in a range. Fractions are allowed, because durations are often differences between clock readings.
+ */
+function numberInRange(min: number, max: number): Rule {
+  return (value) =>
+    typeof value === "number" && value >= min && value <= max
+      ? undefined
+      : `a number from ${min} to ${max}`;
+}
+
+/** Accepts an integer in a range. */
+export function integerInRange({ min, max }: { readonly min: number; readonly max: number }): Rule {
+  return (value) =>
+    Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max
+      ? undefined
+      : `a whole number from ${min} to ${max}`;
+}
+
+/** Accepts one of the given values. */
+export function oneOf(...values: readonly (string | boolean)[]): Rule {
+  const list = values.map((value) => JSON.stringify(value)).join(" or ");
+  return (value) => (values.some((one) => one === value) ? undefined : list);
+}
+
+/** Accepts a string. */
+export const isString: Rule = (value) => (typeof value === "string" ? undefined : "a string");
+/** Accepts a function. */
+export const isFunction: Rule = (value) => (typeof value === "function" ? undefined : "a function");
+
+/** Accepts a message group id, a deduplication id or a receive attempt id. */
+export const isId: Rule = (value) =>
+  typeof value === "string" && /^[!-~]{1,128}$/.test(value)
+    ? undefined
+    : "a string of 1 to 128 printable ASCII characters without spaces";
+
+/** Accepts a trace header. */
+export const isTraceHeader: Rule = (value) =>
+  typeof value === "string" && value.length <= TRACE_HEADER_LENGTH_MAX
+    ? undefined
+    : `a string of at most ${TRACE_HEADER_LENGTH_MAX} characters`;
+
+const isSignal: Rule = (value) =>
+  value instanceof AbortSignal || (isRecord(value) && "aborted" in value && "reason" in value)
+    ? undefined
+    : "an AbortSignal, such as the signal of an AbortController";
+
+const isTimeout: Rule = (value) =>
+  typeof value === "number" && value > 0 ? undefined : "a number above 0";
+
+/** The rules for the options that every call accepts. */
+export const CALL_RULES: RulesOf<CallOptions> = {
+  signal: isSignal,
+  timeoutMs: isTimeout,
+};
+
+const { visibilityTimeoutMs, receiveWaitMs, delayMs } = RELAXED_LIMITS;
+/** Accepts a visibility timeout. */
+export const isLease: Rule = numberInRange(visibilityTimeoutMs.min, visibilityTimeoutMs.max);
+/** Accepts the wait time of a long poll. */
+export const isWait: Rule = numberInRange(receiveWaitMs.min, receiveWaitMs.max);
+/** The rules for the options of `release`. */
+export const RELEASE_RULES: RulesOf<CallOptions & { delayMs: number }> = {
+  ...CALL_RULES,
+  delayMs: numberInRange(delayMs.min, delayMs.max),
+};
+
+/**
+ * Validates the argument of `sendBatch`. A string or byte array is iterable, but is rejected because it is meant as one
+ * message.
+ */
+export function checkMessageCollection(messages: unknown): void {
+  const isIterable =
+    isRecord(messages) && (Symbol.iterator in messages || Symbol.asyncIterator in messages);
+  if (Array.isArray(messages) || (isIterable && !(messages instanceof Uint8Array))) return;
+  const expected = "an array or iterable of messages; use send for a single message";
+  throw invalidValue("the argument of sendBatch", messages, expected);
+}
+
+/** Validates the new visibility timeout of `extend`. */
+export function checkLease(visibilityTimeoutMs: unknown): void {
+  const expected = isLease(visibilityTimeoutMs);
+  if (expected !== undefined)
+    throw invalidValue("visibilityTimeoutMs", visibilityTimeoutMs, expected);
+}
+
+/** Validates and returns a queue name. Throws INVALID_QUEUE_NAME. */
+export function checkQueueName(name: unknown): string {
+  if (typeof name !== "string") {
+    throw invalidValue("the queue name", name, 'a string, such as "orders"', "INVALID_QUEUE_NAME");
+  }
+  const parsed = parseQueueName(name);
+  if (parsed.ok) return parsed.value;
+  throw new KQueueyError("INVALID_QUEUE_NAME", parsed.reason, { details: { queue: name } });
+}
+
+/** Validates and returns a numeric option. Throws INVALID_ARGUMENT with the option's name. */
+export function checkRange(name: string, value: unknown, min: number, max: number): number {
+  if (typeof value === "number" && value >= min && value <= max) return value;
+  throw invalidValue(name, value, `${min} to ${max}`);
+}

@@ -1,0 +1,90 @@
+/** Tracks the handlers that a worker is running, and provides their abort signals. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { HandlerContext } from "../api/types.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Leased } from "../consumer/lease-batch.ts";
+import type { LeaseManager } from "../leases/lease-manager.ts";
+import { isRecord } from "../validation/arguments.ts";
+
+/**
+ * Whether `error` comes from a deliberate abort: it is the abort `reason` itself, a CANCELLED error or an AbortError.
+ */
+export function isAbort(error: unknown, reason: unknown): boolean {
+  if (error === reason && reason !== undefined) return true;
+  if (KQueueyError.is(error)) return error.code === "CANCELLED";
+  return isRecord(error) && error["name"] === "AbortError";
+}
+
+/** One running handler and its context. The signal is created on first use, because most handlers never read it. */
+export class ActiveHandler implements HandlerContext {
+  readonly message: DeliveredMessage;
+  /** When the handler started, in monotonic milliseconds. It is 0 on standard queues, which do not need it. */
+  readonly startedMs: number;
+  readonly #leases: LeaseManager;
+  cancelTimeout: (() => void) | undefined;
+  /** Why the handler was aborted, if it was. */
+  abortReason: KQueueyError | undefined;
+  #controller: AbortController | undefined;
+
+  constructor(message: DeliveredMessage, leases: LeaseManager, startedMs = 0) {
+    this.message = message;
+    this.startedMs = startedMs;
+    this.#leases = leases;
+  }
+
+  get signal(): AbortSignal {
+    // A handler that blocks the event loop has no other way to learn that its lease is lost.
+    this.#leases.checkLease(this.message);
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.abortReason !== undefined) this.#controller.abort(this.abortReason);
+    }
+    return this.#controller.signal;
+  }
+
+  abort(reason: KQueueyError): void {
+    if (this.abortReason !== undefined) return;
+    this.abortReason = reason;
+    this.#controller?.abort(reason);
+  }
+}
+
+/**
+ * The running handlers, in an array indexed by each message's `handlerIndex`. A `Map` with this much churn keeps
+ * allocating new tables, and an old table keeps all later ones and their messages alive through young-generation
+ * garbage collections.
+ */
+export class ActiveHandlers {
+  readonly #all: ActiveHandler[] = [];
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /** The handlers in no particular order. The array is valid until the next change. */
+  get all(): readonly ActiveHandler[] {
+    return this.#all;
+  }
+
+  of(message: Leased): ActiveHandler | undefined {
+    const running = this.#all[message.handlerIndex];
+    return running?.message === message ? running : undefined;
+  }
+
+  add(running: ActiveHandler): void {
+    running.message.handlerIndex = this.#all.length;
+    this.#all.push(running);
+  }
+
+  delete({ message }: ActiveHandler): void {
+    if (this.of(message) === undefined) return;
+    const last = this.#all.pop();
+    if (last === undefined || last.message === message) return;
+    last.message.handlerIndex = message.handlerIndex;
+    this.#all[message.handlerIndex] = last;
+  }
+
+  clear(): void {
+    this.#all.length = 0;
+  }
+}

@@ -1,0 +1,257 @@
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import {
+  beginFrame,
+  decodeFrame,
+  FRAME_KIND,
+  StreamWelcomeSchema,
+  WireWriter,
+} from "@kqueuey/contract";
+import { expect, test } from "vitest";
+import type { StandardSchema } from "../api/standard-schema.ts";
+import type { Transport } from "../api/transport.ts";
+import type { WorkOptions } from "../api/types.ts";
+import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { createClient, DeadLetter } from "../index.ts";
+import { startTestCluster } from "../testing/index.ts";
+import { DeadLetters } from "./dead-letters.ts";
+
+async function start({ maximumReceives = 5, isOld = false } = {}) {
+  const kq = await startTestCluster();
+  const { endpoints, transport } = kq;
+  const client = isOld ? createClient({ endpoints, transport: older(transport) }) : kq.client();
+  await client.createQueue("dead");
+  const deadLetter = { queue: "dead", maximumReceives };
+  await client.createQueue("jobs", { attributes: { deadLetter } });
+  return { kq, client, jobs: client.queue("jobs"), dead: client.queue("dead") };
+}
+
+/** A network whose nodes say nothing of levels: the cluster was begun by an older version. */
+function older(transport: Transport): Transport {
+  const writer = new WireWriter();
+  const withoutLevel = (bytes: Uint8Array): Uint8Array => {
+    const { kind, requestId, payloadStart } = decodeFrame(bytes);
+    if (kind !== FRAME_KIND.welcome) return bytes;
+    const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
+    beginFrame(writer, { requestId, kind });
+    const older = create(StreamWelcomeSchema, { ...welcome, featureLevel: 0 });
+    writer.raw(toBinary(StreamWelcomeSchema, older));
+    return writer.take();
+  };
+  return {
+    timers: transport.timers,
+    random: () => transport.random(),
+    stuckCalls: (change) => transport.stuckCalls?.(change),
+    connect: (url, events) =>
+      transport.connect(url, {
+        opened: () => events.opened(),
+        ponged: () => events.ponged(),
+        closed: (reason) => events.closed(reason),
+        received: (bytes) => events.received(withoutLevel(bytes)),
+      }),
+  };
+}
+
+test("a DeadLetter ends the tries at once, keeps its reason, and finds the way back", async () => {
+  const { kq, client, jobs, dead } = await start();
+  const { messageId } = await jobs.send({ body: "x", attributes: { colour: "red" } });
+  const errors: unknown[] = [];
+  const counts: number[] = [];
+  const worker = jobs.work(
+    ({ receiveCount }) => {
+      counts.push(receiveCount);
+      if (receiveCount === 1) throw new Error("not yet");
+      if (counts.length === 2) throw new DeadLetter("no such colour\nat all");
+    },
+    { onError: (error) => errors.push(error) },
+  );
+  await kq.until(async () => (await client.describeQueue("dead")).available === 1);
+  expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
+  const [letter] = await dead.receive({ visibilityTimeoutMs: 0 });
+  expect(letter).toMatchObject({
+    id: messageId,
+    text: "x",
+    attributes: { colour: "red" },
+    deadLetterSource: "jobs",
+    lastError: "no such colour at all",
+  });
+  expect(errors.map(String)).toEqual(["Error: not yet", "DeadLetter: no such colour\nat all"]);
+  expect(worker.stats()).toMatchObject({ completed: 0, failed: 2 });
+
+  await client.startMoveTask("dead");
+  await kq.until(() => worker.stats().completed === 1);
+  // It counts as never received, so it failed once more.
+  expect(counts).toEqual([1, 2, 1, 2]);
+  await worker.stop();
+  await kq.stop();
+});
+
+test("where the dead-letter queue was deleted, a DeadLetter is tried again with pauses", async () => {
+  const { kq, client, jobs } = await start();
+  const errors: string[] = [];
+  const handler = (): never => {
+    throw new DeadLetter("no good");
+  };
+  const worker = jobs.work(handler, { onError: (error) => errors.push(String(error)) });
+  await jobs.send("x");
+  await kq.until(async () => (await client.describeQueue("dead")).available === 1);
+  await client.deleteQueue("dead");
+  await jobs.send("y");
+  await kq.until(() => errors.length === 4);
+  const failure = "DeadLetter: no good";
+  expect(errors).toEqual([failure, failure, failure, expect.stringContaining("does not exist")]);
+  await kq.advance("500ms");
+  expect(errors.length).toBe(4);
+  await worker.stop();
+  await kq.stop();
+});
+
+test("in an older cluster a copy is the dead letter, with reason, source and attempts", async () => {
+  const { kq, client, jobs, dead } = await start({ isOld: true });
+  await jobs.send({ body: "x", attributes: { colour: "red", bytes: new Uint8Array([1, 2]) } });
+  const errors: unknown[] = [];
+  const worker = jobs.work(
+    ({ receiveCount }) => {
+      if (receiveCount === 1) throw new Error("not yet");
+      throw new DeadLetter("no such colour");
+    },
+    { onError: (error) => errors.push(error) },
+  );
+  await kq.until(async () => (await client.describeQueue("dead")).available === 1);
+  await worker.stop();
+  expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
+  const [letter] = await dead.receive();
+  expect(letter?.text).toBe("x");
+  expect(letter?.deadLetterSource).toBe("jobs");
+  expect(letter?.lastError).toBe("no such colour");
+  expect(letter?.attributes).toEqual({
+    colour: "red",
+    bytes: new Uint8Array([1, 2]),
+    DeadLetterReason: "no such colour",
+    DeadLetterSource: "jobs",
+    DeadLetterAttempts: "2",
+  });
+  expect(errors.map(String)).toEqual(["Error: not yet", "DeadLetter: no such colour"]);
+  expect(worker.stats()).toMatchObject({ completed: 0, failed: 2 });
+  await client.close();
+  await kq.stop();
+});
+
+test("a message whose copy was stored and which came again all the same is one dead letter", async () => {
+  const { kq, client, jobs, dead } = await start({ isOld: true });
+  await jobs.send("x");
+  const receipts: string[] = [];
+  const worker = jobs.work(
+    async (message) => {
+      receipts.push(message.receiptHandle);
+      // As if this worker had died after the copy was stored: the message is another's.
+      if (message.receiveCount === 1) await jobs.release([message.receiptHandle]);
+      throw new DeadLetter(`try ${message.receiveCount}`);
+    },
+    { onError: () => undefined },
+  );
+  await kq.until(async () => {
+    const { available, inFlight } = await client.describeQueue("jobs");
+    return receipts.length > 1 && available + inFlight === 0;
+  });
+  await worker.stop();
+  const letters = await dead.receive({ maxMessages: 10 });
+  expect(letters.length).toBe(1);
+  await client.close();
+  await kq.stop();
+});
+
+test("without a dead-letter queue it is a failure like others, and the way out is told", async () => {
+  const kq = await startTestCluster();
+  const client = kq.client();
+  await client.createQueue("jobs");
+  await client.queue("jobs").send("x");
+  const errors: string[] = [];
+  let tries = 0;
+  const worker = client.queue("jobs").work(
+    () => {
+      tries += 1;
+      if (tries === 1) throw new DeadLetter("no good");
+    },
+    { onError: (error) => errors.push(String(error)) },
+  );
+  await kq.until(() => worker.stats().completed === 1);
+  await worker.stop();
+  expect(errors).toEqual([
+    "DeadLetter: no good",
+    expect.stringContaining("jobs has no dead-letter queue"),
+  ]);
+  await kq.stop();
+});
+
+/** What a library makes of "it has an id". */
+const ORDER: StandardSchema<{ id: number }> = {
+  "~standard": {
+    version: 1,
+    vendor: "test",
+    validate: (value) =>
+      typeof value === "object" && value !== null && "id" in value
+        ? { value: { id: Number(value.id) } }
+        : { issues: [{ message: "expected a number", path: ["id"] }] },
+  },
+};
+
+test("data that does not fit is a dead letter at once if the worker says so, and is tried again if not", async () => {
+  const { kq, client, jobs, dead } = await start({ maximumReceives: 2 });
+  const errors: string[] = [];
+  const ids: number[] = [];
+  const onError = (error: unknown): void => void errors.push(String(error));
+  const work = (options: WorkOptions) =>
+    client.queue("jobs", { schema: ORDER }).work((message) => void ids.push(message.data.id), {
+      onError,
+      ...options,
+    });
+  await jobs.sendBatch(['{"sum":1}', '{"id":7}']);
+  let worker = work({ invalidData: "dead-letter" });
+  await kq.until(() => worker.stats().completed + worker.stats().failed === 2);
+  await worker.stop();
+  const [letter] = await dead.receive();
+  const reason = /^message \S+ does not fit the schema of jobs: id: expected a number$/;
+  expect(letter?.lastError).toMatch(reason);
+  expect(letter?.deadLetterSource).toBe("jobs");
+  expect([ids, errors.length]).toEqual([[7], 1]);
+
+  await jobs.send("{}");
+  worker = work({});
+  await kq.until(async () => (await client.describeQueue("dead")).available === 1);
+  await worker.stop();
+  expect(errors.length).toBe(3);
+  await kq.stop();
+});
+
+test("without a schema, data that is no JSON is a dead letter when its handler reads it", async () => {
+  const { kq, client, jobs } = await start();
+  await jobs.sendBatch(["no JSON", "read as text"]);
+  const worker = jobs.work((message) => void (message.text === "read as text" || message.data), {
+    invalidData: "dead-letter",
+    onError: () => undefined,
+  });
+  await kq.until(async () => (await client.describeQueue("dead")).available > 0);
+  await worker.stop();
+  const wrong: object = { invalidData: "drop" };
+  expect(() => jobs.work(() => undefined, wrong)).toThrow('"retry" or "dead-letter"');
+  await kq.stop();
+});
+
+test("after a look at the queue that failed the next dead letter looks again", async () => {
+  const { kq, client, jobs } = await start();
+  await jobs.send("x");
+  const [message] = await jobs.receive();
+  if (!(message instanceof DeliveredMessage)) throw new Error("nothing was received");
+  let hasLeader = false;
+  const letters = new DeadLetters("jobs", {
+    timers: kq.transport.timers,
+    featureLevel: () => 2,
+    describe: (queue) =>
+      hasLeader ? client.describeQueue(queue) : Promise.reject(new Error("no leader")),
+    send: () => Promise.resolve(),
+  });
+  await expect(letters.prepare(message, "no good")).rejects.toThrow("no leader");
+  hasLeader = true;
+  expect(await letters.prepare(message, "no good")).toBe("final");
+  await kq.stop();
+});

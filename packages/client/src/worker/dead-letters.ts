@@ -1,0 +1,164 @@
+/**
+ * Dead-letters a message at a handler's request. The cluster normally moves the message atomically, with its reason.
+ *
+ * A cluster created by version 0.1.0 cannot do that until `kqueuey cluster upgrade` has been run. There the client
+ * sends a copy with the reason to the dead-letter queue and then deletes the original. The copy's deduplication key is
+ * derived from the message id, so retries store it only once.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+import type { DeadLetterPolicy, QueueDescription } from "../api/client-types.ts";
+import type { AttributeValue, NewMessage } from "../api/new-message.ts";
+import type { Timers } from "../api/transport.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { truncateFailure } from "./failure-text.ts";
+
+/** The feature level from which the cluster supports releases that dead-letter a message. */
+const FINAL_LEVEL = 2;
+/** The maximum length of the reason in a copy. */
+const REASON_MAX = 1_024;
+const NO_REASON = "no reason given";
+const ATTRIBUTES_MAX = 10;
+/** How long the cached dead-letter policy is used: for last-attempt checks, and before dead-lettering a message. */
+const POLICY_MAX_AGE_MS = 60_000;
+const POLICY_FRESH_AGE_MS = 5_000;
+
+/**
+ * Throw this from a handler to skip all remaining retries. The message moves to the dead-letter queue at once, with the
+ * error's message as its `lastError`. SQS clients see the reason in the attribute `DeadLetterReason`.
+ *
+ * ```ts
+ * import { createClient, DeadLetter } from "@kqueuey/client";
+ *
+ * const client = createClient({ endpoints: ["http://127.0.0.1:9324"] });
+ * client.queue("orders").work(async (message) => {
+ *   if (message.text === "") throw new DeadLetter("an order without a body");
+ * });
+ * ```
+ */
+export class DeadLetter extends Error {
+  override readonly name = "DeadLetter";
+
+  /** Returns whether `value` is a `DeadLetter`, including one created by another copy of this package. */
+  static is(value: unknown): value is DeadLetter {
+    return value instanceof Error && value.name === "DeadLetter";
+  }
+}
+
+/** The client operations that dead-lettering needs. */
+export interface DeadLettersDeps {
+  readonly timers: Timers;
+  /** Returns the feature level that all nodes of the cluster support. */
+  featureLevel(): number;
+  describe(queue: string): Promise<QueueDescription>;
+  send(queue: string, message: NewMessage): Promise<unknown>;
+}
+
+/** How to finish dead-lettering: `final` needs a final release, and `copied` needs the original to be deleted. */
+type DeadLetterMethod = "final" | "copied";
+
+/** Caches one queue's dead-letter policy and prepares its messages for dead-lettering. */
+export class DeadLetters {
+  readonly #queue: string;
+  readonly #deps: DeadLettersDeps;
+  #policy: DeadLetterPolicy | undefined;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  #fetch: Promise<void> = Promise.resolve();
+
+  constructor(queue: string, deps: DeadLettersDeps) {
+    this.#queue = queue;
+    this.#deps = deps;
+  }
+
+  /**
+   * Whether the message will be dead-lettered if this attempt fails. It returns false until the policy is known. The
+   * policy is fetched when a message is redelivered.
+   */
+  isLastAttempt({ receiveCount }: DeliveredMessage): boolean {
+    // This check is only a precaution, so a stale policy is acceptable.
+    if (receiveCount > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
+    return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;
+  }
+
+  /**
+   * Prepares to dead-letter a message. Rejects if there is no dead-letter queue, in which case the worker retries the
+   * message.
+   */
+  async prepare(message: DeliveredMessage, reason: string): Promise<DeadLetterMethod> {
+    await this.#refreshPolicy(POLICY_FRESH_AGE_MS);
+    const deadLetter = this.#policy;
+    if (deadLetter === undefined) {
+      const text = `${this.#queue} has no dead-letter queue: configure one with setQueueAttributes`;
+      throw new KQueueyError("INVALID_ATTRIBUTE", text);
+    }
+    if (this.#deps.featureLevel() < FINAL_LEVEL) {
+      await this.#deps.send(deadLetter.queue, copyOf(message, reason));
+      return "copied";
+    }
+    // If the dead-letter queue was deleted, a final release redelivers the message at once, which would loop forever.
+    const wasRedelivered = message.receiveCount > 1 && message.lastError === finalReason(reason);
+    if (wasRedelivered) await this.#checkExists(deadLetter.queue);
+    return "final";
+  }
+
+  async #checkExists(queue: string): Promise<void> {
+    try {
+      await this.#deps.describe(queue);
+    } catch (error) {
+      // Ignore other errors, because the worker's access key may have no rights on that queue.
+      if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") throw error;
+    }
+  }
+
+  /** Refreshes the policy if it is older than `ms`. Rejects if the queue cannot be described. */
+  #refreshPolicy(ms: number): Promise<void> {
+    const { timers, describe } = this.#deps;
+    const nowMs = timers.nowMs();
+    if (nowMs - this.#fetchedMs < ms) return this.#fetch;
+    this.#fetchedMs = nowMs;
+    this.#fetch = describe(this.#queue).then(
+      ({ attributes }) => {
+        this.#policy = attributes.deadLetter;
+      },
+      (error: unknown) => {
+        // The next dead letter refetches at once, and the next last-attempt check a little later.
+        this.#fetchedMs = nowMs - POLICY_MAX_AGE_MS + POLICY_FRESH_AGE_MS;
+        throw error;
+      },
+    );
+    return this.#fetch;
+  }
+}
+
+/** Returns a reason in the form in which the cluster stores it. */
+export function finalReason(reason: string): string {
+  return truncateFailure(reason) || NO_REASON;
+}
+
+function copyOf(message: DeliveredMessage, reason: string): NewMessage {
+  const attributes = new Map<string, AttributeValue>();
+  // The message's own attributes take precedence, because it could not be reprocessed without them.
+  for (const { name, type, value } of message.typedAttributes)
+    attributes.set(name, { type, value });
+  const metadata: [string, AttributeValue][] = [
+    ["DeadLetterReason", copiedReason(reason)],
+    ["DeadLetterSource", message.queue],
+    ["DeadLetterAttempts", { type: "Number", value: `${message.receiveCount}` }],
+  ];
+  for (const [name, value] of metadata) {
+    if (attributes.has(name) || attributes.size < ATTRIBUTES_MAX) attributes.set(name, value);
+  }
+  const { body, traceHeader, groupId, id } = message;
+  return {
+    body,
+    attributes: Object.fromEntries(attributes),
+    traceHeader,
+    groupId,
+    deduplicationId: `dead-${id}`,
+  };
+}
+
+function copiedReason(reason: string): string {
+  // An attribute value must not be empty.
+  if (reason === "") return NO_REASON;
+  return reason.length <= REASON_MAX ? reason : `${reason.slice(0, REASON_MAX)}…`;
+}

@@ -1,0 +1,58 @@
+/** What is stored of an error: enough to know it by, nothing that others must not read. */
+import { expect, test } from "vitest";
+import { startTestCluster } from "../testing/index.ts";
+import { FAILURE_BYTES_MAX, failureText } from "./failure-text.ts";
+
+const REFUSED = new Error("connect ECONNREFUSED 127.0.0.1:3000");
+
+test.each([
+  [
+    new TypeError("fetch failed", { cause: REFUSED }),
+    `TypeError: fetch failed: ${REFUSED.message}`,
+  ],
+  [new Error("two\n  lines\u0007"), "Error: two lines"],
+  ["a text", "a text"],
+  [undefined, "undefined"],
+  [new Error("postgres://shop:pa55@db/orders is down"), "Error: postgres://…@db/orders is down"],
+  [new Error("401 for Bearer eyJhbGciOi.J9-_x"), "Error: 401 for Bearer …"],
+  [new Error('{"password": "hunter2", "n": 1}'), 'Error: {"password": "…", "n": 1}'],
+  [new Error("GET /x?page=2&api_key=abc&sort=up"), "Error: GET /x?page=2&api_key=…&sort=up"],
+])("%s", (error, text) => {
+  expect(failureText(error)).toBe(text);
+});
+
+test("what is long is cut between characters", () => {
+  const text = failureText(new Error("ü€😀".repeat(500)));
+  expect(Buffer.byteLength(text)).toBeLessThanOrEqual(FAILURE_BYTES_MAX);
+  expect(text).toMatch(/^Error: (ü€😀)+ü?€?…$/u);
+});
+
+test("the next worker reads why the one before it failed, unless it is not to", async () => {
+  const kq = await startTestCluster();
+  const client = kq.client();
+  await client.ensureQueue("dead");
+  const deadLetter = { queue: "dead", maximumReceives: 2 };
+  await client.ensureQueue("jobs", { attributes: { deadLetter } });
+  const jobs = client.queue("jobs");
+  const read: (string | undefined)[] = [];
+  const fail = async (errorText?: (error: unknown) => string | undefined): Promise<void> => {
+    await jobs.send("x");
+    const worker = jobs.work(
+      (message) => {
+        read.push(message.lastError);
+        throw new Error(`try ${message.receiveCount}`);
+      },
+      { onError: () => undefined, ...(errorText !== undefined && { errorText }) },
+    );
+    await kq.until(async () => (await client.describeQueue("dead")).available === 1);
+    await worker.stop();
+    const [letter] = await client.queue("dead").receive();
+    read.push(letter?.lastError);
+    await letter?.ack();
+  };
+  await fail();
+  expect(read.splice(0)).toEqual([undefined, "Error: try 1", "Error: try 2"]);
+  await fail(() => undefined);
+  expect(read).toEqual([undefined, undefined, undefined]);
+  await kq.stop();
+});

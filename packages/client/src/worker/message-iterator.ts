@@ -1,0 +1,155 @@
+/** Implements `Queue.messages()`: an async iterator that prefetches messages and renews their leases. */
+
+import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import type { Message, MessagesOptions } from "../api/types.ts";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { noop } from "../async/noop.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { LeaseManager } from "../leases/lease-manager.ts";
+import { withDeadline } from "../rpc/with-deadline.ts";
+import { checkRange } from "../validation/arguments.ts";
+import { pauseAfterEmpty } from "./poll-backoff.ts";
+import type { WorkerDeps } from "./worker.ts";
+
+/** An active iteration, as its queue handle sees it. */
+export interface Iteration {
+  /** Called when the client closes. It releases the prefetched messages and stops receiving. */
+  shutDown(): void;
+}
+
+/** Yields messages until the loop exits, the signal is aborted or a poll fails. */
+export async function* iterateMessages(
+  deps: WorkerDeps,
+  options: MessagesOptions,
+  iterations: Set<Iteration>,
+): AsyncGenerator<Message, void, undefined> {
+  const { receiveMessages, receiveWaitMs } = RELAXED_LIMITS;
+  const prefetch = checkRange("prefetch", options.prefetch ?? 10, 1, receiveMessages.max);
+  const waitMs = checkRange(
+    "waitMs",
+    options.waitMs ?? 20_000,
+    receiveWaitMs.min,
+    receiveWaitMs.max,
+  );
+  const fetcher = new Fetcher(deps, { ...options, prefetch, waitMs });
+  iterations.add(fetcher);
+  try {
+    for (;;) {
+      const message = await fetcher.next();
+      if (message === undefined) return;
+      yield message;
+      fetcher.moveOn(message);
+    }
+  } finally {
+    iterations.delete(fetcher);
+    await fetcher.close();
+  }
+}
+
+interface FetcherSettings extends MessagesOptions {
+  readonly prefetch: number;
+  readonly waitMs: number;
+}
+
+/** Polls ahead of the loop, holding at most `prefetch` messages that have not been yielded. */
+class Fetcher implements Iteration {
+  readonly #deps: WorkerDeps;
+  readonly #settings: FetcherSettings;
+  readonly #leases: LeaseManager;
+  readonly #abort = new AbortController();
+  #prefetched: DeliveredMessage[] = [];
+  #poll: Promise<void> | undefined;
+  #error: unknown;
+  #closed = false;
+  #endSignal: () => void = noop;
+
+  constructor(deps: WorkerDeps, settings: FetcherSettings) {
+    this.#deps = deps;
+    this.#settings = settings;
+    this.#leases = new LeaseManager(deps, noop);
+    if (settings.signal?.aborted === true) this.#onSignal();
+    else this.#endSignal = whenAborted(settings.signal, this.#onSignal);
+  }
+
+  readonly #onSignal = (): void => {
+    this.#closed = true;
+    this.#abort.abort();
+  };
+
+  /** Returns the next message, or undefined once the signal is aborted. Throws the error of a failed poll. */
+  async next(): Promise<DeliveredMessage | undefined> {
+    for (;;) {
+      if (this.#closed) return undefined;
+      const message = this.#takeSafe();
+      if (this.#prefetched.length <= this.#settings.prefetch / 2 && this.#error === undefined) {
+        this.#poll ??= this.#startPoll();
+      }
+      if (message !== undefined) {
+        message.isStarted = true;
+        return message;
+      }
+      if (this.#error !== undefined) throw this.#error;
+      await this.#poll;
+    }
+  }
+
+  /** Stops renewing a message's lease, because the loop has moved on to the next one. */
+  moveOn(message: DeliveredMessage): void {
+    this.#leases.drop(message);
+  }
+
+  shutDown(): void {
+    this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
+    this.#abort.abort();
+    for (const message of this.#prefetched) {
+      this.#leases.drop(message);
+      const { receipt } = message;
+      this.#deps.receipts.add("releaseUnprocessed", { receipt, ms: 0, settle: noop });
+    }
+    this.#prefetched = [];
+  }
+
+  /** Stops polling and releases the messages that were not yielded. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#endSignal();
+    this.#abort.abort();
+    await this.#poll;
+    this.#leases.close();
+    const entries = this.#prefetched.map(({ receipt }) => ({ receipt, ms: 0 }));
+    this.#prefetched = [];
+    if (entries.length === 0) return;
+    // If this fails, the messages are redelivered when their leases expire. The loop's own error must not be masked.
+    await this.#deps.receipts.all("releaseUnprocessed", entries, {}).catch(noop);
+  }
+
+  #takeSafe(): DeliveredMessage | undefined {
+    for (;;) {
+      const message = this.#prefetched.shift();
+      if (message === undefined || this.#leases.isSafe(message)) return message;
+      this.#leases.drop(message);
+    }
+  }
+
+  async #startPoll(): Promise<void> {
+    const { prefetch, visibilityTimeoutMs: configuredMs, waitMs } = this.#settings;
+    const visibilityTimeoutMs = configuredMs ?? this.#leases.firstLeaseMs;
+    const { timers, isFifo } = this.#deps;
+    const maxMessages = isFifo ? 1 : Math.max(1, prefetch - this.#prefetched.length);
+    const signal = this.#abort.signal;
+    const startedMs = timers.nowMs();
+    try {
+      const options = { maxMessages, visibilityTimeoutMs, waitMs, signal };
+      const messages = await this.#deps.receiver.receive(options);
+      this.#prefetched.push(...messages);
+      this.#leases.track(messages, configuredMs);
+      const pauseMs = pauseAfterEmpty(startedMs, timers.nowMs());
+      if (messages.length > 0 || pauseMs <= 0) return;
+      await withDeadline(timers, { signal, timeoutMs: pauseMs }, noop).catch(noop);
+    } catch (error) {
+      if (!this.#closed) this.#error ??= error;
+    } finally {
+      this.#poll = undefined;
+    }
+  }
+}

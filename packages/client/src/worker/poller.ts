@@ -1,0 +1,193 @@
+/**
+ * The polling side of a worker: decides when to poll and how many messages to request.
+ *
+ * Under load, one poll at a time fetches everything that fits. While messages arrive one at a time, a few polls run
+ * concurrently. The next message then finds a poll waiting at the leader and is delivered by the same write that stores
+ * it.
+ */
+
+import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { ArrivalRate } from "../async/arrival-rate.ts";
+import { noop } from "../async/noop.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Receiver } from "../consumer/receiver.ts";
+import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
+import { GROUP_POLLS_MAX, type GroupPrefetch } from "./group-prefetch.ts";
+import type { GroupSequencer } from "./group-sequencer.ts";
+import { PollBackoff, pauseAfterEmpty } from "./poll-backoff.ts";
+import type { PrefetchTuner } from "./prefetch.ts";
+import type { WorkerSettings } from "./worker-settings.ts";
+
+/** The maximum number of concurrent polls while messages arrive one at a time. */
+const POLLS_MAX = 3;
+/** A worker whose capacity is below this uses a single poll. */
+const CONCURRENT_POLLS_MIN_CAPACITY = 10;
+
+interface PollerDeps extends Pick<LeaseManagerDeps, "timers"> {
+  readonly receiver: Pick<Receiver, "receive">;
+}
+
+/** The worker as the poller sees it: its current load, and the callbacks for poll results. */
+interface PollTarget {
+  readonly ahead: PrefetchTuner;
+  /** Set for FIFO queues only. */
+  readonly groups: GroupSequencer | undefined;
+  readonly groupPrefetch: GroupPrefetch;
+  running(): number;
+  waiting(): number;
+  /** Returns the total number of handlers that have finished, successfully or not. */
+  done(): number;
+  hasLastAttempt(): boolean;
+  firstLeaseMs(): number | undefined;
+  deliver(messages: readonly DeliveredMessage[], requested: number): void;
+  failed(error: unknown): void;
+}
+
+/** Keeps one worker supplied with messages, up to its concurrency plus its prefetch count. */
+export class Poller {
+  readonly #settings: WorkerSettings;
+  readonly #deps: PollerDeps;
+  readonly #worker: PollTarget;
+  readonly #abort = new AbortController();
+  readonly #arrivals = new ArrivalRate();
+  readonly #backoff = new PollBackoff();
+  /** The number of polls in flight, and the total number of messages that they requested. */
+  #polls = 0;
+  #requested = 0;
+  #isTrafficSparse = false;
+  /** True during the pause after a poll that failed or returned empty immediately. */
+  #isPausing = false;
+  #cancelPause: () => void = noop;
+  #isStopped = false;
+
+  constructor(settings: WorkerSettings, deps: PollerDeps, worker: PollTarget) {
+    this.#settings = settings;
+    this.#deps = deps;
+    this.#worker = worker;
+    // A permanent subscriber keeps the shared abort listener installed, so that polls do not add and remove it each
+    // time.
+    whenAborted(this.#abort.signal, noop);
+  }
+
+  /** Starts polls for the worker's free capacity. */
+  fill(): void {
+    const most = this.#pollsMax;
+    while (this.#polls < most && this.#pollOnce(most - this.#polls)) {}
+  }
+
+  /** Backs off after a failed poll. Returns true if the error should be reported. */
+  pauseAfter(error: unknown): boolean {
+    // A concurrent poll has already reported the same problem.
+    if (this.#isPausing) return false;
+    this.#isTrafficSparse = false;
+    const { pauseMs, shouldReport } = this.#backoff.after(error, this.#deps.timers.nowMs());
+    this.#pause(pauseMs);
+    return shouldReport;
+  }
+
+  /** Cancels the polls in flight and starts no more. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelPause();
+    this.#abort.abort();
+  }
+
+  /** The number of polls that may run concurrently right now. */
+  get #pollsMax(): number {
+    if (!this.#isTrafficSparse) return 1;
+    const { groups, ahead } = this.#worker;
+    if (groups !== undefined) return GROUP_POLLS_MAX;
+    return this.#settings.concurrency + ahead.count >= CONCURRENT_POLLS_MIN_CAPACITY
+      ? POLLS_MAX
+      : 1;
+  }
+
+  /** Returns one poll's share of the free capacity, split among `freePolls` polls, or 0 if no poll is needed now. */
+  #pollSize(freePolls: number): number {
+    const { concurrency } = this.#settings;
+    const worker = this.#worker;
+    const waiting = worker.waiting();
+    const capacity = concurrency + worker.ahead.count;
+    const held = worker.running() + waiting + this.#requested;
+    // A small poll costs as much as a large one, so wait until half of the prefetched messages are used up.
+    const plenty = waiting > (capacity - concurrency) / 2;
+    if (held >= capacity || plenty) return 0;
+    // This scans every held message, so it is checked last.
+    const avoidsPrefetch = worker.hasLastAttempt();
+    if (avoidsPrefetch && (held >= concurrency || waiting > 0)) return 0;
+    return Math.ceil(((avoidsPrefetch ? concurrency : capacity) - held) / freePolls);
+  }
+
+  /** Like `#pollSize`, for a FIFO queue. */
+  #fifoPollSize({ blocked }: GroupSequencer): number {
+    const { concurrency, prefetch } = this.#settings;
+    const worker = this.#worker;
+    const heads = worker.running() + worker.waiting();
+    const polls = { polls: this.#polls, asked: this.#requested };
+    const ahead = { ahead: worker.ahead.count, isTold: prefetch !== undefined };
+    const wanted = worker.groupPrefetch.nextPollSize({
+      concurrency,
+      heads,
+      blocked,
+      ...ahead,
+      ...polls,
+    });
+    if (wanted === 0 || !worker.hasLastAttempt()) return wanted;
+    return heads + this.#polls < concurrency ? 1 : 0;
+  }
+
+  /** Starts one poll. Returns false if none is needed now. */
+  #pollOnce(freePolls: number): boolean {
+    if (this.#isStopped || this.#isPausing) return false;
+    const worker = this.#worker;
+    const { groups } = worker;
+    const wanted = groups === undefined ? this.#pollSize(freePolls) : this.#fifoPollSize(groups);
+    if (wanted === 0) return false;
+    const { waitMs } = this.#settings;
+    const visibilityTimeoutMs = this.#settings.visibilityTimeoutMs ?? worker.firstLeaseMs();
+    const maxMessages = Math.min(wanted, RELAXED_LIMITS.receiveMessages.max);
+    const options = { maxMessages, visibilityTimeoutMs, waitMs, signal: this.#abort.signal };
+    const { timers, receiver } = this.#deps;
+    const startedMs = timers.nowMs();
+    const messages = receiver.receive(options, this.#polls > 0);
+    this.#polls += 1;
+    this.#requested += maxMessages;
+    const ended = (): void => {
+      this.#polls -= 1;
+      this.#requested -= maxMessages;
+    };
+    messages.then(
+      (received) => {
+        ended();
+        this.#backoff.reset();
+        this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
+        const nowMs = timers.nowMs();
+        worker.ahead.update(worker.done(), nowMs);
+        if (received.length === 0) this.#pause(pauseAfterEmpty(startedMs, nowMs));
+        worker.deliver(received, maxMessages);
+        this.fill();
+      },
+      (error: unknown) => {
+        ended();
+        worker.failed(error);
+      },
+    );
+    return true;
+  }
+
+  #isSparse(received: number, requested: number): boolean {
+    if (this.#worker.groups !== undefined) return received > 0;
+    if (received > 0) this.#arrivals.record(received, this.#deps.timers.nowMs());
+    return received === 1 && requested > 1 && this.#arrivals.isSparse;
+  }
+
+  #pause(pauseMs: number): void {
+    if (pauseMs <= 0 || this.#isPausing || this.#isStopped) return;
+    this.#isPausing = true;
+    this.#cancelPause = this.#deps.timers.schedule(pauseMs, () => {
+      this.#isPausing = false;
+      this.fill();
+    });
+  }
+}

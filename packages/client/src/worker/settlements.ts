@@ -1,0 +1,133 @@
+/** Settles the messages that a worker is done with, by tombstone or release, and reports the outcomes. */
+import { KQueueyError } from "@kqueuey/contract";
+import type { ReceiptOutcome } from "../api/types.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { ReceiptAction, ReceiptEntry, ReceiptRef, Receipts } from "../consumer/receipts.ts";
+
+/** The receipt batcher and the callbacks of `Settlements`. */
+export interface SettlementsDeps {
+  readonly receipts: Pick<Receipts, "add" | "flush">;
+  /** Called when a tombstone or release fails. */
+  failed(error: KQueueyError, message: DeliveredMessage): void;
+  /** Called when a handler finished after its lease had expired, so that the message is redelivered. */
+  late(error: KQueueyError, message: DeliveredMessage): void;
+  /** Called with the outcome of each tombstone. */
+  tombstoned(message: DeliveredMessage, isDeleted: boolean): void;
+  /** Called whenever a settlement completes. */
+  ended(): void;
+}
+
+/** One pending tombstone or release. */
+class Settlement implements ReceiptEntry {
+  readonly action: ReceiptAction;
+  readonly message: DeliveredMessage;
+  readonly receipt: ReceiptRef;
+  readonly ms: number;
+  readonly failure: string | undefined;
+  readonly isFinal: true | undefined;
+  /** For a tombstone: the handler was not aborted, so it assumed that it still held the lease. */
+  readonly expectsLease: boolean;
+  readonly #owner: Settlements;
+
+  constructor(
+    owner: Settlements,
+    action: ReceiptAction,
+    message: DeliveredMessage,
+    { ms = 0, failure, isFinal, expectsLease = false }: Details = NO_DETAILS,
+  ) {
+    this.#owner = owner;
+    this.action = action;
+    this.message = message;
+    this.receipt = message.receipt;
+    this.ms = ms;
+    this.failure = failure;
+    this.isFinal = isFinal;
+    this.expectsLease = expectsLease;
+  }
+
+  settle(outcome: ReceiptOutcome): void {
+    this.#owner.settled(this, outcome);
+  }
+}
+
+interface Details {
+  readonly ms?: number;
+  readonly failure?: string | undefined;
+  readonly isFinal?: true;
+  readonly expectsLease?: boolean;
+}
+
+const NO_DETAILS: Details = {};
+const EXPECTS_LEASE: Details = { expectsLease: true };
+
+/** The pending tombstones and releases of one worker. */
+export class Settlements {
+  readonly #deps: SettlementsDeps;
+  #pending = 0;
+  #isFlushing = false;
+
+  constructor(deps: SettlementsDeps) {
+    this.#deps = deps;
+  }
+
+  /** The number of settlements that have not completed. */
+  get pending(): number {
+    return this.#pending;
+  }
+
+  /** Stops deferring tombstones, because the worker is now waiting for them. */
+  flush(): void {
+    this.#isFlushing = true;
+    this.#deps.receipts.flush();
+  }
+
+  /** Deletes a message. `expectsLease` is true unless the handler was already told that its lease was lost. */
+  tombstone(message: DeliveredMessage, expectsLease: boolean): void {
+    this.#begin(
+      new Settlement(this, "tombstone", message, expectsLease ? EXPECTS_LEASE : NO_DETAILS),
+    );
+  }
+
+  /** Releases a message for a retry. `failure` becomes its `lastError`. */
+  release(message: DeliveredMessage, delayMs: number, failure?: string): void {
+    this.#begin(new Settlement(this, "release", message, { ms: delayMs, failure }));
+  }
+
+  /** Moves a message to the dead-letter queue with a final release. */
+  deadLetter(message: DeliveredMessage, failure: string): void {
+    this.#begin(new Settlement(this, "release", message, { failure, isFinal: true }));
+  }
+
+  /** Releases a message that no handler started, without counting the receive. */
+  releaseUnprocessed(message: DeliveredMessage): void {
+    this.#begin(new Settlement(this, "releaseUnprocessed", message));
+  }
+
+  #begin(settlement: Settlement): void {
+    settlement.message.settled = true;
+    this.#pending += 1;
+    this.#deps.receipts.add(settlement.action, settlement, !this.#isFlushing);
+  }
+
+  /** Called by a settlement with its outcome. */
+  settled({ action, message, expectsLease }: Settlement, outcome: ReceiptOutcome): void {
+    this.#pending -= 1;
+    // An unprocessed message that cannot be released is redelivered when its lease expires, so that error is not
+    // reported.
+    if (outcome.outcome === "error" && action !== "releaseUnprocessed") {
+      this.#deps.failed(outcome.error, message);
+    }
+    if (expectsLease && outcome.outcome === "stale") this.#deps.late(lateError(message), message);
+    if (action === "tombstone") {
+      this.#deps.tombstoned(message, outcome.outcome === "effective");
+    }
+    this.#deps.ended();
+  }
+}
+
+/** Creates the error for finished work that will be repeated. Only the application can judge the consequences. */
+function lateError({ id: messageId }: DeliveredMessage): KQueueyError {
+  const text =
+    "the handler returned after its lease had expired, so the message will be redelivered";
+  return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });
+}

@@ -1,0 +1,62 @@
+/** Validates a worker's options and fills in the defaults. */
+import { RELAXED_LIMITS } from "@kqueuey/contract";
+import type { Message, WorkOptions } from "../api/types.ts";
+import { warn } from "../async/warning.ts";
+import { retryDelaysOf } from "../consumer/retry-delays.ts";
+import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
+import { checkRange } from "../validation/arguments.ts";
+import { failureText } from "./failure-text.ts";
+
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+/** The effective settings of a worker. See `WorkOptions` for their meanings. */
+export interface WorkerSettings {
+  readonly concurrency: number;
+  /** Undefined means that the prefetch count is tuned automatically. */
+  readonly prefetch: number | undefined;
+  readonly visibilityTimeoutMs: number | undefined;
+  readonly waitMs: number;
+  readonly handlerTimeoutMs: number | undefined;
+  readonly blockedMaxMs: number;
+  readonly retryDelayMs: (message: Message, error: unknown) => number;
+  readonly invalidData: "retry" | "dead-letter";
+  readonly errorText: (error: unknown) => string | undefined;
+  readonly onError: (error: unknown, message: Message | undefined) => void;
+  readonly signal: AbortSignal | undefined;
+  readonly stopTimeoutMs: number;
+}
+
+/** Resolves the options. `random` returns numbers in [0, 1). Throws INVALID_ARGUMENT. */
+export function settingsOf(options: WorkOptions, random: () => number): WorkerSettings {
+  const concurrency = checkRange("concurrency", options.concurrency ?? 10, 1, 10_000);
+  const { prefetch } = options;
+  if (prefetch !== undefined) checkRange("prefetch", prefetch, 0, 10_000);
+  const { visibilityTimeoutMs, handlerTimeoutMs } = options;
+  const { receiveWaitMs, visibilityTimeoutMs: visibility } = RELAXED_LIMITS;
+  if (visibilityTimeoutMs !== undefined) {
+    checkRange("visibilityTimeoutMs", visibilityTimeoutMs, 1_000, visibility.max);
+  }
+  if (handlerTimeoutMs !== undefined)
+    checkRange("handlerTimeoutMs", handlerTimeoutMs, 1, TIMER_MAX_MS);
+  const blocked = checkRange(
+    "blockedMaxMs",
+    options.blockedMaxMs ?? BLOCKED_MAX_MS,
+    0,
+    TIMER_MAX_MS,
+  );
+  return {
+    concurrency,
+    prefetch,
+    visibilityTimeoutMs,
+    waitMs: checkRange("waitMs", options.waitMs ?? 20_000, receiveWaitMs.min, receiveWaitMs.max),
+    handlerTimeoutMs,
+    // A handler may not block the event loop for longer than it may run.
+    blockedMaxMs: Math.min(blocked, handlerTimeoutMs ?? blocked),
+    retryDelayMs: retryDelaysOf(options, random),
+    invalidData: options.invalidData ?? "retry",
+    errorText: options.errorText ?? failureText,
+    onError: options.onError ?? warn,
+    signal: options.signal,
+    stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
+  };
+}

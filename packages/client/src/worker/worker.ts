@@ -1,0 +1,517 @@
+/**
+ * The handling side of a worker. The poller fills a bounded buffer of messages, handlers take messages from it, and the
+ * leases of all held messages are renewed. Stopping cancels the polls, releases the messages that no handler has
+ * started, and waits for the running handlers.
+ *
+ *     received -> waiting -> running -> tombstoned (handler returned) or released (handler threw)
+ *                     \-> released (worker stopped), dropped (lease lost)
+ */
+
+import { KQueueyError } from "@kqueuey/contract";
+import type { Handler, Message, Worker, WorkerStats, WorkOptions } from "../api/types.ts";
+import { whenAborted } from "../async/abort-listeners.ts";
+import { noop } from "../async/noop.ts";
+import { isPromiseLike } from "../async/promise-like.ts";
+import { warn } from "../async/warning.ts";
+import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Leased } from "../consumer/lease-batch.ts";
+import type { Receipts } from "../consumer/receipts.ts";
+import type { Receiver } from "../consumer/receiver.ts";
+import { LeaseManager, type LeaseManagerDeps } from "../leases/lease-manager.ts";
+import { ActiveHandler, ActiveHandlers, isAbort } from "./active-handlers.ts";
+import { DeadLetter, type DeadLetters, finalReason } from "./dead-letters.ts";
+import { FailurePolicy } from "./failure-policy.ts";
+import { GroupPrefetch } from "./group-prefetch.ts";
+import { GroupSequencer } from "./group-sequencer.ts";
+import { Poller } from "./poller.ts";
+import { PrefetchTuner, SURPLUS_MS } from "./prefetch.ts";
+import { Settlements } from "./settlements.ts";
+import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
+
+/**
+ * How long a redelivered message is held while its earlier handler still runs. An immediate release would bring it
+ * straight back.
+ */
+const HOLD_MS = 1_000;
+/** Handlers are aborted this long before the stop timeout, or a tenth of the timeout before it if that is less. */
+const ABORT_GRACE_MS = 1_000;
+/** Leases shorter than this cannot be renewed reliably. */
+const LEASE_MIN_MS = 1_000;
+/** How long `stop` waits for a node to confirm the cancellation of the last poll. */
+export const LAST_POLL_MS = 1_000;
+/** The `lastError` of a message whose handler was interrupted by `stop`. */
+const INTERRUPTED = "the worker stopped while processing this message";
+
+/** The collaborators of a worker. */
+export interface WorkerDeps extends LeaseManagerDeps {
+  readonly receipts: Receipts;
+  readonly receiver: Pick<Receiver, "receive" | "quiet">;
+  readonly deadLetters: DeadLetters;
+  /** On a FIFO queue, one response may have several messages of a group, which must run in sequence. */
+  readonly isFifo: boolean;
+  /** Returns a number in [0, 1). */
+  random(): number;
+  /** Whether the client has been closed, after which every call fails. */
+  isClosed(): boolean;
+}
+
+/** The implementation of `Worker`. */
+export class QueueWorker implements Worker {
+  readonly finished: Promise<void>;
+  readonly #handler: Handler;
+  readonly #settings: WorkerSettings;
+  readonly #deps: WorkerDeps;
+  readonly #leases: LeaseManager;
+  readonly #poller: Poller;
+  readonly #running = new ActiveHandlers();
+  /** The running handlers that have lost their lease or timed out. */
+  readonly #overdue = new Set<ActiveHandler>();
+  readonly #failurePolicy: FailurePolicy;
+  readonly #settlements: Settlements;
+  /** The messages that can start as soon as a handler is free. */
+  #waiting: DeliveredMessage[] = [];
+  #isPruneScheduled = false;
+  /** Set for FIFO queues only. */
+  readonly #groups: GroupSequencer | undefined;
+  readonly #groupPrefetch = new GroupPrefetch();
+  /** The messages that are held back, each with the function that cancels its timer. */
+  readonly #heldBack = new Map<DeliveredMessage, () => void>();
+  #completed = 0;
+  #failed = 0;
+  #lost = 0;
+  readonly #prefetchTuner: PrefetchTuner;
+  #cancelSurplus: (() => void) | undefined;
+  /** True during `stop` while the cancelled poll may still deliver messages. */
+  #awaitsLastPoll = false;
+  #starting = false;
+  #stopping = false;
+  #stopped = false;
+  #cancelAbort: () => void = noop;
+  #cancelEnd: () => void = noop;
+  #endSignal: () => void = noop;
+  #finish: () => void = noop;
+
+  constructor(handler: Handler, options: WorkOptions, deps: WorkerDeps) {
+    this.#handler = handler;
+    this.#settings = settingsOf(options, deps.random);
+    this.#deps = deps;
+    this.#groups = deps.isFifo ? new GroupSequencer() : undefined;
+    const { prefetch, concurrency } = this.#settings;
+    this.#prefetchTuner = new PrefetchTuner(prefetch, concurrency, deps.timers.nowMs());
+    const { blockedMaxMs, visibilityTimeoutMs } = this.#settings;
+    const leaseOptions = { blockedMaxMs, cuts: visibilityTimeoutMs === undefined };
+    this.#leases = new LeaseManager(
+      deps,
+      (message, error) => this.#onLeaseLost(message, error),
+      leaseOptions,
+    );
+    this.#failurePolicy = new FailurePolicy(this.#settings, (error, message) =>
+      this.#report(error, message),
+    );
+    this.#settlements = new Settlements({
+      receipts: deps.receipts,
+      failed: (error, message) => this.#report(error, message),
+      late: (error, message) => {
+        this.#lost += 1;
+        this.#report(error, message);
+      },
+      tombstoned: (message, isDeleted) => this.#advanceGroup(message, isDeleted),
+      ended: () => this.#finishIfDone(),
+    });
+    this.#poller = new Poller(this.#settings, deps, {
+      ahead: this.#prefetchTuner,
+      groups: this.#groups,
+      groupPrefetch: this.#groupPrefetch,
+      running: () => this.#running.size,
+      waiting: () => this.#waiting.length,
+      done: () => this.#completed + this.#failed,
+      hasLastAttempt: () => this.#hasLastAttempt(),
+      firstLeaseMs: () => this.#leases.firstLeaseMs,
+      deliver: (messages, requested) => this.#deliver(messages, requested),
+      failed: (error) => this.#pollFailed(error),
+    });
+    this.finished = new Promise((resolve) => {
+      this.#finish = resolve;
+    });
+    const { signal } = this.#settings;
+    if (signal?.aborted === true) {
+      this.#beginStop();
+      return;
+    }
+    this.#endSignal = whenAborted(signal, () => this.#beginStop());
+    this.#poller.fill();
+  }
+
+  stats(): WorkerStats {
+    return {
+      running: this.#running.size,
+      waiting: this.#waiting.length + (this.#groups?.blocked ?? 0),
+      completed: this.#completed,
+      failed: this.#failed,
+      lost: this.#lost,
+    };
+  }
+
+  stop(): Promise<void> {
+    this.#beginStop();
+    return this.finished;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  #pollFailed(error: unknown): void {
+    if (this.#stopping) this.#finishIfDone();
+    else if (this.#deps.isClosed()) {
+      this.#report(error, undefined);
+      this.#beginStop();
+    } else if (this.#poller.pauseAfter(error)) this.#report(error, undefined);
+  }
+
+  #deliver(messages: readonly DeliveredMessage[], requested: number): void {
+    if (this.#stopping) {
+      for (const message of messages) this.#releaseUnprocessed(message);
+      this.#finishIfDone();
+      return;
+    }
+    const nowMs = this.#deps.timers.nowMs();
+    // An aborted handler may still be running when its message is redelivered. The two must not run concurrently.
+    const overdue = new Set([...this.#overdue].map(({ message }) => message.id));
+    // Append all messages first, so that removing one also removes those behind it in its group.
+    const groups = this.#groups;
+    const heads = groups && new Set(messages.filter((message) => groups.append(message)));
+    if (heads !== undefined)
+      this.#groupPrefetch.recordResponse(messages.length, heads.size, requested);
+    for (const message of messages) {
+      if (message.settled) continue;
+      const isOverdue = overdue.size > 0 && overdue.has(message.id);
+      const isHead = heads === undefined || heads.has(message);
+      if (hasExpired(message, nowMs)) this.#releaseUnprocessed(message);
+      else if (isHead && isOverdue) this.#holdBack(message);
+      else if (isHead) this.#waiting.push(message);
+      else if (isOverdue || this.#deps.deadLetters.isLastAttempt(message))
+        this.#releaseUnprocessed(message);
+    }
+    const { concurrency, visibilityTimeoutMs } = this.#settings;
+    if (this.#hasLastAttempt()) {
+      const free = Math.max(0, concurrency - this.#running.size);
+      for (const message of this.#waiting.splice(free)) this.#releaseUnprocessed(message);
+      this.#releaseBlocked();
+    }
+    if (groups !== undefined && this.#groupPrefetch.isSlow) this.#releaseBlocked();
+    const kept = messages.filter(({ settled }) => !settled);
+    this.#leases.track(kept, visibilityTimeoutMs);
+    this.#startHandlers();
+    this.#watchSurplus();
+  }
+
+  /** If the handlers become slower, releases surplus prefetched messages so that other workers can process them. */
+  #watchSurplus(): void {
+    if (this.#cancelSurplus !== undefined) return;
+    if (this.#waiting.length <= this.#prefetchTuner.worthKeeping(0)) return;
+    const { timers } = this.#deps;
+    const before = this.#completed + this.#failed;
+    this.#cancelSurplus = timers.schedule(SURPLUS_MS, () => {
+      this.#cancelSurplus = undefined;
+      const done = this.#completed + this.#failed;
+      const surplus = this.#waiting.splice(this.#prefetchTuner.worthKeeping(done - before));
+      if (surplus.length > 0) this.#prefetchTuner.update(done, timers.nowMs());
+      for (const message of surplus) this.#releaseUnprocessed(message);
+      this.#watchSurplus();
+    });
+  }
+
+  /**
+   * Releases a message after a short delay, for another worker to take. It is not processed, so the receive is not
+   * counted.
+   */
+  #holdBack(message: DeliveredMessage): void {
+    const ms = Math.min(HOLD_MS, message.remainingMs() / 2);
+    const end = this.#deps.timers.schedule(ms, () => {
+      this.#heldBack.delete(message);
+      this.#releaseUnprocessed(message);
+    });
+    this.#heldBack.set(message, end);
+  }
+
+  /**
+   * Whether a held message is on its last attempt. Prefetching then stops, so that a poison message that crashes the
+   * process takes few other messages with it.
+   */
+  #hasLastAttempt(): boolean {
+    const { deadLetters } = this.#deps;
+    for (const { message } of this.#running.all)
+      if (deadLetters.isLastAttempt(message)) return true;
+    return this.#waiting.some((message) => deadLetters.isLastAttempt(message));
+  }
+
+  #onLeaseLost(message: Leased, error: KQueueyError): void {
+    this.#lost += 1;
+    this.#removeFromGroup(message);
+    const running = this.#running.of(message);
+    if (running !== undefined) {
+      this.#overdue.add(running);
+      running.abort(error);
+      this.#report(error, running.message);
+      return;
+    }
+    if (this.#isPruneScheduled) return;
+    this.#isPruneScheduled = true;
+    // Leases of one batch are usually lost together, so filter the waiting messages once for all of them.
+    process.nextTick(() => {
+      this.#isPruneScheduled = false;
+      this.#waiting = this.#waiting.filter(({ batch }) => batch !== undefined);
+      this.#poller.fill();
+    });
+  }
+
+  /** FIFO only. If the message was deleted, starts the next one in its group. Otherwise releases those behind it. */
+  #advanceGroup(message: DeliveredMessage, isDeleted: boolean): void {
+    if (this.#groups === undefined) return;
+    const next = isDeleted ? this.#groups.advanceGroup(message) : undefined;
+    if (next === undefined) this.#removeFromGroup(message);
+    else {
+      this.#waiting.push(next);
+      this.#startHandlers();
+    }
+    this.#poller.fill();
+  }
+
+  #releaseBlocked(): void {
+    for (const message of this.#groups?.removeBlocked() ?? []) this.#releaseUnprocessed(message);
+  }
+
+  #removeFromGroup(message: Leased): void {
+    for (const blocked of this.#groups?.remove(message) ?? []) this.#releaseUnprocessed(blocked);
+  }
+
+  /** Loops instead of recursing, because synchronous handlers would otherwise overflow the stack. */
+  #startHandlers(): void {
+    if (this.#starting) return;
+    this.#starting = true;
+    while (this.#running.size < this.#settings.concurrency) {
+      const message = this.#waiting.shift();
+      if (message === undefined) break;
+      if (this.#leases.isSafe(message)) this.#startHandler(message);
+      else {
+        this.#removeFromGroup(message);
+        if (this.#leases.drop(message)) this.#lost += 1;
+      }
+    }
+    this.#starting = false;
+  }
+
+  #startHandler(message: DeliveredMessage): void {
+    const running = new ActiveHandler(
+      message,
+      this.#leases,
+      this.#groups && this.#deps.timers.nowMs(),
+    );
+    this.#running.add(running);
+    message.isStarted = true;
+    if (this.#groups !== undefined) {
+      message.whenSettled((isDeleted) => this.#advanceGroup(message, isDeleted));
+    }
+    const { handlerTimeoutMs } = this.#settings;
+    if (handlerTimeoutMs !== undefined) {
+      running.cancelTimeout = this.#deps.timers.schedule(handlerTimeoutMs, () => {
+        this.#leases.drop(message);
+        this.#removeFromGroup(message);
+        const text = `the handler timed out after ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
+        const details = { handlerTimeoutMs, messageId: message.id };
+        const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
+        this.#overdue.add(running);
+        this.#failed += 1;
+        this.#report(error, message);
+        running.abort(error);
+      });
+    }
+    if (this.#settings.invalidData === "dead-letter" && message.dataError !== undefined) {
+      this.#handlerThrew(running, message.dataError);
+      return;
+    }
+    let result: Promise<void> | void;
+    try {
+      result = this.#handler(message, running);
+    } catch (error) {
+      this.#handlerThrew(running, error);
+      return;
+    }
+    if (isPromiseLike(result)) {
+      Promise.resolve(result).then(
+        () => this.#handlerReturned(running),
+        (error: unknown) => this.#handlerThrew(running, error),
+      );
+    } else this.#handlerReturned(running);
+  }
+
+  #handlerReturned(running: ActiveHandler): void {
+    const { message } = running;
+    // A handler that timed out was already counted as failed. Its message is still deleted if the lease has not
+    // expired.
+    if (running.abortReason?.code !== "DEADLINE_EXCEEDED") this.#completed += 1;
+    if (!message.settled) this.#settlements.tombstone(message, running.abortReason === undefined);
+    this.#handlerEnded(running);
+  }
+
+  #handlerThrew(running: ActiveHandler, error: unknown): void {
+    const { message, abortReason } = running;
+    const isInterrupted = this.#isInterrupted(running, error);
+    // An aborted handler either has not failed or has already been reported.
+    if (abortReason === undefined && !isInterrupted) {
+      this.#failed += 1;
+      this.#report(error, message);
+    }
+    if (isInterrupted && !message.settled) this.#release(message, 0, INTERRUPTED);
+    // A message whose lease is lost may belong to another worker, so it is left to expire.
+    else if (!message.settled && abortReason?.code !== "RECEIPT_STALE") {
+      const reason = this.#deadLetterReason(message, error);
+      if (reason !== undefined) {
+        this.#deadLetter(running, reason, error);
+        return;
+      }
+      this.#retry(message, error);
+    }
+    this.#handlerEnded(running);
+  }
+
+  /** Whether the handler ended only because the worker is stopping, so that the message can be retried at once. */
+  #isInterrupted({ abortReason }: ActiveHandler, error: unknown): boolean {
+    if (!this.#stopping || (abortReason !== undefined && abortReason.code !== "CANCELLED"))
+      return false;
+    return isAbort(error, abortReason ?? this.#settings.signal?.reason);
+  }
+
+  /** Returns the reason for dead-lettering the message, or undefined if it should be retried. */
+  #deadLetterReason(message: DeliveredMessage, error: unknown): string | undefined {
+    if (DeadLetter.is(error)) return error.message;
+    const { dataError } = message;
+    if (this.#settings.invalidData !== "dead-letter" || error !== dataError) return undefined;
+    return dataError?.message;
+  }
+
+  /** The handler counts as running until the message is settled, so its lease is renewed and `stop` waits for it. */
+  #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
+    running.cancelTimeout?.();
+    const { message } = running;
+    this.#deps.deadLetters.prepare(message, reason).then(
+      (method) => {
+        if (method === "final") {
+          this.#removeFromGroup(message);
+          this.#settlements.deadLetter(message, finalReason(reason));
+        } else this.#settlements.tombstone(message, running.abortReason === undefined);
+        this.#handlerEnded(running);
+      },
+      (error: unknown) => {
+        this.#report(error, message);
+        this.#retry(message, cause);
+        this.#handlerEnded(running);
+      },
+    );
+  }
+
+  #handlerEnded(running: ActiveHandler): void {
+    running.cancelTimeout?.();
+    this.#leases.drop(running.message);
+    this.#running.delete(running);
+    this.#overdue.delete(running);
+    if (this.#stopping) {
+      this.#finishIfDone();
+      return;
+    }
+    if (this.#groups !== undefined) {
+      this.#groupPrefetch.recordDuration(this.#deps.timers.nowMs() - running.startedMs);
+      if (this.#groupPrefetch.isSlow) this.#releaseBlocked();
+    }
+    this.#startHandlers();
+    this.#poller.fill();
+  }
+
+  #release(message: DeliveredMessage, delayMs: number, failure?: string): void {
+    this.#removeFromGroup(message);
+    this.#leases.drop(message);
+    this.#settlements.release(message, delayMs, failure);
+  }
+
+  #retry(message: DeliveredMessage, error: unknown): void {
+    const { delayMs, text } = this.#failurePolicy.evaluate(message, error);
+    this.#release(message, delayMs, text);
+  }
+
+  /** Releases a message that no handler started, without counting the receive. */
+  #releaseUnprocessed(message: DeliveredMessage): void {
+    this.#removeFromGroup(message);
+    this.#leases.drop(message);
+    this.#settlements.releaseUnprocessed(message);
+  }
+
+  #report(error: unknown, message: Message | undefined): void {
+    if (this.#stopped) return;
+    try {
+      this.#settings.onError(error, message);
+    } catch (thrown) {
+      // An `onError` callback that throws must not stop the worker, so its error becomes a process warning.
+      warn(thrown);
+    }
+  }
+
+  #beginStop(): void {
+    if (this.#stopping) return;
+    this.#stopping = true;
+    this.#endSignal();
+    this.#cancelSurplus?.();
+    this.#poller.stop();
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const end of this.#heldBack.values()) end();
+    for (const message of [...waiting, ...this.#heldBack.keys()]) this.#releaseUnprocessed(message);
+    this.#releaseBlocked();
+    this.#heldBack.clear();
+    this.#settlements.flush();
+    const { timers, receiver } = this.#deps;
+    const { stopTimeoutMs } = this.#settings;
+    this.#awaitsLastPoll = true;
+    const onDrained = (): void => {
+      cancelDrainTimer();
+      this.#awaitsLastPoll = false;
+      this.#finishIfDone();
+    };
+    const cancelDrainTimer = timers.schedule(Math.min(LAST_POLL_MS, stopTimeoutMs), onDrained);
+    void receiver.drained().then(onDrained);
+    const abortMs = stopTimeoutMs - Math.min(ABORT_GRACE_MS, stopTimeoutMs / 10);
+    this.#cancelAbort = timers.schedule(abortMs, () => this.#abortRunning());
+    // Handlers and calls that outlast the timeout are abandoned, and their leases are no longer renewed.
+    this.#cancelEnd = timers.schedule(stopTimeoutMs, () => this.#end());
+    this.#finishIfDone();
+  }
+
+  #abortRunning(): void {
+    const text = `the worker is stopping and its stopTimeoutMs of ${this.#settings.stopTimeoutMs} ms has almost elapsed`;
+    for (const running of [...this.#running.all])
+      running.abort(new KQueueyError("CANCELLED", text));
+  }
+
+  #finishIfDone(): void {
+    if (!this.#stopping || this.#awaitsLastPoll) return;
+    if (this.#running.size === 0 && this.#settlements.pending === 0) this.#end();
+  }
+
+  #end(): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#cancelAbort();
+    this.#cancelEnd();
+    this.#running.clear();
+    this.#leases.close();
+    this.#finish();
+  }
+}
+
+/**
+ * Whether the lease expired while this process was stalled, so that another worker may hold the message. Leases that
+ * are too short to renew are exempt.
+ */
+function hasExpired({ leaseMs, deadlineMs }: DeliveredMessage, nowMs: number): boolean {
+  return leaseMs >= LEASE_MIN_MS && deadlineMs <= nowMs;
+}

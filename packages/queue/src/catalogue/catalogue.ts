@@ -1,0 +1,215 @@
+/**
+ * The catalogue, held by Raft group 0, which maps queue names to queue ids and Raft groups. Creating or deleting a
+ * queue changes both the catalogue and the queue's Raft group, so each entry records its progress and any node can
+ * finish an interrupted operation:
+ *
+ *     reserve --> reserved (then: create in the queue's group) --confirm--> active
+ *     reserved or active --markDeleting--> deleting (then: delete in the queue's group) --forget--> (none)
+ */
+import type { ByteReader, ByteWriter, GroupId } from "@kqueuey/base";
+import { groupId } from "@kqueuey/base";
+import type { QueueAttributes, Texts } from "../commands/attributes.ts";
+import {
+  DEFAULT_ATTRIBUTES,
+  decodeAttributes,
+  decodeTexts,
+  encodeAttributes,
+  encodeTexts,
+  textsWithoutRemovals,
+} from "../commands/attributes.ts";
+import type { CatalogueState } from "../commands/outcome.ts";
+import type { QueueId } from "../ids.ts";
+import { sortedEntries } from "../snapshot/sorted-entries.ts";
+import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../snapshot/units.ts";
+import { SETTING_PREFIX } from "./setting-prefix.ts";
+
+/** The smallest string that sorts after every name with `SETTING_PREFIX`. */
+const AFTER_SETTINGS = "0";
+const CATALOGUE_UNIT_VERSION = 1;
+const STATES: readonly CatalogueState[] = ["reserved", "active", "deleting"];
+
+/** The settings with which a reserved queue is to be created. */
+export interface Creation {
+  readonly attributes: QueueAttributes;
+  readonly extra: Texts;
+  readonly tags: Texts;
+}
+
+/** The catalogue's information about one queue name. */
+export interface CatalogueEntry {
+  readonly name: string;
+  readonly queueId: QueueId;
+  readonly group: GroupId;
+  /** The placement generation, which would increase if the queue moved to another Raft group. It starts at 1. */
+  readonly placement: number;
+  readonly state: CatalogueState;
+  /** Present only while the state is "reserved". */
+  readonly creation: Creation | undefined;
+}
+
+/** A mutable catalogue entry. Each one is a checkpoint unit. */
+export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
+  readonly name: string;
+  readonly queueId: QueueId;
+  readonly group: GroupId;
+  readonly placement: number;
+  readonly key: number;
+  state: CatalogueState = "reserved";
+  creation: Creation | undefined = undefined;
+
+  constructor(fields: { name: string; queueId: QueueId; group: GroupId; placement: number }) {
+    super();
+    this.name = fields.name;
+    this.queueId = fields.queueId;
+    this.group = fields.group;
+    this.placement = fields.placement;
+    this.key = unitKey(UNIT_KIND.catalogue, fields.queueId);
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.u8(CATALOGUE_UNIT_VERSION);
+    writer.text(this.name);
+    writer.u16(this.group);
+    writer.u32(this.placement);
+    writer.u8(STATES.indexOf(this.state));
+    writer.u8(this.creation === undefined ? 0 : 1);
+    if (this.creation === undefined) return;
+    encodeAttributes(writer, this.creation.attributes);
+    encodeTexts(writer, this.creation.extra);
+    encodeTexts(writer, this.creation.tags);
+  }
+}
+
+/** The catalogue entries, indexed by name and by queue id. */
+export class Catalogue {
+  readonly #units: UnitTracker;
+  readonly #byId = new Map<number, CatalogueRecord>();
+  readonly #byName = new Map<string, CatalogueRecord>();
+  /** Sorted by UTF-16 code unit, which equals UTF-8 byte order for ASCII names. */
+  #names: string[] = [];
+  /** The entries that are reserved or being deleted. */
+  readonly #unfinished = new Map<number, CatalogueRecord>();
+  nextQueueId = 1;
+
+  constructor(units: UnitTracker) {
+    this.#units = units;
+  }
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  byName(name: string): CatalogueRecord | undefined {
+    return this.#byName.get(name);
+  }
+
+  byId(id: QueueId): CatalogueRecord | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Assigns the next queue id to a name that is not in use. */
+  reserve(fields: { name: string; group: GroupId; creation: Creation }): CatalogueRecord {
+    const queueId = this.nextQueueId as QueueId;
+    this.nextQueueId += 1;
+    const record = new CatalogueRecord({ ...fields, queueId, placement: 1 });
+    record.creation = fields.creation;
+    this.#add(record);
+    this.#units.add(record);
+    return record;
+  }
+
+  /** Advances an entry to its next state. */
+  setState(record: CatalogueRecord, state: "active" | "deleting"): void {
+    this.#units.touch(record);
+    record.state = state;
+    record.creation = undefined;
+    if (state === "active") this.#unfinished.delete(record.queueId);
+    else this.#unfinished.set(record.queueId, record);
+  }
+
+  /** Removes an entry, which frees its name. */
+  remove(record: CatalogueRecord): void {
+    this.#byId.delete(record.queueId);
+    this.#byName.delete(record.name);
+    this.#unfinished.delete(record.queueId);
+    const index = this.#lowerBound(record.name);
+    this.#names.splice(index, 1);
+    this.#units.remove(record);
+  }
+
+  /**
+   * Lists the active entries whose names start with `prefix` and sort after `after`, in name order. Cluster settings
+   * are skipped unless the prefix selects them.
+   */
+  list(options: { prefix: string; after: string; limit: number }): CatalogueEntry[] {
+    const { prefix, after, limit } = options;
+    const found: CatalogueEntry[] = [];
+    const from = Math.max(this.#lowerBound(prefix), this.#lowerBound(after));
+    for (let index = from; index < this.#names.length; index++) {
+      if (found.length >= limit) break;
+      const name = this.#names[index] ?? "";
+      if (!name.startsWith(prefix)) break;
+      if (name.startsWith(SETTING_PREFIX) && prefix === "") {
+        index = this.#lowerBound(AFTER_SETTINGS) - 1;
+        continue;
+      }
+      const record = this.#byName.get(name);
+      if (name !== after && record?.state === "active") found.push(record);
+    }
+    return found;
+  }
+
+  /** Lists the entries whose creation or deletion is incomplete, sorted by id. */
+  unfinished(limit: number): CatalogueEntry[] {
+    return sortedEntries(this.#unfinished)
+      .slice(0, limit)
+      .map(([, record]) => record);
+  }
+
+  units(): Iterable<Unit> {
+    return sortedEntries(this.#byId).map(([, record]) => record);
+  }
+
+  /** Loads an entry from its checkpoint unit. Returns false if the unit is malformed or a duplicate. */
+  load(queueId: QueueId, reader: ByteReader): boolean {
+    if (reader.u8() !== CATALOGUE_UNIT_VERSION) return false;
+    const name = reader.text();
+    const group = groupId(reader.u16());
+    const record = new CatalogueRecord({ name, queueId, group, placement: reader.u32() });
+    const state = STATES[reader.u8()];
+    const hasCreation = reader.u8();
+    if (state === undefined || this.#byName.has(name) || this.#byId.has(queueId)) return false;
+    record.state = state;
+    if (hasCreation === 1) {
+      const attributes = { ...DEFAULT_ATTRIBUTES, ...decodeAttributes(reader) };
+      const extra = textsWithoutRemovals(decodeTexts(reader));
+      const tags = textsWithoutRemovals(decodeTexts(reader));
+      if (extra === undefined || tags === undefined) return false;
+      record.creation = { attributes, extra, tags };
+    }
+    if (!reader.ok || reader.remaining > 0 || hasCreation !== (state === "reserved" ? 1 : 0))
+      return false;
+    record.saved = true;
+    this.#add(record);
+    return true;
+  }
+
+  #add(record: CatalogueRecord): void {
+    this.#byId.set(record.queueId, record);
+    this.#byName.set(record.name, record);
+    this.#names.splice(this.#lowerBound(record.name), 0, record.name);
+    if (record.state !== "active") this.#unfinished.set(record.queueId, record);
+  }
+
+  /** Returns the index of the first name that does not sort before `name`. */
+  #lowerBound(name: string): number {
+    let low = 0;
+    let high = this.#names.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#names[middle] ?? "") < name) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * The storage format of the request archive: retry records in immutable chunks, grouped by ledger generation. A record
+ * has one of two forms:
+ *
+ *     12 bytes of hash · u8 0 · varints: queue, first sequence, count   for a send
+ *     12 bytes of hash · u8 length · the command's retry record         for other commands
+ */
+import { ByteReader, ByteWriter, must } from "@kqueuey/base";
+import { COMMAND } from "../commands/command.ts";
+import { CHUNK_BYTES, CHUNKS_MAX, RecordIndex } from "./record-index.ts";
+import { ARCHIVED_HASH_BYTES as HASH_BYTES } from "./request-hash.ts";
+
+/** The size of a send's retry record: kind, queue, first sequence number and count. */
+const SEND_BYTES = 15;
+const OUTCOME_BYTES_MAX = 255;
+
+/** The archived records of one ledger generation. They are equal on all replicas, which persist and exchange them. */
+export interface ArchivedGeneration {
+  /** `calls` holds request ids, kept for the retry window. `keys` holds deduplication keys, kept for a day. */
+  readonly of: "calls" | "keys";
+  /** With `endedAt`, the range of cluster time that contains its records. */
+  readonly startedAt: number;
+  readonly endedAt: number;
+  readonly chunks: readonly Uint8Array[];
+}
+
+/** Chunks of archived records with an index by hash. */
+export class IndexedRecords {
+  readonly chunks: Uint8Array[] = [];
+  readonly #index = new RecordIndex(this.chunks, HASH_BYTES);
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes + this.#index.bytes;
+  }
+
+  get isFull(): boolean {
+    return this.chunks.length === CHUNKS_MAX;
+  }
+
+  find(hash: Uint8Array): Uint8Array | undefined {
+    const position = this.#index.find(hash);
+    if (position < 0) return undefined;
+    const chunk = must(this.chunks[Math.floor(position / CHUNK_BYTES)], "the chunk of a record");
+    return readOutcome(new ByteReader(chunk, (position % CHUNK_BYTES) + HASH_BYTES));
+  }
+
+  /**
+   * Adds a chunk of whole records. Returns false and adds nothing if it is malformed. When full, drops the chunk
+   * silently.
+   */
+  add(records: Uint8Array): boolean {
+    if (records.length > CHUNK_BYTES) return false;
+    if (this.isFull) return true;
+    const offsets: number[] = [];
+    const reader = new ByteReader(records);
+    while (reader.remaining > 0) {
+      offsets.push(reader.position);
+      reader.skip(HASH_BYTES);
+      const length = reader.u8();
+      if (length > 0) reader.skip(length);
+      else for (let i = 0; i < 3; i++) reader.varint();
+    }
+    if (!reader.ok) return false;
+    this.chunks.push(records);
+    this.#bytes += records.length;
+    for (const offset of offsets) this.#index.add(this.chunks.length - 1, offset);
+    return true;
+  }
+}
+
+/** Encodes records and groups them into chunks. */
+export class RecordChunker {
+  readonly #open = new ByteWriter(CHUNK_BYTES);
+  readonly #onChunk: (records: Uint8Array) => void;
+
+  /** `onChunk` is called with each completed chunk. */
+  constructor(onChunk: (records: Uint8Array) => void) {
+    this.#onChunk = onChunk;
+  }
+
+  /** Adds a record under the first 12 bytes of `hash`. A retry record over 255 bytes is not archived. */
+  add(hash: Uint8Array, outcome: Uint8Array): void {
+    const { length } = outcome;
+    if (length > OUTCOME_BYTES_MAX) return;
+    if (this.#open.length + HASH_BYTES + 1 + length > CHUNK_BYTES) this.end();
+    this.#open.raw(hash.subarray(0, HASH_BYTES));
+    writeOutcome(this.#open, outcome);
+  }
+
+  /** Emits the remaining records as a final chunk. */
+  end(): void {
+    if (this.#open.length > 0) this.#onChunk(this.#open.take());
+  }
+}
+
+function writeOutcome(writer: ByteWriter, outcome: Uint8Array): void {
+  if (outcome[0] !== COMMAND.send || outcome.length !== SEND_BYTES) {
+    writer.u8(outcome.length);
+    writer.raw(outcome);
+    return;
+  }
+  const reader = new ByteReader(outcome, 1);
+  writer.u8(0);
+  writer.varint(reader.u48());
+  writer.varint(reader.u48());
+  writer.varint(reader.u16());
+}
+
+/** Decodes a record to its original form. Returns undefined if it is malformed. */
+function readOutcome(reader: ByteReader): Uint8Array | undefined {
+  const length = reader.u8();
+  if (length > 0) {
+    const outcome = reader.raw(length);
+    return reader.ok ? outcome : undefined;
+  }
+  const queue = reader.varint();
+  const first = reader.varint();
+  const count = reader.varint();
+  if (!reader.ok || queue >= 2 ** 48 || first >= 2 ** 48 || count >= 2 ** 16) return undefined;
+  const writer = new ByteWriter(SEND_BYTES);
+  writer.u8(COMMAND.send);
+  writer.u48(queue);
+  writer.u48(first);
+  writer.u16(count);
+  return writer.take();
+}

@@ -1,0 +1,130 @@
+/** Rebuilds the outcome of a retried command from the record that its first execution left in the request ledger. */
+import type { GroupId } from "@kqueuey/base";
+import { ByteReader } from "@kqueuey/base";
+import type { CommandKind } from "../commands/command.ts";
+import type { GrantedOutcome, Outcome } from "../commands/outcome.ts";
+import type { Core } from "../core.ts";
+import { STEP } from "../core.ts";
+import type { QueueId, Sequence, SessionId } from "../ids.ts";
+import { TASK_ID_BYTES } from "../moves/move-tasks.ts";
+import { type Call, recordedKind, reject } from "../operations/call.ts";
+import { hasToken } from "../operations/granting.ts";
+import { grantedOutcome } from "../operations/receive.ts";
+import { STATE } from "../pages/page.ts";
+
+/** Gives the call the outcome of its first execution. A receive gets only the messages still leased under its grant. */
+export function replay(core: Core, call: Call, record: Uint8Array): void {
+  const reader = new ByteReader(record);
+  if (!matchesCall(reader, call)) {
+    reject(core, call, "request-id-reused");
+    return;
+  }
+  core.chain.mix(STEP.replay);
+  if (!call.needsOutcome) return;
+  if (call.kind === "receive") replayReceive(core, call, reader);
+  else call.outcome = outcomeOf(call.kind, call.queueId as QueueId, reader);
+}
+
+/** Rebuilds the outcome of any command except a receive, without applying an entry. */
+export function replayOutcome(
+  call: { readonly kind: Exclude<CommandKind, "receive">; readonly queueId: QueueId | 0 },
+  record: Uint8Array,
+): Exclude<Outcome, GrantedOutcome> {
+  const reader = new ByteReader(record);
+  if (!matchesCall(reader, call)) return { kind: "refused", reason: "request-id-reused" };
+  return outcomeOf(call.kind, call.queueId as QueueId, reader);
+}
+
+function matchesCall(reader: ByteReader, call: Pick<Call, "kind" | "queueId">): boolean {
+  return reader.u8() === recordedKind(call.kind) && reader.u48() === call.queueId;
+}
+
+function outcomeOf(
+  kind: Exclude<CommandKind, "receive">,
+  queueId: QueueId,
+  reader: ByteReader,
+): Exclude<Outcome, GrantedOutcome> {
+  switch (kind) {
+    case "send":
+    case "sendGrouped":
+    case "sendFifo": {
+      const firstSequence = reader.u48() as Sequence;
+      const sent = { kind: "sent", queueId, firstSequence, count: reader.u16() } as const;
+      const each = reader.remaining > 0 ? { sequences: readSequences(reader, sent.count) } : {};
+      return { ...sent, ...each, replayed: true };
+    }
+    case "tombstone":
+    case "extend":
+    case "release":
+    case "undelivered":
+    case "fail": {
+      const count = reader.u16();
+      const results = reader.u8() === 1 ? new Uint8Array(count) : reader.raw(count).slice();
+      return { kind: "settled", queueId, results, replayed: true };
+    }
+    case "reserveQueue":
+      return {
+        kind: "reserved",
+        queueId: reader.u48() as QueueId,
+        group: reader.u16() as GroupId,
+        placement: reader.u32(),
+        state: STATES[reader.u8()] ?? "reserved",
+        created: reader.u8() === 1,
+        replayed: true,
+      };
+    case "openSession":
+      return { kind: "session", sessionId: reader.u48() as SessionId, replayed: true };
+    case "startMove":
+    case "cancelMove": {
+      const taskId = reader.raw(TASK_ID_BYTES).slice();
+      return { kind: "move", taskId, moved: reader.u48(), replayed: true };
+    }
+    case "accept":
+      return { kind: "accepted", duplicate: true };
+    case "createQueue":
+    case "setQueue":
+    case "deleteQueue":
+    case "purgeQueue":
+    case "confirmQueue":
+    case "markDeleting":
+    case "forgetQueue":
+    case "initCluster":
+    case "dropOutbox":
+    case "raiseLevel":
+      return { kind: "done", changed: reader.u8() === 1, replayed: true };
+  }
+}
+
+/** The states of a catalogue entry, in the order in which retry records number them. */
+export const STATES = ["reserved", "active", "deleting"] as const;
+
+function readSequences(reader: ByteReader, count: number): Float64Array {
+  return Float64Array.from({ length: count }, () => reader.u48());
+}
+
+function replayReceive(core: Core, call: Call, reader: ByteReader): void {
+  const queue = core.queues.get(call.queueId);
+  if (queue === undefined) {
+    // Only a replica with a waiting caller gets here, so it must not call `reject`, which would change the chain hash.
+    call.outcome = { kind: "refused", reason: "queue-not-found" };
+    return;
+  }
+  const grantFirst = reader.u48();
+  const grantCount = reader.u16();
+  const leaseMs = reader.u32();
+  let token = grantFirst;
+  while (reader.remaining > 0) {
+    const first = reader.u48();
+    const end = first + reader.u16();
+    for (let sequence = first; sequence < end; sequence++, token++) {
+      const page = queue.find(sequence);
+      if (page === undefined) continue;
+      const slot = sequence - page.firstSequence;
+      if (page.state(slot) !== STATE.leased || !hasToken(page, slot, token)) continue;
+      call.pages.push(page);
+      call.slots.push(slot);
+    }
+  }
+  const grant = { grantFirst, grantCount, leaseMs, replayed: true };
+  call.outcome = grantedOutcome(core, call, queue, grant);
+}

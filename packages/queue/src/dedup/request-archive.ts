@@ -1,0 +1,201 @@
+/**
+ * The request archive, which recognises late retries: request ids for five more minutes, and the deduplication keys of
+ * standard queues for a day.
+ *
+ * The request ledger is replicated state and drops a request id after one to two minutes. Each generation of the ledger
+ * is copied here before that happens. The archive is not replicated state and is never read while a command is applied.
+ * Instead the leader consults it before proposing, so a late retry never enters the Raft log and cannot make replicas
+ * diverge.
+ *
+ * Only commands that must not run twice are archived. Repeating a receive or most settle commands is harmless, and a
+ * FIFO queue tracks its own deduplication ids. Every replica archives the same records from the same generations.
+ */
+import { ByteReader, type ByteWriter } from "@kqueuey/base";
+import { COMMAND } from "../commands/command.ts";
+import { type ArchivedGeneration, IndexedRecords, RecordChunker } from "./archived-generation.ts";
+import { DedupKeyArchive } from "./dedup-key-archive.ts";
+import { isKeyHash } from "./request-hash.ts";
+
+/** How long clients keep retrying: typically five attempts of one minute each. */
+export const RETRY_WINDOW_MS = 300_000;
+/** Above this size the oldest generations are evicted early. It is enough for 25,000 individual sends per second. */
+export const ARCHIVE_BYTES_MAX: number = 256 * 1024 * 1024;
+const LEDGER_HASH_BYTES = 16;
+
+const SAFE_TO_REPEAT: ReadonlySet<number> = new Set([
+  COMMAND.receive,
+  COMMAND.tombstone,
+  COMMAND.extend,
+  COMMAND.release,
+  COMMAND.undelivered,
+  COMMAND.sendFifo,
+]);
+
+/** A generation of the request ledger that accepts no more records. */
+export interface ClosedGeneration {
+  /** With `endedAt`, the range of cluster time that contains its records. */
+  readonly startedAt: number;
+  readonly endedAt: number;
+  readonly chunks: readonly { readonly records: ByteWriter }[];
+  find(hash: Uint8Array): Uint8Array | undefined;
+}
+
+interface IndexedGeneration {
+  readonly startedAt: number;
+  readonly endedAt: number;
+  readonly records: IndexedRecords;
+}
+
+/** A generation that is being copied into the archive. */
+interface PendingGeneration {
+  readonly from: ClosedGeneration;
+  readonly into: IndexedGeneration;
+  readonly keys: Uint8Array[];
+  readonly calls: RecordChunker;
+  readonly keyed: RecordChunker;
+  /** The index of the next chunk to copy. */
+  next: number;
+}
+
+/** Keeps the outcomes of commands after the request ledger has dropped them. */
+export class RequestArchive {
+  readonly #bytesMax: number;
+  /** Oldest first. */
+  readonly #generations: IndexedGeneration[] = [];
+  readonly #keys = new DedupKeyArchive();
+  /** The generations that are being archived, one chunk at a time, oldest first. */
+  readonly #pending: PendingGeneration[] = [];
+
+  constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
+
+  get bytes(): number {
+    return this.#generationBytes + this.#keys.bytes;
+  }
+
+  get #generationBytes(): number {
+    let bytes = 0;
+    for (const { records } of this.#generations) bytes += records.bytes;
+    return bytes;
+  }
+
+  /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
+  find(hash: Uint8Array): Uint8Array | undefined {
+    for (const { from } of this.#pending) {
+      const record = from.find(hash);
+      if (record !== undefined) return unlessSafeToRepeat(record);
+    }
+    if (isKeyHash(hash)) return this.#keys.find(hash);
+    for (let i = this.#generations.length - 1; i >= 0; i--) {
+      const record = this.#generations[i]?.records.find(hash);
+      if (record !== undefined) return record;
+    }
+    return undefined;
+  }
+
+  /**
+   * Yields the completely archived generations, oldest first. Each call also archives a chunk, so polling makes
+   * progress.
+   */
+  *generations(): Iterable<ArchivedGeneration> {
+    this.archiveNextChunk();
+    for (const generation of this.#generations) {
+      if (this.#pending.some(({ into }) => into === generation)) continue;
+      const { startedAt, endedAt, records } = generation;
+      yield { of: "calls", startedAt, endedAt, chunks: records.chunks };
+    }
+    yield* this.#keys.generations();
+  }
+
+  /**
+   * Adds a generation that this or another replica archived, unless it is already present. Returns false if it is
+   * malformed.
+   */
+  restore(generation: ArchivedGeneration): boolean {
+    const { startedAt, endedAt, chunks } = generation;
+    if (generation.of === "keys") {
+      // A generation that is still being archived will be complete soon, so it is not added.
+      return (
+        this.#pending.some(({ from }) => from.startedAt === startedAt) || this.#keys.add(generation)
+      );
+    }
+    if (this.#generations.some((each) => each.startedAt === startedAt)) return true;
+    const records = new IndexedRecords();
+    if (!chunks.every((chunk) => records.add(chunk))) return false;
+    this.#insert({ startedAt, endedAt, records });
+    return true;
+  }
+
+  /** Starts archiving a closed generation. It is copied incrementally, and the ledger may drop its own reference. */
+  beginArchiving(from: ClosedGeneration): void {
+    const known = this.#generations.findIndex(
+      (generation) => generation.startedAt === from.startedAt,
+    );
+    if (known >= 0) this.#generations.splice(known, 1);
+    const { startedAt, endedAt } = from;
+    const into: IndexedGeneration = { startedAt, endedAt, records: new IndexedRecords() };
+    const keys: Uint8Array[] = [];
+    const hasKeys = this.#keys.has(startedAt);
+    this.#insert(into);
+    this.#pending.push({
+      from,
+      into,
+      keys,
+      calls: new RecordChunker((chunk) => into.records.add(chunk)),
+      keyed: new RecordChunker((chunk) => {
+        // Index each chunk as it is produced. Indexing all at the end would stall every replica at the same entry.
+        if (!hasKeys && this.#keys.addChunk(startedAt, chunk)) keys.push(chunk);
+      }),
+      next: 0,
+    });
+  }
+
+  /** Called for every entry: archives one chunk and evicts what is too old or exceeds the size limit. */
+  advance(now: number): void {
+    this.archiveNextChunk();
+    this.#keys.evict(now);
+    const [oldest] = this.#generations;
+    if (oldest === undefined || oldest === this.#pending[0]?.into) return;
+    if (now - oldest.endedAt > RETRY_WINDOW_MS || this.#generationBytes > this.#bytesMax) {
+      this.#generations.shift();
+    }
+  }
+
+  /** Archives one chunk. The ledger also calls this for each new chunk, so archiving keeps pace with its growth. */
+  archiveNextChunk(): void {
+    const [source] = this.#pending;
+    if (source === undefined) return;
+    const { from, keys, calls, keyed } = source;
+    const chunk = from.chunks[source.next];
+    source.next += 1;
+    if (chunk !== undefined) copyRecords(chunk.records.view(), source);
+    if (source.next < from.chunks.length) return;
+    calls.end();
+    keyed.end();
+    const { startedAt, endedAt } = from;
+    if (keys.length > 0) this.#keys.end({ of: "keys", startedAt, endedAt, chunks: keys });
+    this.#pending.shift();
+  }
+
+  #insert(generation: IndexedGeneration): void {
+    this.#generations.push(generation);
+    this.#generations.sort((a, b) => a.startedAt - b.startedAt);
+  }
+}
+
+/** Returns the record, or undefined if its command is safe to repeat. */
+export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
+  return SAFE_TO_REPEAT.has(record[0] ?? 0) ? undefined : record;
+}
+
+function copyRecords(records: Uint8Array, { calls, keyed }: PendingGeneration): void {
+  const reader = new ByteReader(records);
+  while (reader.remaining > 0) {
+    const hash = reader.raw(LEDGER_HASH_BYTES);
+    const outcome = reader.raw(reader.u16());
+    if (SAFE_TO_REPEAT.has(outcome[0] ?? 0)) continue;
+    if (isKeyHash(hash)) keyed.add(hash, outcome);
+    else calls.add(hash, outcome);
+  }
+}

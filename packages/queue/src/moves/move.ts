@@ -1,0 +1,261 @@
+/**
+ * Move tasks, which move messages out of a queue in the background, typically to redrive a dead-letter queue. A task is
+ * replicated state and takes its steps at the start of entries, based on their cluster time. A failover, restart or
+ * snapshot therefore neither loses nor repeats a step, and the rate limit holds across them. The leader only has to
+ * propose time entries, as it does for deadlines.
+ *
+ * A moved message keeps its id and body. Its enqueue time and receive count are reset.
+ */
+
+import type { Core } from "../core.ts";
+import { STEP } from "../core.ts";
+import { FIFO_GROUPS_MAX, MOVE_DURATION_MS_MAX, MOVES_RUNNING_MAX } from "../limits.ts";
+import { type Call, queueOf, reject } from "../operations/call.ts";
+import { originFor, relocate } from "../operations/dead-letter.ts";
+import { refreshReadyHeads } from "../order/fifo.ts";
+import type { ReadyHeads } from "../order/ready-heads.ts";
+import { STATE } from "../pages/page.ts";
+import { referenceTo } from "../pages/page-pool.ts";
+import { detach } from "../pages/state-transitions.ts";
+import type { QueuePage, QueueState } from "../queue.ts";
+import {
+  CREDIT_PER_MESSAGE,
+  creditMax,
+  MOVE_FAILURES,
+  MOVE_STATUSES,
+  type MoveFailure,
+  type MoveStatus,
+  type MoveTask,
+  type MoveTasks,
+  nextStepOf,
+  rateOf,
+  TASK_ID_BYTES,
+} from "./move-tasks.ts";
+
+/** Applies `startMove`. */
+export function applyStartMove(core: Core, call: Call): void {
+  const source = queueOf(core, call);
+  if (source === undefined) return;
+  const id = readTaskId(call);
+  const destination = call.u48();
+  const perSecond = call.u32();
+  const known = core.moves.of(source.id);
+  // This is a retry that arrived after its request id left the request ledger.
+  const same = known?.find(id);
+  if (same !== undefined) {
+    completeWithTask(call, same);
+    return;
+  }
+  if (known?.running !== undefined) {
+    reject(core, call, "task-running");
+    return;
+  }
+  if (core.moves.running.length >= MOVES_RUNNING_MAX) {
+    reject(core, call, "limit-reached");
+    return;
+  }
+  const task: MoveTask = {
+    id,
+    destination,
+    perSecond,
+    horizon: source.nextSequence,
+    toMove: source.available,
+    startedAt: core.now,
+    startedWall: core.wall,
+    moved: 0,
+    status: "running",
+    failure: "none",
+    steppedAt: core.now,
+    credit: 0,
+  };
+  core.moves.start(source.id, task);
+  hashTaskStatus(core, source.id, "running");
+  completeWithTask(call, task);
+}
+
+/** Applies `cancelMove`. */
+export function applyCancelMove(core: Core, call: Call): void {
+  const source = queueOf(core, call);
+  if (source === undefined) return;
+  const id = readTaskId(call);
+  const tasks = core.moves.of(source.id);
+  const task = tasks?.find(id);
+  if (tasks === undefined || task === undefined || task.status !== "running") {
+    reject(core, call, "task-not-found");
+    return;
+  }
+  core.moves.touch(tasks);
+  endTask(core, tasks, "cancelled", "none");
+  completeWithTask(call, task);
+}
+
+function readTaskId(call: Call): Uint8Array {
+  call.at += TASK_ID_BYTES;
+  return call.data.slice(call.at - TASK_ID_BYTES, call.at);
+}
+
+function completeWithTask(call: Call, task: MoveTask): void {
+  const record = call.beginRecord();
+  record?.raw(task.id);
+  record?.u48(task.moved);
+  if (call.needsOutcome) {
+    call.outcome = { kind: "move", taskId: task.id.slice(), moved: task.moved, replayed: false };
+  }
+}
+
+/** Runs one step of each task that is due, moving at most `steps` messages in total. */
+export function stepMoves(core: Core, steps: number): void {
+  let left = steps;
+  for (const tasks of core.moves.running) {
+    const task = tasks.running;
+    if (task === undefined || nextStepOf(task) > core.now) continue;
+    if (left === 0) return;
+    core.moves.touch(tasks);
+    left = stepTask(core, { tasks, task }, left);
+  }
+}
+
+/** Runs one step of a task and returns the remaining steps. */
+function stepTask(
+  core: Core,
+  { tasks, task }: { readonly tasks: MoveTasks; readonly task: MoveTask },
+  steps: number,
+): number {
+  const source = core.queues.get(tasks.source);
+  if (source === undefined) return steps;
+  const earned = (core.now - task.steppedAt) * rateOf(task);
+  task.credit = Math.min(task.credit + earned, creditMax(task));
+  task.steppedAt = core.now;
+  if (core.now - task.startedAt > MOVE_DURATION_MS_MAX) {
+    endTask(core, tasks, "failed", "too-long");
+    return steps;
+  }
+  const { fifo } = source;
+  if (fifo !== undefined) refreshReadyHeads(core.pool, fifo, source.nextSequence);
+  const cursor = fifo?.readyHeads ?? { from: 0 };
+  for (let left = steps; ; left--) {
+    const next = nextMovable(source, cursor, task.horizon);
+    if (next === undefined) {
+      endTask(core, tasks, "completed", "none");
+      return left;
+    }
+    if (left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
+    const failure = moveOne(core, task, next);
+    if (failure !== undefined) {
+      endTask(core, tasks, "failed", failure);
+      return left;
+    }
+    task.credit -= CREDIT_PER_MESSAGE;
+    task.moved += 1;
+  }
+}
+
+interface Found {
+  readonly page: QueuePage;
+  readonly slot: number;
+}
+
+/** The scan position of a step. Earlier messages are either not movable or tracked in `ReadyHeads`. */
+type Cursor = Pick<ReadyHeads, "from">;
+
+/**
+ * Returns the oldest ready message with a sequence number below `horizon`. In a FIFO queue only the head of a group
+ * qualifies, so that no message overtakes a leased or delayed one.
+ */
+function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
+  const tracked = oldestTrackedHead(queue);
+  if (tracked !== undefined) return isBelow(tracked, horizon) ? tracked : undefined;
+  for (let position = queue.pages.positionAfter(cursor.from - 1); ; position++) {
+    const page = queue.pages.at(position);
+    if (page === undefined || page.firstSequence >= horizon) return undefined;
+    let slot = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
+    while (slot >= 0 && !isGroupHead(queue, page, slot)) slot = readyFrom(page, slot + 1);
+    if (slot < 0) continue;
+    if (!isBelow({ page, slot }, horizon)) return undefined;
+    cursor.from = page.firstSequence + slot;
+    return { page, slot };
+  }
+}
+
+function isBelow({ page, slot }: Found, horizon: number): boolean {
+  return page.firstSequence + slot < horizon;
+}
+
+/** In a FIFO queue, returns the oldest message before the cursor that has become a ready head since it was scanned. */
+function oldestTrackedHead(queue: QueueState): Found | undefined {
+  const sequence = queue.fifo?.readyHeads.oldest(
+    (each) => findReadyHead(queue, each) !== undefined,
+  );
+  return sequence === undefined ? undefined : findReadyHead(queue, sequence);
+}
+
+function findReadyHead(queue: QueueState, sequence: number): Found | undefined {
+  const page = queue.find(sequence);
+  if (page === undefined) return undefined;
+  const slot = sequence - page.firstSequence;
+  return isReady(page, slot) && isGroupHead(queue, page, slot) ? { page, slot } : undefined;
+}
+
+function isReady(page: QueuePage, slot: number): boolean {
+  const state = page.state(slot);
+  return state === STATE.fresh || state === STATE.redelivered;
+}
+
+/** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
+function readyFrom(page: QueuePage, from: number): number {
+  if (page.groupedReady > 0) return scanReadyFrom(page, from);
+  const fresh = page.freshCount > 0 ? page.nextReady(from, false) : -1;
+  const redelivered = page.redeliveredCount > 0 ? page.nextReady(from, true) : -1;
+  if (fresh < 0 || redelivered < 0) return Math.max(fresh, redelivered);
+  return Math.min(fresh, redelivered);
+}
+
+/** Like `readyFrom`, but scans the slots, because grouped messages of a standard queue are not in the ready bitmaps. */
+function scanReadyFrom(page: QueuePage, from: number): number {
+  for (let slot = from; slot < page.used; slot++) if (isReady(page, slot)) return slot;
+  return -1;
+}
+
+/** Whether the message is the head of its FIFO group. Always true in a standard queue. */
+function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean {
+  const { fifo } = queue;
+  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
+}
+
+/** Moves one message. Returns the reason if it cannot be moved. */
+function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
+  const destination = task.destination === 0 ? page.sourceQueue(slot) : task.destination;
+  if (destination === 0) return "no-source";
+  const target = core.queues.get(destination);
+  // A destination of the wrong type is treated like a deleted one.
+  if (target === undefined || !canTakeFrom(target, page.queue)) return "queue-gone";
+  core.touch(page.queue);
+  core.touch(page);
+  core.chain.mix(STEP.redrive);
+  core.chain.number(page.queue.id);
+  core.chain.number(page.firstSequence + slot);
+  core.chain.number(target.id);
+  detach(core, page, slot);
+  const enqueuedSecond = Math.floor(core.now / 1_000);
+  const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
+  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
+  return undefined;
+}
+
+function canTakeFrom(target: QueueState, source: QueueState): boolean {
+  if (target.fifo === undefined || source.fifo === undefined) return target.fifo === source.fifo;
+  return target.fifo.groups.count < FIFO_GROUPS_MAX;
+}
+
+function endTask(core: Core, tasks: MoveTasks, status: MoveStatus, failure: MoveFailure): void {
+  core.moves.end(tasks, status, failure);
+  core.queues.get(tasks.source)?.fifo?.readyHeads.reset();
+  hashTaskStatus(core, tasks.source, status);
+  core.chain.mix(MOVE_FAILURES.indexOf(failure));
+}
+
+function hashTaskStatus(core: Core, source: number, status: MoveStatus): void {
+  core.chain.mix(STEP.task);
+  core.chain.number(source);
+  core.chain.mix(MOVE_STATUSES.indexOf(status));
+}

@@ -1,0 +1,29 @@
+/** Tests that the chain hash is stable across versions, whose replicas compare it, and across checkpoints. */
+import { expect, test } from "vitest";
+import { ChainHash } from "./chain-hash.ts";
+
+test("the chain hash produces the same values as in earlier versions", () => {
+  const chain = new ChainHash();
+  expect(chain.text).toBe("811c9dc59e3779b9");
+  const texts = [1, 0xffff_ffff, 0x12_3456_789a].map((number) => {
+    chain.number(number);
+    return chain.text;
+  });
+  expect(texts).toEqual(["a9626095b2c13b0a", "baf99c1edf357a15", "68d95849782749b2"]);
+});
+
+test("a restored chain hash continues like the original", () => {
+  const chain = new ChainHash();
+  chain.mix(7);
+  const restored = new ChainHash();
+  restored.restore(chain.first, chain.second);
+  chain.mix(8);
+  restored.mix(8);
+  expect(restored.text).toBe(chain.text);
+  restored.restore(0xa, 0xffff_fff0);
+  expect([restored.first, restored.second, restored.text]).toEqual([
+    10,
+    0xffff_fff0,
+    "0000000afffffff0",
+  ]);
+});

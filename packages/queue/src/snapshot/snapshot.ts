@@ -1,0 +1,433 @@
+/**
+ * The header unit of a checkpoint, and the loader that rebuilds a machine from its units. For any input, loading ends
+ * either with a state that satisfies every invariant or with an error message.
+ */
+
+import { ByteReader, type ByteWriter, encodeUtf8, equalBytes } from "@kqueuey/base";
+import { decodeMatchVector, type MatchVector } from "../commands/entry.ts";
+import type { Core } from "../core.ts";
+import { decodeFifoUnit, FIFO_UNIT } from "../dedup/window-log.ts";
+import { ID_END, type QueueId, type SessionId } from "../ids.ts";
+import { findViolation } from "../invariants.ts";
+import {
+  CLUSTER_TIME_END,
+  DELETED_QUEUES_MAX,
+  ENTRY_INDEX_END,
+  FAILURE_BYTES_MAX,
+  LEVEL_MAX,
+} from "../limits.ts";
+import { retainTenant, tenantReady } from "../order/fair.ts";
+import { FairState } from "../order/fair-state.ts";
+import { linkLast } from "../order/fifo.ts";
+import { decodeLease } from "../pages/lease-plane.ts";
+import {
+  BASE_WORDS,
+  FAILED_PAGE_UNIT_VERSION,
+  FLAG_FAILED,
+  FLAG_LEASE,
+  FLAG_ORIGIN,
+  FLAG_REISSUED,
+  FLAGS_ALL,
+  ORIGIN_WORDS,
+  PAGE_SLOTS_MAX,
+  PAGE_SLOTS_MIN,
+  PAGE_UNIT_VERSION,
+  STATE,
+  STATE_MASK,
+} from "../pages/page.ts";
+import { referenceTo } from "../pages/page-pool.ts";
+import { trackEnqueueSecond } from "../pages/state-transitions.ts";
+import type { QueuePage } from "../queue.ts";
+import { decodeQueue, type QueueState } from "../queue.ts";
+import { sortedEntries } from "./sorted-entries.ts";
+import { TrackedUnit, UNIT_KIND, unitKey } from "./units.ts";
+
+const HEADER_VERSION = 1;
+/** The header version of a cluster above feature level 1, which also stores the level. */
+const LEVELLED_HEADER_VERSION = 2;
+
+/** The state that belongs to no other unit: times, counters and the chain hash. Every checkpoint includes it. */
+export class HeaderUnit extends TrackedUnit {
+  readonly key: number = unitKey(UNIT_KIND.header, 0);
+  readonly #core: Core;
+
+  constructor(core: Core) {
+    super();
+    this.#core = core;
+  }
+
+  encode(writer: ByteWriter): void {
+    const core = this.#core;
+    writer.u8(core.level === 1 ? HEADER_VERSION : LEVELLED_HEADER_VERSION);
+    writer.u16(core.group);
+    writer.u53(core.appliedIndex);
+    writer.u48(core.now);
+    writer.u48(core.wall);
+    writer.u32(core.chain.first);
+    writer.u32(core.chain.second);
+    writer.u53(core.nextUnit);
+    writer.u48(core.catalogue.nextQueueId);
+    writer.u48(core.retentionSecond + 1);
+    core.requests.encodeHeader(writer);
+    writer.u8(core.secret === undefined ? 0 : 1);
+    if (core.secret !== undefined) writer.raw(core.secret);
+    writer.u16(core.deletedQueues.length);
+    for (const id of core.deletedQueues) writer.u48(id);
+    encodeMatches(writer, core.matchVector ?? []);
+    if (core.level > 1) writer.u8(core.level);
+  }
+}
+
+function encodeMatches(writer: ByteWriter, vector: MatchVector): void {
+  writer.u8(vector.length);
+  for (const match of vector) {
+    writer.u16(match.node);
+    writer.u32(match.incarnation);
+    writer.u48(match.boot);
+    writer.u48(match.match);
+  }
+}
+
+/** Fills a new `Core` from checkpoint units. Call `unit` for each unit in any order, then `finish`. */
+export class CheckpointLoader {
+  readonly #core: Core;
+  #header: Uint8Array | undefined = undefined;
+  /** Request chunks are buffered until the header is decoded, which determines their generation. */
+  readonly #requests = new Map<number, Uint8Array>();
+  readonly #sessions = new Map<number, Uint8Array>();
+  readonly #queues = new Map<number, QueueState>();
+  readonly #pages = new Map<number, QueuePage[]>();
+  /** Group chunks and window log chunks are buffered until their queues are loaded. */
+  readonly #fifo = new Map<number, Uint8Array>();
+  readonly #keys = new Set<number>();
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  unit(key: number, bytes: Uint8Array): string | undefined {
+    if (!Number.isSafeInteger(key) || key < 0) return "a unit key is not a non-negative integer";
+    if (this.#keys.has(key)) return `unit ${key} appears twice`;
+    this.#keys.add(key);
+    const kind = key % 8;
+    const number = Math.floor(key / 8);
+    const ok = this.#loadUnit(kind, number, bytes);
+    return ok ? undefined : `unit ${key} is malformed`;
+  }
+
+  #loadUnit(kind: number, number: number, bytes: Uint8Array): boolean {
+    const numbered = number > 0 && number < ID_END;
+    switch (kind) {
+      case UNIT_KIND.header:
+        this.#header = bytes.slice();
+        return number === 0;
+      case UNIT_KIND.queue: {
+        if (!numbered) return false;
+        const queue = decodeQueue(number as QueueId, new ByteReader(bytes), this.#core);
+        if (queue !== undefined) this.#queues.set(number, queue);
+        return queue !== undefined;
+      }
+      case UNIT_KIND.catalogue:
+        return numbered && this.#core.catalogue.load(number as QueueId, new ByteReader(bytes));
+      case UNIT_KIND.page:
+        return numbered && this.#loadPage(number, bytes);
+      case UNIT_KIND.requests:
+        this.#requests.set(number, bytes.slice());
+        return numbered;
+      case UNIT_KIND.moves:
+        return numbered && this.#core.moves.load(number, new ByteReader(bytes));
+      case UNIT_KIND.fifo:
+        this.#fifo.set(number, bytes.slice());
+        return numbered;
+      case UNIT_KIND.session:
+        this.#sessions.set(number, bytes.slice());
+        return numbered;
+      default:
+        return false;
+    }
+  }
+
+  /** Pages that arrive before their queue are buffered as bytes. */
+  readonly #bufferedPages = new Map<number, Uint8Array>();
+
+  #loadPage(number: number, bytes: Uint8Array): boolean {
+    const reader = new ByteReader(bytes);
+    reader.skip(1);
+    const queue = this.#queues.get(reader.u48());
+    if (!reader.ok) return false;
+    if (queue === undefined) {
+      this.#bufferedPages.set(number, bytes.slice());
+      return true;
+    }
+    return this.#decodePage(number, bytes, queue);
+  }
+
+  #decodePage(number: number, bytes: Uint8Array, queue: QueueState): boolean {
+    const page = decodePage(this.#core, { number, bytes, queue });
+    if (page === undefined) return false;
+    if (page.full) this.#core.pool.onClosed(page);
+    // Pack immediately, because the full planes of many sparse pages might not fit in memory.
+    this.#core.pool.packSparse();
+    const pages = this.#pages.get(queue.id);
+    if (pages === undefined) this.#pages.set(queue.id, [page]);
+    else pages.push(page);
+    return true;
+  }
+
+  finish(): string | undefined {
+    const core = this.#core;
+    if (this.#header === undefined || !decodeHeader(core, this.#header)) {
+      return "the header unit is missing or malformed";
+    }
+    const pageError = this.#finishPages();
+    if (pageError !== undefined) return pageError;
+    for (const [number, bytes] of sortedEntries(this.#requests)) {
+      if (!core.requests.loadChunk(number, bytes)) return "a request ledger unit is malformed";
+    }
+    for (const [number, bytes] of this.#sessions) {
+      if (!core.requests.loadSession(number as SessionId, bytes))
+        return "a session unit is malformed";
+    }
+    for (const key of this.#keys) {
+      const kind = key % 8;
+      const counted =
+        kind === UNIT_KIND.page || kind === UNIT_KIND.requests || kind === UNIT_KIND.fifo;
+      if (counted && Math.floor(key / 8) >= core.nextUnit)
+        return `unit ${key} has an unassigned number`;
+    }
+    return findViolation(core);
+  }
+
+  #finishPages(): string | undefined {
+    const core = this.#core;
+    for (const [number, bytes] of this.#bufferedPages) {
+      const reader = new ByteReader(bytes, 1);
+      const queue = this.#queues.get(reader.u48());
+      if (queue === undefined) return "a page belongs to a missing queue";
+      if (!this.#decodePage(number, bytes, queue)) return "a page unit is malformed";
+    }
+    // Load the groups first, because the messages are linked to them.
+    for (const [number, bytes] of sortedEntries(this.#fifo)) {
+      if (!loadFifoUnit(core, this.#queues, number, bytes))
+        return "a message group or FIFO unit is malformed";
+    }
+    for (const [id, queue] of this.#queues) {
+      queue.saved = true;
+      core.addQueue(queue);
+      const pages = (this.#pages.get(id) ?? []).sort((a, b) => a.firstSequence - b.firstSequence);
+      let end = 1;
+      for (const page of pages) {
+        if (page.firstSequence < end) return "two pages overlap";
+        end = page.firstSequence + page.used;
+        const before = queue.pages.last();
+        if (before?.full === false) core.pool.onClosed(before);
+        queue.pages.push(page);
+        core.pool.packSparse();
+      }
+      if (end > queue.nextSequence) return "a page includes unassigned sequence numbers";
+    }
+    return this.#link() ? undefined : "a message belongs to a missing group";
+  }
+
+  /** Rebuilds the structures derived from the slots: ready sets, timing wheel, outbox order and retention bounds. */
+  #link(): boolean {
+    const core = this.#core;
+    let first = core.now;
+    for (const page of core.pool.all()) {
+      for (let slot = 0; slot < page.used; slot++) {
+        if (isTimed(page.state(slot))) first = Math.min(first, page.visibleAt(slot));
+      }
+    }
+    core.wheel.start(first);
+    for (const [id, queue] of this.#queues) {
+      const outbox: { number: number; sequence: number }[] = [];
+      for (const page of this.#pages.get(id) ?? []) {
+        if (!linkPage(core, page, outbox)) return false;
+      }
+      queue.fifo?.groups.link();
+      outbox.sort((a, b) => a.number - b.number);
+      queue.outboxSequences = outbox.map((message) => message.sequence);
+    }
+    return true;
+  }
+}
+
+function isTimed(state: number): boolean {
+  return state === STATE.delayed || state === STATE.leased;
+}
+
+/** Adds a chunk of groups, deduplication records or attempt records to its queue. Returns false if it is malformed. */
+function loadFifoUnit(
+  core: Core,
+  queues: ReadonlyMap<number, QueueState>,
+  number: number,
+  bytes: Uint8Array,
+): boolean {
+  const reader = new ByteReader(bytes);
+  const head = decodeFifoUnit(reader);
+  const queue = queues.get(head?.queueId ?? 0);
+  if (head === undefined || queue === undefined) return false;
+  const { fifo } = queue;
+  if (fifo === undefined) {
+    if (head.content !== FIFO_UNIT.groups) return false;
+    queue.fair ??= new FairState(core, queue.id);
+    return queue.fair.tenants.load(number, reader);
+  }
+  if (head.content === FIFO_UNIT.groups) return fifo.groups.load(number, reader);
+  const isAttempts = head.content === FIFO_UNIT.attempts;
+  return (isAttempts ? fifo.attempts : fifo.deduplications).load(number, reader);
+}
+
+/** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
+function linkPage(
+  core: Core,
+  page: QueuePage,
+  outbox: { number: number; sequence: number }[],
+): boolean {
+  const queue = page.queue;
+  const { fifo } = queue;
+  for (let slot = 0; slot < page.used; slot++) {
+    const state = page.state(slot);
+    if (state === STATE.dead) continue;
+    const second = page.enqueuedSecond(slot);
+    page.oldestSecond = Math.min(page.oldestSecond, second);
+    if (fifo !== undefined) {
+      const group = page.group(slot);
+      if (!fifo.groups.has(group)) return false;
+      if (state === STATE.outbox) fifo.groups.retain(group);
+      else linkLast(core.pool, fifo, page, slot);
+    } else if (!linkToTenant(page, slot)) return false;
+    if (isTimed(state)) core.wheel.insert(referenceTo(page, slot), page.visibleAt(slot));
+    else if (state === STATE.outbox) {
+      outbox.push({ number: page.token(slot), sequence: page.firstSequence + slot });
+    } else if (fifo === undefined && page.group(slot) > 0) tenantReady(page, slot);
+    else page.setReady(slot, state === STATE.redelivered);
+  }
+  if (page.live > 0) trackEnqueueSecond(core, queue, page.oldestSecond);
+  if (page.freshCount > 0) queue.pages.setReady(page, false, true);
+  if (page.redeliveredCount > 0) queue.pages.setReady(page, true, true);
+  return true;
+}
+
+/** Counts a message towards its tenant. Returns false if its standard queue has no such group. */
+function linkToTenant(page: QueuePage, slot: number): boolean {
+  const { fair } = page.queue;
+  const group = page.group(slot);
+  if (group === 0) return true;
+  if (fair === undefined || !fair.tenants.has(group)) return false;
+  retainTenant(fair, page, slot);
+  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);
+  return true;
+}
+
+/**
+ * Decodes the header and checks that it re-encodes to the same bytes, which rejects another Raft group's header, for
+ * example.
+ */
+function decodeHeader(core: Core, bytes: Uint8Array): boolean {
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  reader.skip(2);
+  core.appliedIndex = reader.u53();
+  core.now = reader.u48();
+  core.wall = reader.u48();
+  core.chain.restore(reader.u32(), reader.u32());
+  core.nextUnit = reader.u53();
+  core.catalogue.nextQueueId = reader.u48();
+  core.retentionSecond = reader.u48() - 1;
+  core.requests.decodeHeader(reader);
+  if (reader.u8() === 1) core.secret = reader.raw(32).slice();
+  const deleted = reader.u16();
+  if (deleted > DELETED_QUEUES_MAX) return false;
+  for (let i = 0; i < deleted; i++) core.deletedQueues.push(reader.u48() as QueueId);
+  const vector = decodeMatchVector(reader);
+  if (version === LEVELLED_HEADER_VERSION) core.level = reader.u8();
+  core.matchVector = vector?.length === 0 ? undefined : vector;
+  const reencoded = new HeaderUnit(core);
+  return (
+    reader.ok &&
+    // At least one more entry must be possible.
+    core.appliedIndex < ENTRY_INDEX_END - 1 &&
+    core.now < CLUSTER_TIME_END &&
+    core.nextUnit > 0 &&
+    core.catalogue.nextQueueId > 0 &&
+    core.level <= LEVEL_MAX &&
+    equalBytes(core.units.bytesOf(reencoded), bytes)
+  );
+}
+
+/** Decodes a page into the pool, without linking its messages. Returns undefined if the unit is malformed. */
+function decodePage(
+  core: Core,
+  unit: { number: number; bytes: Uint8Array; queue: QueueState },
+): QueuePage | undefined {
+  const reader = new ByteReader(unit.bytes);
+  const version = reader.u8();
+  if (version !== PAGE_UNIT_VERSION && version !== FAILED_PAGE_UNIT_VERSION) return undefined;
+  if (reader.u48() !== unit.queue.id) return undefined;
+  const firstSequence = reader.u48();
+  const baseSecond = reader.u48();
+  const size = reader.u16();
+  const used = reader.u16();
+  const live = reader.u16();
+  const sized = size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX && (size & (size - 1)) === 0;
+  if (!sized || used > size || firstSequence === 0) return undefined;
+  const { number, queue } = unit;
+  const page = core.pool.allocate({ number, queue, size, firstSequence, baseSecond });
+  page.base.fill(0);
+  if (queue.fifo !== undefined) page.chain = new Uint32Array(size);
+  page.used = used;
+  page.live = live;
+  page.saved = true;
+  core.stored += live;
+  let least = 0;
+  for (let i = 0; i < live; i++) {
+    const slot = reader.u16();
+    if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return undefined;
+    least = slot + 1;
+  }
+  const isAsWritten = (version === FAILED_PAGE_UNIT_VERSION) === hasFailures(page);
+  return reader.ok && reader.remaining === 0 && isAsWritten ? page : undefined;
+}
+
+function hasFailures(page: QueuePage): boolean {
+  for (let slot = 0; slot < page.used; slot++) if (page.failure(slot) !== "") return true;
+  return false;
+}
+
+function decodeSlot(
+  core: Core,
+  page: QueuePage,
+  from: { slot: number; reader: ByteReader },
+): boolean {
+  const { slot, reader } = from;
+  const at = slot * BASE_WORDS;
+  reader.u32s(page.base, at, BASE_WORDS);
+  const flags = page.flags(slot);
+  const state = flags & STATE_MASK;
+  const leaseNeeded = state === STATE.leased || state === STATE.outbox;
+  if (state < STATE.delayed || state > STATE.outbox) return false;
+  if (flags > FLAGS_ALL || page.next(slot) !== 0) return false;
+  const isFifo = page.queue.fifo !== undefined;
+  if (isFifo && page.group(slot) === 0) return false;
+  if ((flags & FLAG_REISSUED) !== 0 && !isFifo) return false;
+  if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
+  if (leaseNeeded || state === STATE.delayed || (flags & FLAG_LEASE) !== 0)
+    core.pool.ensureLeasePlane(page);
+  if ((flags & FLAG_LEASE) !== 0) {
+    const lease = decodeLease(reader);
+    if (lease === undefined) return false;
+    page.setLease(slot, lease);
+    if (state === STATE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
+  }
+  if ((flags & FLAG_ORIGIN) !== 0) {
+    page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);
+    reader.u32s(page.origin, slot * ORIGIN_WORDS, ORIGIN_WORDS);
+  }
+  if ((flags & FLAG_FAILED) !== 0) {
+    const failure = reader.text();
+    if (failure === "" || encodeUtf8(failure).length > FAILURE_BYTES_MAX) return false;
+    page.setFailure(slot, failure);
+  }
+  return reader.ok;
+}

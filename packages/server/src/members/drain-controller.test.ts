@@ -1,0 +1,31 @@
+/** Tests that drained nodes give up leadership. */
+import { expect, test } from "vitest";
+import { MemoryCluster } from "../testing/memory-cluster.ts";
+import { DRAINED, DrainController } from "./drain-controller.ts";
+
+/** Drains the given nodes and returns the leader after each of ten seconds, with one check per node and second. */
+async function leadersWhile(...drained: readonly number[]): Promise<readonly number[]> {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  const nodes = cluster.nodes.map(({ id, engine, settings }) => {
+    return new DrainController(id, { engine, settings });
+  });
+  for (const id of drained) await cluster.leader.settings.put(DRAINED + id, "yes");
+  return Array.from({ length: 10 }, () => {
+    for (const node of nodes) node.check();
+    cluster.advance(1_000);
+    return cluster.leader.id;
+  });
+}
+
+test("with two of three nodes drained, leadership moves to the third and stays there", async () => {
+  for (const other of [1, 2, 3]) {
+    const drained = [1, 2, 3].filter((id) => id !== other);
+    const leaders = await leadersWhile(...drained);
+    expect(new Set(leaders.slice(1))).toEqual(new Set([other]));
+  }
+});
+
+test("the leader keeps its role if all nodes are drained", async () => {
+  const leaders = await leadersWhile(1, 2, 3);
+  expect(new Set(leaders).size).toBe(1);
+});
