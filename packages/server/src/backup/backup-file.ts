@@ -1,10 +1,10 @@
 /**
- * A copy of a cluster's state, as it travels and as it lies in a file:
+ * The backup file format, which is also the format in which a node streams a backup:
  *
- *     "KQBK" u32 · version u16 · wall time u48 · length of the manifest u32 · manifest · CRC-32 of all before
- *     then for each piece its length u32 and its bytes
+ *     "KQBK" u32 · version u16 · wall time u48 · manifest length u32 · manifest · CRC-32 of everything before
+ *     then, for each snapshot chunk, its length u32 and its bytes
  *
- * The manifest has a digest of each piece, and says how many there are: what is whole is known to be so.
+ * The manifest lists the number of chunks and the digest of each, so a reader can verify that the backup is complete.
  */
 import { createHash } from "node:crypto";
 import {
@@ -23,25 +23,28 @@ import { isSound, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-key
 const MAGIC = 0x4b42_514b;
 const VERSION = 1;
 const HEAD_BYTES = 16;
-/** About 16 bytes for a MiB. */
+/** The manifest takes about 16 bytes per MiB of state. */
 const MANIFEST_BYTES_MAX = 1_024 * 1_048_576;
 
+/** The header of a backup, with values decoded from its manifest. */
 export interface BackupHead {
   readonly madeAtMs: WallTimeMs;
   readonly manifest: Uint8Array;
-  /** Its pieces, by the manifest. */
+  /** The snapshot chunks that the manifest lists. */
   readonly list: PieceList;
-  /** Of all pieces. */
+  /** The total size of all chunks. */
   readonly bytes: number;
-  /** The last entry of the log that is in it. */
+  /** The index of the last Raft log entry included in the backup. */
   readonly index: number;
 }
 
+/** One verified snapshot chunk of a backup. */
 export interface BackupPiece {
   readonly number: number;
   readonly bytes: Uint8Array;
 }
 
+/** Encodes the header, the manifest and their checksum. */
 export function encodeBackupHead(manifest: Uint8Array, madeAtMs: WallTimeMs): Uint8Array {
   const writer = new ByteWriter(HEAD_BYTES + manifest.length + 4);
   writer.u32(MAGIC);
@@ -53,13 +56,14 @@ export function encodeBackupHead(manifest: Uint8Array, madeAtMs: WallTimeMs): Ui
   return writer.take();
 }
 
+/** Encodes the length prefix of a snapshot chunk. */
 export function encodePieceLength(length: number): Uint8Array {
   const writer = new ByteWriter(4);
   writer.u32(length);
   return writer.take();
 }
 
-/** Reads a copy from its beginning to its end and checks all of it. Throws MALFORMED_REQUEST when it is not whole. */
+/** Reads and verifies a backup sequentially. Throws MALFORMED_REQUEST if it is truncated or corrupt. */
 export class BackupReader {
   readonly #source: AsyncIterator<Uint8Array>;
   #chunk: Uint8Array = new Uint8Array(0);
@@ -86,7 +90,7 @@ export class BackupReader {
     return { madeAtMs, manifest, list, bytes: list.bytes, index: root.meta.index };
   }
 
-  /** The pieces, after the head. */
+  /** Yields the snapshot chunks. Call it after `head`. */
   async *pieces({ list }: BackupHead): AsyncGenerator<BackupPiece, void> {
     for (let number = 0; number < list.count; number++) {
       const length = new ByteReader(await this.#take(4, CUT)).u32();
@@ -98,7 +102,10 @@ export class BackupReader {
     }
   }
 
-  /** What is known of keys, after the pieces: frames of kept-keys.ts. There are none in copies of earlier programs. */
+  /**
+   * Yields the deduplication key frames that follow the chunks (see `dedup-frames.ts`). Backups from older versions
+   * have none.
+   */
   async *keys(): AsyncGenerator<Uint8Array, void> {
     if (await this.#isOver()) return;
     for (;;) {
@@ -121,7 +128,7 @@ export class BackupReader {
     return false;
   }
 
-  /** Exactly so many bytes, which stay as they are. */
+  /** Reads exactly `length` bytes into a new buffer. Fails with the reason `otherwise` if the input ends first. */
   async #take(length: number, otherwise: string): Promise<Uint8Array> {
     const taken = new Uint8Array(length);
     let filled = 0;

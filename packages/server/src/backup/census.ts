@@ -1,4 +1,4 @@
-/** Counts queues and messages of a copy while its pieces go by. */
+/** Counts the queues and messages in a backup, for its summary. */
 import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } from "@kqueuey/queue";
 import { PassingUnits, type PiecePlace } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";

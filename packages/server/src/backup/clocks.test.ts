@@ -1,3 +1,7 @@
+/**
+ * Tests that wrong clocks, on the node or in the repository, neither hide the newest backup nor cause a wrong one to be
+ * pruned.
+ */
 import { beforeEach, expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { BackupSummary } from "./place-format.ts";
@@ -18,7 +22,7 @@ beforeEach(() => {
   store = new MemoryStore();
 });
 
-/** After one more entry of the log. Each clock is wrong by so many ms. */
+/** Appends one Raft log entry and takes a backup. `node` and `repository` are the errors of the two clocks in ms. */
 async function backUp(
   hour: number,
   { node = 0, place = 0 }: { readonly node?: number; readonly place?: number } = {},

@@ -1,3 +1,4 @@
+/** Tests that content-defined part boundaries survive the removal of records. */
 import { ByteWriter } from "@kqueuey/base";
 import type { PiecePlace } from "@kqueuey/storage";
 import { expect, test } from "vitest";
@@ -6,7 +7,7 @@ import { Cutter } from "./cutter.ts";
 
 const PIECE_BYTES = 100_000;
 
-/** A record as files of messages have them: its length, a checksum, and what is in it. */
+/** Builds a record as in a body file: length, checksum and content. */
 function record(number: number, length: number): Uint8Array {
   const content = new Uint8Array(length).map((_, at) => (number * 31 + at * 7) & 0xff);
   const writer = new ByteWriter(length + 8);

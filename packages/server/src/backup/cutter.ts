@@ -1,33 +1,35 @@
 /**
- * Cuts a cluster's state into parts that are equal from one backup to the next. Messages and pages of the index lie in
- * their files as records that begin with their length and a checksum. What is finished leaves, what is new comes last,
- * and all in between moves; so a part begins where a record's own checksum says so, wherever it lies.
+ * Content-defined chunking for incremental backups: it splits a snapshot into parts that stay identical from one backup
+ * to the next. Messages and index pages are stored as records that start with a length and a checksum. Finished records
+ * disappear and new ones are appended, so offsets shift. A part boundary is therefore chosen by a record's own
+ * checksum, not by its position.
  */
 import { ByteReader } from "@kqueuey/base";
 import type { PiecePlace } from "@kqueuey/storage";
 
-/** What parts are long on average, and at most. */
+/** The average size of a part. `PART_BYTES_MAX` is the maximum. */
 const PART_BYTES = 16 * 1_024;
 const PART_BYTES_MAX = 256 * 1_024;
-/** Every file of records begins with so many bytes of its own. */
+/** The size of the header at the start of every record file. */
 const FILE_HEADER_BYTES = 16;
 /** A record's length and checksum. */
 const RECORD_HEAD_BYTES = 8;
-/** Spreads checksums of records that differ in a few bits. */
+/** A multiplier that spreads the checksums of records that differ in only a few bits. */
 const SPREAD = 0x9e37_79b1;
 
+/** Consumes snapshot chunks and emits content-defined parts. */
 export class Cutter {
   readonly #emit: (part: Uint8Array) => Promise<void>;
-  /** The part that is open, and what comes after it. */
+  /** The buffered bytes, starting with the current part. */
   #open: Uint8Array = new Uint8Array(0);
-  /** Where the next record begins in it. */
+  /** The offset of the next record in `#open`. */
   #next = 0;
 
   constructor(emit: (part: Uint8Array) => Promise<void>) {
     this.#emit = emit;
   }
 
-  /** Takes the pieces of all files in their order. */
+  /** Consumes the next snapshot chunk. The chunks of all files must be passed in order. */
   async take({ file, position, length }: PiecePlace, bytes: Uint8Array): Promise<void> {
     if (position === 0) this.#next = file.kind === "manifest" ? file.length : FILE_HEADER_BYTES;
     this.#open = joined(this.#open, bytes);
@@ -38,7 +40,7 @@ export class Cutter {
   }
 
   async #cut(): Promise<void> {
-    // `from`: where the open part begins in `open`.
+    // `from` is the offset in `open` at which the current part starts.
     let from = 0;
     const open = this.#open;
     while (true) {

@@ -1,4 +1,4 @@
-/** Checks the data directory of a node that does not run, and changes nothing in it. */
+/** Verifies the data directory of a stopped node and salvages a backup from it, without modifying the directory. */
 import { createHash } from "node:crypto";
 import { describeNewer, type WallTimeMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -13,7 +13,7 @@ import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
 
 const TICK_MS = 5;
 
-/** Throws CONFIG_INVALID when a node uses the directory. `progress` is told a part from 0 to 1. */
+/** Verifies the directory. Throws CONFIG_INVALID if a node is using it. `progress` receives a fraction from 0 to 1. */
 export async function checkDirectory(
   directory: string,
   progress: (part: number) => void,
@@ -37,16 +37,16 @@ export async function checkDirectory(
   return found;
 }
 
-/** When the node whose directory was read wrote its last entry, by its own clock. */
+/** Returns when the node wrote its last entry, according to its own wall clock. */
 export function lastWriteOf(salvage: Salvage): Promise<WallTimeMs | undefined> {
   return new Promise((resolve) => salvage.writtenAt(resolve));
 }
 
-/** A copy of all that the directory has, like those that running clusters give. The directory stays as it is. */
+/** Streams a backup of everything in the directory, in the same format that a running cluster produces. */
 export async function* salvageCopy(salvage: Salvage): AsyncGenerator<Uint8Array, void> {
   const ticking = setInterval(() => salvage.tick(nodeClock.monotonicMs()), TICK_MS);
   try {
-    // Without a clock that says when, no time has passed.
+    // If the time of the last write is unknown, assume that no time has passed since.
     const madeAtMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
     const snapshot = await asked<SnapshotSender>((done) => salvage.copy(done));
     yield encodeBackupHead(snapshot.manifest, madeAtMs);
@@ -76,7 +76,7 @@ async function refuseUsed(directory: string, what: string): Promise<void> {
   throw new KQueueyError("CONFIG_INVALID", text, { details: { directory } });
 }
 
-/** Why nothing can be read there. */
+/** Describes why the directory cannot be read. */
 export function refusalText(refusal: OpenRejection): string {
   switch (refusal.kind) {
     case "newer-format":

@@ -1,21 +1,27 @@
 /**
- * Keys of standard queues in a copy. They count for a day, and the state that replicas agree on has those of the last
- * minutes alone; what a node knows beyond that lies behind the pieces, where programs of before don't look:
+ * Encodes the deduplication keys of standard queues in a backup. Keys are valid for 24 hours, but the replicated state
+ * holds only those of the last few minutes. The older, archived generations are appended after the snapshot chunks,
+ * where older versions ignore them:
  *
- *     for each chunk of records: its length u32 · CRC-32 of the rest · cluster time before the first record of its age
- *     u48, and after its last u48 · the records; at the end a length of 0
+ *     per chunk of records: length u32 · CRC-32 of the rest · cluster time before the generation's first record u48 ·
+ *     cluster time after its last record u48 · the records
+ *     terminator: a length of 0
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { ArchivedGeneration } from "@kqueuey/queue";
 import { nodeCrc32 } from "../host/crc32.ts";
 
+/** The size of a frame's header: length and checksum. */
 export const KEYS_HEAD_BYTES = 8;
-/** A chunk has 64 KiB at most. */
+/** The maximum accepted frame size. A chunk of records has at most 64 KiB. */
 export const KEYS_BYTES_MAX: number = 128 * 1_024;
 const TIMES_BYTES = 12;
 const END = new Uint8Array(KEYS_HEAD_BYTES);
 
-/** What of these was known at a cluster time; later keys may be of messages that the copy has not. */
+/**
+ * Returns the key generations that ended by cluster time `knownAt`. Later keys may belong to messages that the backup
+ * lacks.
+ */
 export function keysKnownAt(
   ages: Iterable<ArchivedGeneration>,
   knownAt: number,
@@ -23,14 +29,14 @@ export function keysKnownAt(
   return [...ages].filter(({ of, endedAt }) => of === "keys" && endedAt <= knownAt);
 }
 
-/** The bytes of all their frames. */
+/** Returns the total size of the frames that `encodeKeys` yields. */
 export function bytesOfKeys(ages: readonly ArchivedGeneration[]): number {
   const headBytes = KEYS_HEAD_BYTES + TIMES_BYTES;
   const sizes = ages.flatMap(({ chunks }) => chunks.map((chunk) => headBytes + chunk.length));
   return sizes.reduce((sum, size) => sum + size, KEYS_HEAD_BYTES);
 }
 
-/** One frame at a time: a day's keys may be hundreds of megabytes. */
+/** Yields one frame at a time, because a day's keys can take hundreds of megabytes. */
 export function* encodeKeys(ages: readonly ArchivedGeneration[]): Generator<Uint8Array, void> {
   for (const { startedAt, endedAt, chunks } of ages) {
     for (const chunk of chunks) {
@@ -48,18 +54,18 @@ export function* encodeKeys(ages: readonly ArchivedGeneration[]): Generator<Uint
   yield END;
 }
 
-/** How many bytes follow the head of a frame; 0 for the last one. */
+/** Returns the number of bytes that follow a frame's header, or 0 for the terminator. */
 export function keysLength(head: Uint8Array): number {
   return new ByteReader(head).u32();
 }
 
-/** Whether a frame is as it was written. */
+/** Returns whether a frame's checksum is valid. */
 export function isSound(frame: Uint8Array): boolean {
   const body = frame.subarray(KEYS_HEAD_BYTES);
   return body.length > TIMES_BYTES && new ByteReader(frame, 4).u32() === nodeCrc32(body);
 }
 
-/** Gathers the frames of a copy into ages again. */
+/** Reassembles the frames of a backup into archived generations. */
 export class KeyGatherer {
   readonly #ages = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
 

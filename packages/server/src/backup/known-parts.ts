@@ -1,21 +1,27 @@
-/** The parts of earlier backups, found by their digests. */
+/**
+ * An index of the parts that a backup repository already stores, by digest. An incremental backup references them
+ * instead of writing them again.
+ */
 import { ByteReader, equalBytes } from "@kqueuey/base";
 import type { Part, PieceRow, Recipe } from "./place-format.ts";
 
+/** A stored part and the chunk file that contains it. */
 export interface KnownPart extends Omit<Part, "piece"> {
   readonly piece: PieceRow;
 }
 
 const ROWS_MAX = 2 ** 32;
 
+/** Looks up stored parts by digest. */
 export class KnownParts {
   readonly #recipes: Recipe[] = [];
-  /** By the beginnings of their digests: number of the recipe, and row in it. */
+  /** Maps the first 48 bits of a digest to a recipe number and a row in that recipe. */
   readonly #rows = new Map<number, number>();
 
   /**
-   * `isThere` says which pieces the place has, whole. Those of which less than half is in use are left to be removed
-   * with the backups that need them: what is alive in them is written anew.
+   * Adds the parts of a recipe. `isStored` says whether the repository has a chunk file in full. Files that are less
+   * than half used are skipped, so their live parts are rewritten and the files are pruned with the backups that need
+   * them.
    */
   add(recipe: Recipe, isThere: (piece: PieceRow) => boolean): void {
     const first = this.#recipes.length * ROWS_MAX;

@@ -1,3 +1,4 @@
+/** Tests the cluster's record of its most recent backup. */
 import { expect, test } from "vitest";
 import { memorySettings } from "../broker/cluster-settings.ts";
 import { lastBackup, rememberBackup } from "./last-backup.ts";

@@ -1,27 +1,32 @@
 /**
- * What the cluster remembers of its last backup. It has no part in where backups are kept, so whoever made one tells it
- * once the backup is whole: `POST /backup?place=WHERE&madeAtMs=WHEN`.
+ * The cluster's record of its most recent backup. The cluster does not store backups itself, so the tool that made one
+ * reports it on completion with `POST /backup?place=WHERE&madeAtMs=WHEN`.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { nodeClock } from "../host/clock.ts";
 
+/** Where and when the most recent backup was made. */
 export interface LastBackup {
-  /** As its maker calls it: a folder, a file, `s3://bucket/prefix`. */
+  /** The destination as the user named it: a directory, a file or `s3://bucket/prefix`. */
   readonly place: string;
-  /** The moment that it holds, wall clock. */
+  /** The wall-clock time of the state in the backup. */
   readonly madeAtMs: number;
 }
 
 const SETTING = "backups/last";
 const PLACE_CHARACTERS_MAX = 500;
 
+/** Returns the recorded backup, or undefined if none was reported. */
 export function lastBackup(settings: Pick<ClusterSettings, "get">): LastBackup | undefined {
   const [, time, place] = /^(\d+) (.+)$/.exec(settings.get(SETTING) ?? "") ?? [];
   return place === undefined ? undefined : { place, madeAtMs: Number(time) };
 }
 
-/** One that was made before the last one changes nothing, unless that is yet to be made: a clock was ahead then. */
+/**
+ * Records a backup. One older than the recorded backup is ignored, unless the recorded time is in the future because a
+ * clock was ahead.
+ */
 export async function rememberBackup(
   settings: ClusterSettings,
   said: URLSearchParams,

@@ -1,4 +1,6 @@
-/** Writes the pieces of one backup: parts that the place does not have, gathered to a few MiB. */
+/**
+ * Writes the chunk files of one backup. Parts that the repository does not have yet are packed into files of a few MiB.
+ */
 import { createHash } from "node:crypto";
 import { ByteWriter } from "@kqueuey/base";
 import { DIGEST_BYTES } from "@kqueuey/storage";
@@ -6,17 +8,18 @@ import type { KnownParts } from "./known-parts.ts";
 import { digestOf, encodePart, PartList, type PieceRow, type Recipe } from "./place-format.ts";
 import type { BackupStore } from "./store.ts";
 
-/** Pieces are closed past this. */
+/** A chunk file is closed once it reaches this size. */
 const PIECE_BYTES = 4 * 1_048_576;
-/** Pieces being written at a time: a store far away takes its time for each. */
+/** The maximum number of concurrent writes, which hides the latency of a remote store. */
 const WRITES_MAX = 4;
 
+/** Packs new parts into chunk files and builds the backup's recipe. */
 export class PieceWriter {
   readonly #store: BackupStore;
   readonly #known: KnownParts;
   readonly #parts = new ByteWriter(64 * 1_024);
   readonly #pieces: { digest: string; length: number }[] = [];
-  /** Rows of the pieces that were there before. */
+  /** The row of each existing chunk file that this backup references, by digest. */
   readonly #rows = new Map<string, number>();
   readonly #writes = new Set<Promise<void>>();
   readonly #written = new Set<string>();
@@ -41,7 +44,8 @@ export class PieceWriter {
       this.#pieces.push({ digest: "", length: 0 });
     }
     encodePart(this.#parts, { piece: this.#open.row, offset: this.#open.length, length, digest });
-    // A copy: where little changed, each new part would keep a MiB of the state around it.
+    // Copy the part. Otherwise, when little has changed, each new part would retain the whole MiB buffer that it came
+    // from.
     this.#open.chunks.push(new Uint8Array(bytes));
     this.#open.length += length;
     if (this.#open.length >= PIECE_BYTES) await this.#close();
@@ -54,7 +58,7 @@ export class PieceWriter {
     return { pieces: this.#pieces, parts: new PartList(this.#parts.take()) };
   }
 
-  /** What was written until the copy broke off: the next one finds it. */
+  /** Called when the source stream fails. It indexes the files written so far, so that the next attempt reuses them. */
   async stop(): Promise<void> {
     await Promise.all(this.#writes);
     const recipe = { pieces: this.#pieces, parts: new PartList(this.#parts.take()) };

@@ -1,4 +1,7 @@
-/** The files that describe a backup in a place of many. */
+/**
+ * The metadata files of a backup repository: the format marker, and each backup's summary, chunk list and recipe.
+ * `backup-store.ts` describes the layout.
+ */
 import { createHash } from "node:crypto";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -10,45 +13,45 @@ const MARK = "kqueuey-backups.json";
 const PIECE_ROW_BYTES = 36;
 const PART_ROW_BYTES = 12 + DIGEST_BYTES;
 
-/** What `backups/ID.json` says. */
+/** The content of `backups/ID.json`. */
 export interface BackupSummary {
   readonly id: string;
   readonly madeAt: string;
   readonly clusterId: string;
-  /** The node that was copied: its next backup has the most in common with this one. */
+  /** The node that was backed up. Its next backup shares the most data with this one. */
   readonly node: number;
   readonly queues: number;
   readonly messages: number;
-  /** The whole state, and what of it was not in the place before. */
+  /** The size of the whole state. `addedBytes` is the amount that the repository did not already have. */
   readonly bytes: number;
   readonly addedBytes: number;
 }
 
-/** When a backup was made, by two clocks of which each may have been wrong. */
+/** A backup with its time according to two clocks, either of which may have been wrong. */
 export interface DatedBackup {
   readonly summary: BackupSummary;
-  /** As its node said. */
+  /** The time according to the node. */
   readonly saidMs: number;
-  /** The same, or when the store had all of it, if that was before. */
+  /** The earlier of `nodeMs` and the time at which the store finished writing the backup. */
   readonly storedMs: number;
 }
 
-/** A piece, and how many bytes are in it. */
+/** A chunk file, identified by its digest, and its size. */
 export interface PieceRow {
   readonly digest: string;
   readonly length: number;
 }
 
-/** A stretch of the state: where it lies in a piece, and its digest, by which the next backup finds it. */
+/** A content-defined part of the state: its position in a chunk file, and the digest by which later backups find it. */
 export interface Part {
-  /** Row of the list of pieces. */
+  /** The row of the chunk file in the backup's chunk list. */
   readonly piece: number;
   readonly offset: number;
   readonly length: number;
   readonly digest: Uint8Array;
 }
 
-/** The parts of a backup's state in their order, as they lie in its file: there are 60,000 in a GiB. */
+/** The ordered parts of a backup, kept in their encoded form because there are 60,000 per GiB. */
 export class PartList {
   readonly bytes: Uint8Array;
 
@@ -67,7 +70,7 @@ export class PartList {
   }
 }
 
-/** Appends one part to what a `PartList` reads. */
+/** Appends one part in the encoding that `PartList` reads. */
 export function encodePart(writer: ByteWriter, { piece, offset, length, digest }: Part): void {
   writer.u32(piece);
   writer.u32(offset);
@@ -75,17 +78,20 @@ export function encodePart(writer: ByteWriter, { piece, offset, length, digest }
   writer.raw(digest);
 }
 
+/** Describes how to reassemble a backup from parts of chunk files. */
 export interface Recipe {
   readonly pieces: readonly PieceRow[];
   readonly parts: PartList;
 }
 
-/** Digest of a file or a piece, as text. */
+/** Returns the hex SHA-256 of a metadata or chunk file. */
 export function digestOf(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-/** Makes sure that backups are kept there. With `create`, an empty place becomes one. */
+/**
+ * Verifies that the store is a backup repository of a supported format. With `create`, an empty store is initialised.
+ */
 export async function openPlace(store: BackupStore, create: boolean): Promise<void> {
   const found = await store.read(MARK);
   if (found !== undefined) {
@@ -105,7 +111,7 @@ export async function openPlace(store: BackupStore, create: boolean): Promise<vo
   await store.write(MARK, toBytes({ is: "backups of KQueuey clusters", format: FORMAT }));
 }
 
-/** Writes what describes a backup: with the last of the three files it is one. */
+/** Writes a backup's three metadata files. The backup exists once the last one, the summary, is written. */
 export async function writeBackup(
   store: BackupStore,
   summary: BackupSummary,
@@ -120,18 +126,18 @@ export async function writeBackup(
   await store.write(`backups/${summary.id}.json`, toBytes({ ...body, digest }));
 }
 
-/** Of all backups that are there, damaged ones, too. */
+/** Returns the ids of all backups in the repository, including corrupt ones. */
 export async function idsIn(store: BackupStore): Promise<ReadonlySet<string>> {
   const files = await store.list("backups");
   return new Set(files.flatMap(({ name }) => idOf(name) ?? []));
 }
 
-/** Whose description the file is; undefined for others. */
+/** Returns the backup id of a summary file name, or undefined for any other file. */
 export function idOf(name: string): string | undefined {
   return /^([\w-]+)\.json$/.exec(name)?.[1];
 }
 
-/** All that are whole by their own account, in the order of their ids; `damaged` is told those of others. */
+/** Returns the backups with a valid summary, ordered by id. `onCorrupt` receives the ids of the others. */
 export async function readDated(
   store: BackupStore,
   damaged: (id: string) => void = () => undefined,
@@ -142,7 +148,7 @@ export async function readDated(
     const id = idOf(name);
     if (id === undefined) continue;
     const bytes = await store.read(`backups/${name}`);
-    // Removed since the list was made.
+    // The backup was pruned after the listing.
     if (bytes === undefined) continue;
     const summary = summaryIn(parseObject(bytes));
     if (summary?.id !== id) {
@@ -155,7 +161,7 @@ export async function readDated(
   return backups.sort((a, b) => (a.summary.id < b.summary.id ? -1 : 1));
 }
 
-/** The pieces that a backup needs; undefined when the list is gone or damaged. */
+/** Returns the chunk files that a backup needs, or undefined if its chunk list is missing or corrupt. */
 export async function readPieces(
   store: BackupStore,
   id: string,
@@ -171,7 +177,7 @@ export async function readPieces(
   return rows;
 }
 
-/** How a backup's state is put together; undefined when that is gone or damaged. */
+/** Returns a backup's recipe, or undefined if it is missing or corrupt. */
 export async function readRecipe(store: BackupStore, id: string): Promise<Recipe | undefined> {
   const pieces = await readPieces(store, id);
   const parts = await readDescribed(store, id, "recipe");
@@ -218,7 +224,7 @@ function toBytes(value: Readonly<Record<string, unknown>>): Uint8Array {
   return Buffer.from(`${JSON.stringify(value, undefined, 2)}\n`);
 }
 
-/** Empty when it is no JSON object. */
+/** Returns an empty object if the bytes are not a JSON object. */
 function parseObject(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(Buffer.from(bytes).toString());

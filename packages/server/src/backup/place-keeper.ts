@@ -1,4 +1,7 @@
-/** Removes old backups from a place, and pieces that no backup needs any more. */
+/**
+ * Prunes a backup repository: removes the backups that the retention rule does not keep, and then the chunk files that
+ * no backup needs.
+ */
 import {
   type BackupSummary,
   type DatedBackup,
@@ -9,18 +12,20 @@ import {
 import { RunningMark } from "./running.ts";
 import type { BackupStore } from "./store.ts";
 
-/** Which backups of a cluster stay, besides its newest. */
+/** Which backups of a cluster are retained. The newest one is always kept. */
 export type KeepRule = { readonly count: number } | { readonly ageMs: number };
 
+/** What a prune removed. `pieces` and `bytes` count chunk files. */
 export interface Removal {
   /** Ids of the backups removed. */
   readonly backups: readonly string[];
   readonly pieces: number;
   readonly bytes: number;
-  /** Another backup runs: pieces stay until the next removal. */
+  /** True if a concurrent operation prevented the removal of chunk files. The next prune removes them. */
   readonly isPartial: boolean;
 }
 
+/** Applies the retention rule to the backups of `newest`'s cluster. */
 export async function removeOld(
   store: BackupStore,
   rule: KeepRule,
@@ -40,14 +45,16 @@ export async function removeOld(
   }
 }
 
-/** Clocks may have been wrong: what is new by one of the two stays. */
+/**
+ * Selects the backups to remove. Either clock may have been wrong, so a backup is removed only if it is old by both.
+ */
 function oldOf(
   own: readonly DatedBackup[],
   rule: KeepRule,
   newestId: string,
 ): readonly DatedBackup[] {
   const newest = own.find(({ summary }) => summary.id === newestId);
-  // Somebody else removed it, or damaged it: then nobody knows how old the others are.
+  // The newest backup was removed or corrupted concurrently, so the age of the others cannot be determined.
   if (newest === undefined) return [];
   const others = own.filter((one) => one !== newest);
   const oldBy = (clock: "saidMs" | "storedMs"): readonly DatedBackup[] => {
@@ -60,8 +67,8 @@ function oldOf(
 }
 
 /**
- * What a stopped backup left behind goes, too. Ends once others took this removal for dead: they may need what is there
- * now.
+ * Removes unreferenced files, including those left by interrupted backups. It stops if its lock has expired, because
+ * other backups may since have started to rely on the existing files.
  */
 async function removeUnneeded(
   store: BackupStore,
@@ -75,7 +82,7 @@ async function removeUnneeded(
     if (id === undefined) continue;
     ids.add(id);
     const pieces = await readPieces(store, id);
-    // Nobody knows what a damaged one needs: all pieces stay until it is removed.
+    // The chunks that a corrupt backup needs are unknown, so all chunk files are kept until that backup is removed.
     if (pieces === undefined) return { pieces: 0, bytes: 0, isPartial: false };
     for (const { digest } of pieces) needed.add(digest);
   }

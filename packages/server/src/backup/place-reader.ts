@@ -1,4 +1,7 @@
-/** Reads backups of a place: as the file that `kqueuey backup FILE` would have written, and to check them. */
+/**
+ * Reads a backup repository: lists and finds backups, reassembles one into the single-file format, and verifies them
+ * all.
+ */
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { BackupReader, encodePieceLength } from "./backup-file.ts";
@@ -15,16 +18,22 @@ import {
 } from "./place-format.ts";
 import type { BackupStore } from "./store.ts";
 
-/** Pieces kept in memory: what was written at different times lies in several. */
+/**
+ * The number of chunk files cached in memory. Consecutive parts that were written at different times are in different
+ * files.
+ */
 const PIECES_MAX = 16;
 
-/** All backups of a place, oldest first by their dates. */
+/** Returns all backups in the repository, oldest first. */
 export async function listBackups(store: BackupStore): Promise<readonly BackupSummary[]> {
   await openPlace(store, false);
   return (await readDated(store)).map(({ summary }) => summary);
 }
 
-/** The newest backup whose id begins with `at`, or the newest of all; throws when these are of several clusters. */
+/**
+ * Returns the newest backup whose id starts with `at`, or the newest of all. Throws if the candidates belong to several
+ * clusters.
+ */
 export async function findBackup(
   store: BackupStore,
   at: string | undefined,
@@ -43,7 +52,10 @@ export async function findBackup(
   throw new KQueueyError("INVALID_ARGUMENT", `${store.where} ${what}: see kqueuey backups`);
 }
 
-/** Of one cluster. Where its clocks contradict each other, the one counts that has more of the log. */
+/**
+ * Returns the newest of one cluster's backups. If the two clocks disagree, the backup with the higher Raft log index
+ * wins.
+ */
 export async function newestOf(
   store: BackupStore,
   backups: readonly DatedBackup[],
@@ -55,7 +67,7 @@ export async function newestOf(
   return (await indexOf(store, said)) > (await indexOf(store, stored)) ? said : stored;
 }
 
-/** The last entry of the log that the backup has; nothing where it can't be read. */
+/** Returns the index of the backup's last Raft log entry, or 0 if the backup is unreadable. */
 async function indexOf(store: BackupStore, { id }: BackupSummary): Promise<number> {
   try {
     return (await new BackupReader(readBackup(store, id)).head()).index;
@@ -65,7 +77,7 @@ async function indexOf(store: BackupStore, { id }: BackupSummary): Promise<numbe
   }
 }
 
-/** The backup as one file of version 1. */
+/** Streams a backup in version 1 of the single-file format. */
 export async function* readBackup(
   store: BackupStore,
   id: string,
@@ -82,7 +94,7 @@ export async function* readBackup(
   let missing = list.count === 0 ? 0 : list.place(0).length;
   for await (const part of state) {
     let rest = part;
-    // What is known of keys follows the pieces as it is.
+    // The deduplication key frames follow the snapshot chunks unchanged.
     if (number === list.count) yield rest;
     while (rest.length > 0 && number < list.count) {
       const taken = rest.subarray(0, missing);
@@ -127,15 +139,19 @@ function damaged(store: BackupStore, what: string): KQueueyError {
   return new KQueueyError("MALFORMED_REQUEST", text);
 }
 
+/** The result of verifying a repository. `whole` lists the intact backups. */
 export interface PlaceCheck {
   readonly whole: readonly BackupSummary[];
-  /** Ids of backups that can't be restored. */
+  /** The ids of the backups that cannot be restored. */
   readonly damaged: readonly string[];
-  /** Pieces that are not what they should be. */
+  /** The digests of the corrupt or missing chunk files. */
   readonly pieces: readonly string[];
 }
 
-/** Reads every piece that a backup needs once. Backups that are removed meanwhile are neither whole nor damaged. */
+/**
+ * Reads and verifies every referenced chunk file once. Backups that are pruned meanwhile are reported neither as intact
+ * nor as corrupt.
+ */
 export async function checkPlace(
   store: BackupStore,
   progress: (bytes: number, all: number) => void,

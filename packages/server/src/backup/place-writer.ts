@@ -1,4 +1,4 @@
-/** Writes a copy of a cluster into a place of many, of which it takes what is there already. */
+/** Writes an incremental backup to a repository, reusing the parts that the previous backup already stored. */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader, encodeBackupHead } from "./backup-file.ts";
@@ -18,14 +18,16 @@ import { newestOf } from "./place-reader.ts";
 import { RunningMark } from "./running.ts";
 import type { BackupStore } from "./store.ts";
 
+/** A backup stream and the id of the node that produces it. */
 export interface ClusterCopy {
   readonly node: number;
   readonly source: AsyncIterable<Uint8Array>;
 }
 
+/** Where a backup's data comes from, and how it is cancelled and reports progress. */
 export interface BackupPlan {
   readonly clusterId: string;
-  /** Calls `run` with a copy of the cluster, and again when that one breaks off. Best is that of node `preferred`. */
+  /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
   readonly copy: <T>(
     run: (copy: ClusterCopy) => Promise<T>,
     preferred: number | undefined,
@@ -34,7 +36,7 @@ export interface BackupPlan {
   readonly progress: (bytes: number, all: number) => void;
 }
 
-/** What is known of a backup once all its pieces are written. */
+/** What is known about a backup once all its chunk files are written. */
 interface Written {
   readonly head: BackupHead;
   readonly node: number;
@@ -42,15 +44,16 @@ interface Written {
   readonly recipe: Recipe;
 }
 
-/** What the place held when the backup began. */
+/** The repository's content when the backup started. */
 interface Before {
   readonly known: KnownParts;
-  /** Whose copy the cluster's newest backup is. */
+  /** The node from which the cluster's newest backup was taken. */
   readonly node: number | undefined;
-  /** Digests of pieces, and their lengths. */
+  /** The size of each chunk file, by digest. */
   readonly pieces: ReadonlyMap<string, number>;
 }
 
+/** Takes a backup into the repository, which is initialised if it is empty. */
 export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<BackupSummary> {
   await openPlace(store, true);
   const mark = await RunningMark.set(store, "backup");
@@ -64,11 +67,11 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
     checkGoesOn(plan.signal);
     await writeBackup(store, summary, written.recipe);
     if (await mark.isThere()) return summary;
-    // Whoever took it for dead a moment ago did not know which pieces it needs.
+    // The lock expired just now, so a concurrent prune may have removed chunk files that this backup needs.
     await store.remove(`backups/${summary.id}.json`);
     throw mark.loss;
   } finally {
-    // What stays behind counts as gone after a while.
+    // If this fails, the lock expires by itself.
     await mark.clear().catch(() => undefined);
   }
 }

@@ -1,3 +1,4 @@
+/** Tests backup repositories: pruning, locking, verification and lookup. */
 import { ByteWriter } from "@kqueuey/base";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { KnownParts } from "./known-parts.ts";
@@ -21,7 +22,7 @@ beforeEach(async () => {
   await openPlace(store, true);
 });
 
-/** A backup of these texts, each a piece of its own, made in that hour of a day. */
+/** Adds a backup made at the given hour, with one chunk file per text. */
 async function add(
   hour: number,
   texts: readonly string[],
@@ -87,7 +88,7 @@ test("no piece goes while a backup runs that may need it, and all do once it is 
     pieces: 1,
     isPartial: false,
   });
-  // It stood still, and goes on.
+  // The stalled backup resumes.
   await expect(running.check()).rejects.toThrow("took it for dead");
   await running.clear();
 });

@@ -1,4 +1,4 @@
-/** Puts a copy back: makes the directory of one node of a new cluster. */
+/** Restores a backup into the data directory of one node of a new cluster. */
 import { createHash } from "node:crypto";
 import { groupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -20,14 +20,17 @@ const TICK_MS = 5;
 
 type RestoreConfig = Pick<ServerConfig, "clusterId" | "nodeId" | "peers" | "storageDirectory">;
 
-/** `progress` is told how many bytes are there. Throws KQueueyError, and then the directory is empty. */
+/**
+ * Restores a backup. `progress` receives the number of bytes restored so far. On failure it throws a KQueueyError and
+ * leaves the directory empty.
+ */
 export async function restoreBackup(
   source: AsyncIterable<Uint8Array>,
   config: RestoreConfig,
   progress: (bytes: number, head: BackupHead) => void,
 ): Promise<BackupHead> {
   const { storageDirectory } = config;
-  // Another restore would take what this one has made so far for a stopped one's, and delete it.
+  // Without the lock, a concurrent restore would mistake this one's files for an interrupted attempt and delete them.
   const unlock = await lockDirectory(storageDirectory);
   try {
     const why = "a copy is put back into an empty directory alone";

@@ -1,8 +1,8 @@
 /**
- * Keeps who removes pieces apart from who writes a backup that needs them, wherever both run: each first says in the
- * place that it is there, then looks for others. A backup waits until a removal is over, which is soon; a removal
- * leaves its pieces to the next one. Who stopped without a word counts as gone after a while, by the store's clock, and
- * finds its mark removed should it go on.
+ * A lock in the backup repository, so that pruning never deletes data that a running backup needs. Each operation first
+ * writes its own lock file and then checks for others, which works across machines. A backup waits for a running prune,
+ * which is short. A prune that finds a running backup leaves the chunk files to the next prune. A lock that is not
+ * renewed expires by the store's clock, and its owner finds the file removed if it ever resumes.
  */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
@@ -12,8 +12,10 @@ const SAY_EVERY_MS = 30_000;
 const GONE_AFTER_MS = 15 * 60_000;
 const LOOK_EVERY_MS = 500;
 
+/** The operation that holds a lock. It is the prefix of the lock's file name, and "removal" means a prune. */
 export type Running = "backup" | "removal";
 
+/** One operation's lock file, renewed periodically until it is released. */
 export class RunningMark {
   readonly #store: BackupStore;
   readonly #name: string;
@@ -25,7 +27,7 @@ export class RunningMark {
     this.#store = store;
     this.#name = name;
     this.#saying = setInterval(() => {
-      // The next time counts: a store that is away for longer fails what is being written, too.
+      // A failed renewal is retried next time. A longer outage of the store also fails the operation itself.
       this.#writing = this.#writing.then(() => this.#sayAgain()).catch(() => undefined);
     }, SAY_EVERY_MS);
     this.#saying.unref();
@@ -41,19 +43,19 @@ export class RunningMark {
     return this.#store.write(`running/${this.#name}`, Buffer.from(`${this.#name}\n`));
   }
 
-  /** Not when another one has removed the mark: it would look as if it had always been there. */
+  /** Renews the lock, but throws if its file was removed, because rewriting it would hide that it had expired. */
   async #sayAgain(): Promise<void> {
     await this.othersRun();
     await this.#say();
   }
 
-  /** Whether others of this kind, or of any, are at work. */
+  /** Returns whether another live lock of the given kind, or of any kind, exists. */
   async othersRun(kind?: Running): Promise<boolean> {
     const others = await this.#others();
     return others.some(({ name, isGone }) => !isGone && name.startsWith(kind ?? ""));
   }
 
-  /** Removes the marks of those of this kind, or of any, that count as gone: should they go on, they see it. */
+  /** Removes the expired locks of the given kind, or of any kind. Their owners notice that if they resume. */
   async removeGone(kind?: Running): Promise<void> {
     for (const { name, isGone } of await this.#others()) {
       if (isGone && name.startsWith(kind ?? "")) await this.#store.remove(`running/${name}`);
@@ -80,12 +82,12 @@ export class RunningMark {
     await this.removeGone("removal");
   }
 
-  /** Throws when this one counted as gone: pieces that it relies on may have been removed. */
+  /** Throws if this lock has expired, because chunk files that its owner relies on may have been pruned. */
   async check(): Promise<void> {
     if (!(await this.isThere())) throw this.loss;
   }
 
-  /** Whether nobody took this one for gone. */
+  /** Returns whether this lock is still held. */
   async isThere(): Promise<boolean> {
     const files = await this.#store.list("running");
     this.#isGone ||= files.every(({ name }) => name !== this.#name);
@@ -98,7 +100,7 @@ export class RunningMark {
     await this.#store.remove(`running/${this.#name}`);
   }
 
-  /** What to say when it was taken for gone. */
+  /** The error to throw when this lock has expired. */
   get loss(): KQueueyError {
     const text = `${this.#store.where}: this backup stood still for so long that another one took it for dead: try again`;
     return new KQueueyError("UNAVAILABLE", text);

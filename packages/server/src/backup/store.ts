@@ -1,36 +1,40 @@
-/** What a folder and a bucket have in common: named files that are there whole or not at all. */
+/**
+ * The storage interface of a backup repository, implemented for directories and S3 buckets. Files are written
+ * atomically.
+ */
 
+/** One entry of a folder listing. */
 export interface StoredFile {
-  /** Without its folder. */
+  /** The name without its folder. */
   readonly name: string;
   readonly bytes: number;
-  /** By the store's own clock. */
+  /** The modification time according to the store's own clock. */
   readonly changedAtMs: number;
 }
 
 /**
- * The parts of a place with many backups:
+ * The folders of a backup repository, whose layout is:
  *
- *     kqueuey-backups.json    says that it is one, and of which format
- *     pieces/DIGEST           up to 4 MiB of a cluster's state, named by its SHA-256 and never changed
- *     backups/ID.json         one backup: written last, removed first; without it the next two mean nothing
- *     backups/ID.pieces       the pieces that it needs
- *     backups/ID.recipe       how the state is put together from parts of them
- *     running/ID              somebody writes or removes here now
+ *     kqueuey-backups.json    marks the repository and states its format
+ *     pieces/DIGEST           an immutable chunk file with up to 4 MiB of cluster state, named by its SHA-256
+ *     backups/ID.json         a backup's summary; it is written last and removed first, and defines that it exists
+ *     backups/ID.pieces       the list of chunk files that the backup needs
+ *     backups/ID.recipe       how to reassemble the state from parts of those files
+ *     running/ID              the lock of a running backup or prune
  */
 export type StoreFolder = "backups" | "pieces" | "running";
 
-/** Failures are KQueueyErrors that name the place. */
+/** A flat file store. Failures are KQueueyErrors that name the repository. */
 export interface BackupStore {
-  /** As its user wrote it. */
+  /** The repository's location as the user wrote it. */
   readonly where: string;
   isEmpty(): Promise<boolean>;
-  /** In no order. */
+  /** Lists a folder in no particular order. */
   list(folder: StoreFolder): Promise<readonly StoredFile[]>;
-  /** Undefined when there is no such file. */
+  /** Returns undefined if the file does not exist. */
   read(name: string): Promise<Uint8Array | undefined>;
-  /** When it is settled, the file survives a loss of power; one of the same name is replaced. */
+  /** Creates or replaces a file. It is durable when the promise resolves. */
   write(name: string, bytes: Uint8Array): Promise<void>;
-  /** One that is not there is no mistake. */
+  /** Removes a file. A missing file is not an error. */
   remove(name: string): Promise<void>;
 }

@@ -1,4 +1,7 @@
-/** A copy that an earlier program made: it can be read for ever. */
+/**
+ * Tests restore and repository round trips with a backup recorded by an earlier version, which must stay readable
+ * forever.
+ */
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -19,7 +22,7 @@ const AGES = [1, 2, 3].map((hour) => ({
   endedAt: hour * HOUR_MS + 60_000,
   chunks: [Buffer.alloc(40_000, hour), Buffer.alloc(500, 7)],
 }));
-/** As today's program writes it, with what was known of keys when the copy began. */
+/** The deduplication keys known when the backup started, which the current version appends to it. */
 const KNOWN = keysKnownAt(AGES, 3 * HOUR_MS);
 const WITH_KEYS = Buffer.concat([COPY, ...encodeKeys(KNOWN)]);
 

@@ -1,3 +1,4 @@
+/** Tests the warning about zones whose loss would cost the quorum. */
 import { expect, test } from "vitest";
 import { zoneRisk } from "./zones.ts";
 
@@ -8,7 +9,7 @@ function riskOf(...zones: readonly string[]): string | undefined {
 test("a zone without which no majority is left is named", () => {
   expect(riskOf("a", "a", "b")).toContain("2 of 3 voters are in zone a");
   expect(riskOf("a", "b", "c", "a", "a")).toContain("3 of 5 voters are in zone a");
-  // Two of four are no majority, but nor are the other two.
+  // Two of four voters are not a majority, but neither are the remaining two.
   expect(riskOf("c", "a", "b", "a")).toContain("2 of 4 voters are in zone a");
 });
 

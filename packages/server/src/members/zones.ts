@@ -1,33 +1,36 @@
 /**
- * In which zone each node stands: a machine, a rack or a data centre that fails as a whole. Every node says it itself;
- * the log has it from level 2 on, since programs of before would show it as a queue.
+ * Records each node's zone (its failure domain: a machine, rack or data centre) in the replicated settings. Every node
+ * registers its own zone. This needs feature level 2, because older versions would list the setting as a queue.
  */
 import type { NodeEngine } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/cluster-settings.ts";
 import { CATALOGUE } from "../broker/queue-directory.ts";
 import type { Logger } from "../observe/log.ts";
 
-/** Settings of this name and a node's id: its zone. */
+/** The prefix of the settings that hold the zone of a node id. */
 const ZONES = "zones/";
 const LEVEL = 2;
 
+/** A node and its zone. */
 export interface NodeZone {
   readonly id: number;
-  /** "" where the node has none. */
+  /** Empty if the node has no zone. */
   readonly zone: string;
 }
 
+/** Returns the registered zone of a node, or "" if it has none. */
 export function zoneOf(settings: Pick<ClusterSettings, "get">, id: number): string {
   return settings.get(ZONES + id) ?? "";
 }
 
+/** Deletes the registered zone of a node. */
 export function forgetZone(settings: ClusterSettings, id: number): Promise<boolean> {
   return settings.delete(ZONES + id);
 }
 
-/** What to know when the cluster would not outlive the loss of one zone; undefined when it would. */
+/** Returns a warning if the loss of one zone would leave the voters without a quorum. */
 export function zoneRisk(voters: readonly NodeZone[]): string | undefined {
-  // Two stand no failure at all, wherever they are.
+  // Fewer than three voters tolerate no failure, whatever their zones.
   if (voters.length < 3) return undefined;
   const mayFail = Math.floor((voters.length - 1) / 2);
   for (const zone of new Set(voters.map((voter) => voter.zone))) {
@@ -38,13 +41,14 @@ export function zoneRisk(voters: readonly NodeZone[]): string | undefined {
   return undefined;
 }
 
+/** Dependencies of `ZoneRegistrar`. */
 export interface OwnZoneParts {
   readonly engine: Pick<NodeEngine, "phase" | "replica">;
   readonly settings: ClusterSettings;
   readonly logger: Logger;
 }
 
-/** Has the cluster know the zone of this node's configuration. */
+/** Keeps this node's registered zone equal to its configured zone. */
 export class OwnZone {
   readonly #own: NodeZone;
   readonly #parts: OwnZoneParts;
@@ -58,7 +62,7 @@ export class OwnZone {
     this.#parts = parts;
   }
 
-  /** To be called now and then. */
+  /** Registers the zone if it differs and the cluster can accept it. Call it periodically. */
   look(): void {
     const { engine, settings } = this.#parts;
     const replica = engine.replica(CATALOGUE);
@@ -80,7 +84,7 @@ export class OwnZone {
       if (zone === "") await forgetZone(settings, id);
       else await settings.put(ZONES + id, zone);
     } catch {
-      // Nobody led: the next look tries again.
+      // There is no leader. The next check retries.
       return;
     }
     const members = engine.replica(CATALOGUE)?.raft.status().membership.members ?? [];

@@ -1,8 +1,8 @@
 /**
- * Lines about calls, each with the request id that the caller knows: `call` at the node that was asked, `call.served` at
- * the leader that it was passed to. Written for calls that failed by no fault of their callers and for slow ones, and
- * for all while the log's level is `debug`. A cluster in trouble fails thousands a second: some are lines, the others
- * are counted.
+ * Logs individual calls with their correlation id: `call` on the node that received the request, and `call.served` on
+ * the leader that it was forwarded to. Server-side failures and slow calls are logged, and at the `debug` level every
+ * call. A cluster in trouble can fail thousands of calls per second, so the lines are rate-limited and the rest are
+ * only counted.
  */
 import { isErrorCode } from "@kqueuey/contract";
 import type { ServedCall } from "@kqueuey/replica";
@@ -10,42 +10,44 @@ import type { CallContext } from "../broker/call-context.ts";
 import { isServerFault } from "../broker/call-id.ts";
 import type { LogFields, Logger } from "./log.ts";
 
-/** A call that takes so long is told. Receives wait for messages, which is no trouble. */
+/** A call that takes this long is logged. Receives are exempt, because they wait for messages by design. */
 const SLOW_MS = 1_000;
-/** So many lines in so long; further ones are counted. */
+/** The maximum number of lines per window. Further calls are only counted. */
 const LINES_MAX = 20;
 const WINDOW_MS = 10_000;
 
+/** Options of `CallLog`. */
 export interface CallLogOptions {
   readonly logger: Logger;
   readonly monotonicMs: () => number;
-  /** Every call is told. */
+  /** Logs every call. */
   readonly all: boolean;
 }
 
-/** A call of the broker that is over. */
+/** A completed broker call. */
 export interface AnsweredCall {
   readonly operation: string;
-  /** What the broker was asked with. */
+  /** The arguments of the broker call. */
   readonly asked: readonly [CallContext, ...unknown[]];
   readonly tookMs: number;
-  /** The code of its error. */
+  /** The error code, if the call failed. */
   readonly code?: string;
 }
 
+/** Decides which calls to log and applies the rate limit. */
 export class CallLog {
   readonly #options: CallLogOptions;
   #windowEndsMs = 0;
   #lines = 0;
   #untold = 0;
-  /** Tells of them though no further call may fail. */
+  /** Reports the suppressed count at the end of the window, even if no further call fails. */
   #telling: NodeJS.Timeout | undefined;
 
   constructor(options: CallLogOptions) {
     this.#options = options;
   }
 
-  /** Whether `answered` would write a line of a call without error: asked for each one, so it is quick. */
+  /** Returns whether a successful call would be logged. It runs for every call, so it must be cheap. */
   tells(operation: string, tookMs: number): boolean {
     return this.#options.all || (tookMs >= SLOW_MS && operation !== "receive");
   }
@@ -66,7 +68,7 @@ export class CallLog {
     });
   }
 
-  /** The engine carried out, or refused, what another node passed on. */
+  /** Logs a call that another node forwarded to this node's engine. */
   served({ callId: requestId, from: node, asked, tookMs, answer }: ServedCall): void {
     const isSlow = tookMs >= SLOW_MS && asked !== "receive";
     const isTrouble = isSlow || hasFailed(answer) || answer === "not-leader";

@@ -1,14 +1,14 @@
-/** Copies of a cluster in memory, as its nodes give them over HTTP. */
+/** Streams backups of an in-memory test cluster, in the format that real nodes serve over HTTP. */
 import { must, wallTime } from "@kqueuey/base";
 import type { SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
 import { encodeBackupHead, encodePieceLength } from "../backup-file.ts";
 
-/** More than a checkpoint takes. */
+/** Longer than a checkpoint takes. */
 const CHECKPOINT_MS = 5_000;
 
-/** What the cluster has now, from a node whose clock shows `madeAtMs`. */
+/** Streams a backup of the cluster's current state, as taken by a node whose clock shows `madeAtMs`. */
 export async function* copyOf(
   cluster: MemoryCluster,
   madeAtMs: number,

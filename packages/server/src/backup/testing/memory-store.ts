@@ -1,4 +1,4 @@
-/** A place of backups in memory, whose clock stands still unless a test moves it. */
+/** An in-memory `BackupStore` for tests. Its clock advances only when the test sets it. */
 import type { BackupStore, StoredFile, StoreFolder } from "../store.ts";
 
 interface StoredBytes {
