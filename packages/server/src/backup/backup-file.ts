@@ -66,7 +66,7 @@ export function encodePieceLength(length: number): Uint8Array {
 /** Reads and verifies a backup sequentially. Throws MALFORMED_REQUEST if it is truncated or corrupt. */
 export class BackupReader {
   readonly #source: AsyncIterator<Uint8Array>;
-  #chunk: Uint8Array = new Uint8Array(0);
+  #buffered: Uint8Array = new Uint8Array(0);
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.#source = source[Symbol.asyncIterator]();
@@ -75,17 +75,21 @@ export class BackupReader {
   async head(): Promise<BackupHead> {
     const start = await this.#take(HEAD_BYTES, "it is too short");
     const reader = new ByteReader(start);
-    if (reader.u32() !== MAGIC) throw wrong("it is no copy that kqueuey backup made");
+    if (reader.u32() !== MAGIC) throw invalidBackup("it was not created by kqueuey backup");
     const version = reader.u16();
-    if (version > VERSION) throw wrong(`it has version ${version}, this program reads ${VERSION}`);
+    if (version > VERSION)
+      throw invalidBackup(
+        `it has format version ${version}, but this version of KQueuey reads only ${VERSION}`,
+      );
     const madeAtMs = wallTime(reader.u48());
     const length = reader.u32();
-    if (length > MANIFEST_BYTES_MAX) throw wrong("its beginning is damaged");
-    const manifest = await this.#take(length, CUT);
-    const crc = new ByteReader(await this.#take(4, CUT)).u32();
-    if (crc !== nodeCrc32(manifest, nodeCrc32(start))) throw wrong("its beginning is damaged");
+    if (length > MANIFEST_BYTES_MAX) throw invalidBackup("its header is corrupt");
+    const manifest = await this.#take(length, TRUNCATED);
+    const crc = new ByteReader(await this.#take(4, TRUNCATED)).u32();
+    if (crc !== nodeCrc32(manifest, nodeCrc32(start))) throw invalidBackup("its header is corrupt");
     const root = decodeRoot(manifest, groupId(0), nodeCrc32);
-    if ("wrong" in root) throw wrong("its manifest can't be read by this program");
+    if ("wrong" in root)
+      throw invalidBackup("its manifest cannot be read by this version of KQueuey");
     const list = new PieceList(root);
     return { madeAtMs, manifest, list, bytes: list.bytes, index: root.meta.index };
   }
@@ -93,11 +97,12 @@ export class BackupReader {
   /** Yields the snapshot chunks. Call it after `head`. */
   async *pieces({ list }: BackupHead): AsyncGenerator<BackupPiece, void> {
     for (let number = 0; number < list.count; number++) {
-      const length = new ByteReader(await this.#take(4, CUT)).u32();
-      if (length > SNAPSHOT_CHUNK_BYTES_MAX) throw wrong(`piece ${number + 1} is damaged`);
-      const bytes = await this.#take(length, CUT);
+      const length = new ByteReader(await this.#take(4, TRUNCATED)).u32();
+      if (length > SNAPSHOT_CHUNK_BYTES_MAX) throw invalidBackup(`chunk ${number + 1} is corrupt`);
+      const bytes = await this.#take(length, TRUNCATED);
       const digest = createHash("sha256").update(bytes).digest().subarray(0, DIGEST_BYTES);
-      if (!equalBytes(digest, list.digest(number))) throw wrong(`piece ${number + 1} is damaged`);
+      if (!equalBytes(digest, list.digest(number)))
+        throw invalidBackup(`chunk ${number + 1} is corrupt`);
       yield { number, bytes };
     }
   }
@@ -107,23 +112,23 @@ export class BackupReader {
    * have none.
    */
   async *keys(): AsyncGenerator<Uint8Array, void> {
-    if (await this.#isOver()) return;
+    if (await this.#isAtEnd()) return;
     for (;;) {
-      const head = await this.#take(KEYS_HEAD_BYTES, CUT);
+      const head = await this.#take(KEYS_HEAD_BYTES, TRUNCATED);
       const length = keysLength(head);
-      if (length > KEYS_BYTES_MAX) throw wrong("what it knows of keys is damaged");
-      const frame = Buffer.concat([head, await this.#take(length, CUT)]);
-      if (length > 0 && !isSound(frame)) throw wrong("what it knows of keys is damaged");
+      if (length > KEYS_BYTES_MAX) throw invalidBackup("its deduplication keys are corrupt");
+      const frame = Buffer.concat([head, await this.#take(length, TRUNCATED)]);
+      if (length > 0 && !isSound(frame)) throw invalidBackup("its deduplication keys are corrupt");
       yield frame;
       if (length === 0) return;
     }
   }
 
-  async #isOver(): Promise<boolean> {
-    while (this.#chunk.length === 0) {
+  async #isAtEnd(): Promise<boolean> {
+    while (this.#buffered.length === 0) {
       const next = await this.#source.next();
       if (next.done === true) return true;
-      this.#chunk = next.value;
+      this.#buffered = next.value;
     }
     return false;
   }
@@ -133,22 +138,22 @@ export class BackupReader {
     const taken = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {
-      if (this.#chunk.length === 0) {
+      if (this.#buffered.length === 0) {
         const next = await this.#source.next();
-        if (next.done === true) throw wrong(otherwise);
-        this.#chunk = next.value;
+        if (next.done === true) throw invalidBackup(otherwise);
+        this.#buffered = next.value;
       }
-      const part = this.#chunk.subarray(0, length - filled);
+      const part = this.#buffered.subarray(0, length - filled);
       taken.set(part, filled);
       filled += part.length;
-      this.#chunk = this.#chunk.subarray(part.length);
+      this.#buffered = this.#buffered.subarray(part.length);
     }
     return taken;
   }
 }
 
-const CUT = "it ends too early";
+const TRUNCATED = "it is truncated";
 
-function wrong(what: string): KQueueyError {
-  return new KQueueyError("MALFORMED_REQUEST", `this is no whole copy: ${what}`);
+function invalidBackup(what: string): KQueueyError {
+  return new KQueueyError("MALFORMED_REQUEST", `the backup is not valid: ${what}`);
 }

@@ -10,8 +10,8 @@ export class Census {
     if (counts !== undefined && !counts.name.startsWith(SETTING_PREFIX)) this.queues.push(counts);
   });
 
-  take(place: PiecePlace, bytes: Uint8Array): void {
-    this.#units.pass(place, bytes);
+  take(location: PiecePlace, bytes: Uint8Array): void {
+    this.#units.pass(location, bytes);
   }
 
   get messages(): number {

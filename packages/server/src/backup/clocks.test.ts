@@ -25,13 +25,13 @@ beforeEach(() => {
 /** Appends one Raft log entry and takes a backup. `node` and `repository` are the errors of the two clocks in ms. */
 async function backUp(
   hour: number,
-  { node = 0, place = 0 }: { readonly node?: number; readonly place?: number } = {},
+  { node = 0, repository = 0 }: { readonly node?: number; readonly repository?: number } = {},
 ): Promise<BackupSummary> {
   const entry = cluster.node.settings.put("hour", String(hour));
   cluster.advance(1_000);
   await entry;
   const nowMs = NOON_MS + hour * HOUR_MS;
-  store.nowMs = nowMs + 60_000 + place;
+  store.nowMs = nowMs + 60_000 + repository;
   return backUpTo(store, {
     clusterId: "a",
     copy: (run) => run({ node: 1, source: copyOf(cluster, nowMs + node) }),
@@ -40,7 +40,7 @@ async function backUp(
   });
 }
 
-test("a backup of a node whose clock was ahead hides no later one", async () => {
+test("a backup from a node whose clock was ahead does not hide a later backup", async () => {
   await backUp(1);
   const ahead = await backUp(2, { node: 40 * DAY_MS });
   const last = await backUp(3);
@@ -49,27 +49,30 @@ test("a backup of a node whose clock was ahead hides no later one", async () => 
   expect(await findBackup(store, "2026-03")).toEqual(ahead);
 });
 
-test("a backup that was written while the place's clock was behind is the newest all the same", async () => {
+test("a backup written while the repository's clock was behind is still found as the newest", async () => {
   await backUp(1);
-  const last = await backUp(2, { place: -400 * DAY_MS });
+  const last = await backUp(2, { repository: -400 * DAY_MS });
   expect(await findBackup(store, undefined)).toEqual(last);
 });
 
 test.each<[string, KeepRule]>([
   ["by age", { ageMs: 30 * DAY_MS }],
-  ["by number", { count: 3 }],
-])("a clock that is ahead costs no backup that is to be kept %s", async (_, rule) => {
-  await backUp(1);
-  await backUp(2);
-  const ahead = await backUp(3, { node: 40 * DAY_MS });
-  expect(await removeOld(store, rule, ahead)).toMatchObject({ backups: [] });
-  const after = [await backUp(4), await backUp(5)];
-  await removeOld(store, rule, await backUp(6));
-  const kept = (await listBackups(store)).map(({ id }) => id);
-  expect(kept).toEqual(expect.arrayContaining(after.map(({ id }) => id)));
-});
+  ["by count", { count: 3 }],
+])(
+  "a node clock that is ahead does not cause the pruning of backups retained %s",
+  async (_, rule) => {
+    await backUp(1);
+    await backUp(2);
+    const ahead = await backUp(3, { node: 40 * DAY_MS });
+    expect(await removeOld(store, rule, ahead)).toMatchObject({ backups: [] });
+    const after = [await backUp(4), await backUp(5)];
+    await removeOld(store, rule, await backUp(6));
+    const kept = (await listBackups(store)).map(({ id }) => id);
+    expect(kept).toEqual(expect.arrayContaining(after.map(({ id }) => id)));
+  },
+);
 
-test("a backup that stood still before its last word is whole or none", async () => {
+test("a backup whose lock expires just before it completes fails and is not listed", async () => {
   const first = await backUp(1);
   const write = store.write.bind(store);
   store.write = async (name, bytes) => {
@@ -78,6 +81,6 @@ test("a backup that stood still before its last word is whole or none", async ()
     store.nowMs += HOUR_MS;
     await removeOld(store, { count: 5 }, first);
   };
-  await expect(backUp(2)).rejects.toThrow("took it for dead");
+  await expect(backUp(2)).rejects.toThrow("lock expired");
   expect(await listBackups(store)).toEqual([first]);
 });

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
 import { Cutter } from "./cutter.ts";
 
-const PIECE_BYTES = 100_000;
+const CHUNK_BYTES = 100_000;
 
 /** Builds a record as in a body file: length, checksum and content. */
 function record(number: number, length: number): Uint8Array {
@@ -20,20 +20,20 @@ function record(number: number, length: number): Uint8Array {
 async function cut(records: readonly Uint8Array[]): Promise<readonly Buffer[]> {
   const bytes = Buffer.concat([new Uint8Array(16), ...records]);
   const parts: Buffer[] = [];
-  const cutter = new Cutter(async (part) => {
+  const chunker = new Cutter(async (part) => {
     parts.push(Buffer.from(part));
   });
   const file = { kind: "bodies", number: 1, length: bytes.length } as const;
-  for (let position = 0; position < bytes.length; position += PIECE_BYTES) {
-    const piece = bytes.subarray(position, position + PIECE_BYTES);
-    const place: PiecePlace = { file, position, length: piece.length };
-    await cutter.take(place, piece);
+  for (let position = 0; position < bytes.length; position += CHUNK_BYTES) {
+    const chunk = bytes.subarray(position, position + CHUNK_BYTES);
+    const location: PiecePlace = { file, position, length: chunk.length };
+    await chunker.take(location, chunk);
   }
   expect(Buffer.concat(parts).equals(bytes)).toBe(true);
   return parts;
 }
 
-test("parts are equal again when records before them are gone, and some between them", async () => {
+test("most parts stay identical when records are removed before and between them", async () => {
   const records = Array.from({ length: 5_000 }, (_, number) =>
     record(number, 100 + (number % 900)),
   );
@@ -45,7 +45,7 @@ test("parts are equal again when records before them are gone, and some between 
   expect(added.length).toBeLessThanOrEqual(6);
 });
 
-test("what is larger than a part begins one, and is cut by its length", async () => {
+test("an oversized record starts a new part and is split at fixed offsets", async () => {
   const large = record(1, 700_000);
   const small = Array.from({ length: 50 }, (_, number) => record(number + 2, 50));
   const first = new Set((await cut([large, ...small])).map((part) => part.toString("latin1")));

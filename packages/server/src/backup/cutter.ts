@@ -52,8 +52,8 @@ export class Cutter {
       if (this.#next + RECORD_HEAD_BYTES > open.length) break;
       const reader = new ByteReader(open, this.#next);
       const length = reader.u32();
-      const isFirst = Math.imul(reader.u32(), SPREAD) >>> 0 < (length / PART_BYTES) * 2 ** 32;
-      if (isFirst && this.#next > from) {
+      const isBoundary = Math.imul(reader.u32(), SPREAD) >>> 0 < (length / PART_BYTES) * 2 ** 32;
+      if (isBoundary && this.#next > from) {
         await this.#emit(open.subarray(from, this.#next));
         from = this.#next;
       }

@@ -18,7 +18,7 @@ export async function checkDirectory(
   directory: string,
   progress: (part: number) => void,
 ): Promise<Inspected> {
-  await refuseUsed(directory, "stop it first, or ask it by kqueuey cluster status");
+  await assertUnused(directory, "stop the node first, or query it with kqueuey cluster status");
   const found = await new Promise<Inspected>((resolve) => {
     const ports = {
       disk: new OverlayDisk(directory),
@@ -33,7 +33,7 @@ export async function checkDirectory(
     const ticking = setInterval(() => inspection.tick(nodeClock.monotonicMs()), TICK_MS);
     inspection.begin();
   });
-  await refuseUsed(directory, "it was started meanwhile, so nothing can be said");
+  await assertUnused(directory, "a node was started during the check, so the result is not valid");
   return found;
 }
 
@@ -48,46 +48,46 @@ export async function* salvageCopy(salvage: Salvage): AsyncGenerator<Uint8Array,
   try {
     // If the time of the last write is unknown, assume that no time has passed since.
     const madeAtMs = (await lastWriteOf(salvage)) ?? nodeClock.nowMs();
-    const snapshot = await asked<SnapshotSender>((done) => salvage.copy(done));
+    const snapshot = await promised<SnapshotSender>((done) => salvage.copy(done));
     yield encodeBackupHead(snapshot.manifest, madeAtMs);
     for (let number = 0; number < snapshot.chunkCount; number++) {
-      const piece = await asked<Uint8Array>((done) => snapshot.readChunk(number, done));
-      yield encodePieceLength(piece.length);
-      yield piece;
+      const chunk = await promised<Uint8Array>((done) => snapshot.readChunk(number, done));
+      yield encodePieceLength(chunk.length);
+      yield chunk;
     }
   } finally {
     clearInterval(ticking);
   }
 }
 
-function asked<T>(ask: (done: StoreDone<T>) => void): Promise<T> {
+function promised<T>(request: (done: StoreDone<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
-    ask((result) => {
+    request((result) => {
       if (result.ok) resolve(result.value);
       else reject(new KQueueyError("CONFIG_INVALID", result.failure.message));
     });
   });
 }
 
-async function refuseUsed(directory: string, what: string): Promise<void> {
-  const user = await findLockHolder(directory);
-  if (user === undefined) return;
-  const text = `the data directory ${directory} is in use by process ${user}: ${what}`;
+async function assertUnused(directory: string, what: string): Promise<void> {
+  const holder = await findLockHolder(directory);
+  if (holder === undefined) return;
+  const text = `the data directory ${directory} is in use by process ${holder}: ${what}`;
   throw new KQueueyError("CONFIG_INVALID", text, { details: { directory } });
 }
 
 /** Describes why the directory cannot be read. */
-export function refusalText(refusal: OpenRejection): string {
-  switch (refusal.kind) {
+export function refusalText(rejection: OpenRejection): string {
+  switch (rejection.kind) {
     case "newer-format":
-      return describeNewer(refusal);
+      return describeNewer(rejection);
     case "damaged-identity":
-      return `${refusal.message}: it says whose data this is`;
+      return `${rejection.message}: this file identifies the node and cluster that own the data`;
     case "disk":
-      return refusal.failure.message;
+      return rejection.failure.message;
     case "other-cluster":
     case "other-node":
     case "other-members":
-      return "its files contradict each other";
+      return "its files are inconsistent with each other";
   }
 }

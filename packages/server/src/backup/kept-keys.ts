@@ -23,22 +23,26 @@ const END = new Uint8Array(KEYS_HEAD_BYTES);
  * lacks.
  */
 export function keysKnownAt(
-  ages: Iterable<ArchivedGeneration>,
+  generations: Iterable<ArchivedGeneration>,
   knownAt: number,
 ): readonly ArchivedGeneration[] {
-  return [...ages].filter(({ of, endedAt }) => of === "keys" && endedAt <= knownAt);
+  return [...generations].filter(({ of, endedAt }) => of === "keys" && endedAt <= knownAt);
 }
 
 /** Returns the total size of the frames that `encodeKeys` yields. */
-export function bytesOfKeys(ages: readonly ArchivedGeneration[]): number {
+export function bytesOfKeys(generations: readonly ArchivedGeneration[]): number {
   const headBytes = KEYS_HEAD_BYTES + TIMES_BYTES;
-  const sizes = ages.flatMap(({ chunks }) => chunks.map((chunk) => headBytes + chunk.length));
+  const sizes = generations.flatMap(({ chunks }) =>
+    chunks.map((chunk) => headBytes + chunk.length),
+  );
   return sizes.reduce((sum, size) => sum + size, KEYS_HEAD_BYTES);
 }
 
 /** Yields one frame at a time, because a day's keys can take hundreds of megabytes. */
-export function* encodeKeys(ages: readonly ArchivedGeneration[]): Generator<Uint8Array, void> {
-  for (const { startedAt, endedAt, chunks } of ages) {
+export function* encodeKeys(
+  generations: readonly ArchivedGeneration[],
+): Generator<Uint8Array, void> {
+  for (const { startedAt, endedAt, chunks } of generations) {
     for (const chunk of chunks) {
       const body = new ByteWriter(TIMES_BYTES + chunk.length);
       body.u48(startedAt);
@@ -67,18 +71,23 @@ export function isSound(frame: Uint8Array): boolean {
 
 /** Reassembles the frames of a backup into archived generations. */
 export class KeyGatherer {
-  readonly #ages = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
+  readonly #generations = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
 
   add(frame: Uint8Array): void {
     if (keysLength(frame) === 0) return;
     const reader = new ByteReader(frame, KEYS_HEAD_BYTES);
     const [startedAt, endedAt] = [reader.u48(), reader.u48()];
-    const age = this.#ages.get(startedAt) ?? { of: "keys", startedAt, endedAt, chunks: [] };
-    age.chunks.push(frame.subarray(KEYS_HEAD_BYTES + TIMES_BYTES));
-    this.#ages.set(startedAt, age);
+    const generation = this.#generations.get(startedAt) ?? {
+      of: "keys",
+      startedAt,
+      endedAt,
+      chunks: [],
+    };
+    generation.chunks.push(frame.subarray(KEYS_HEAD_BYTES + TIMES_BYTES));
+    this.#generations.set(startedAt, generation);
   }
 
   get ages(): Iterable<ArchivedGeneration> {
-    return this.#ages.values();
+    return this.#generations.values();
   }
 }

@@ -23,7 +23,7 @@ export class KnownParts {
    * than half used are skipped, so their live parts are rewritten and the files are pruned with the backups that need
    * them.
    */
-  add(recipe: Recipe, isThere: (piece: PieceRow) => boolean): void {
+  add(recipe: Recipe, isStored: (piece: PieceRow) => boolean): void {
     const first = this.#recipes.length * ROWS_MAX;
     this.#recipes.push(recipe);
     const { pieces, parts } = recipe;
@@ -32,12 +32,12 @@ export class KnownParts {
       const { piece, length } = parts.at(row);
       used[piece] = (used[piece] ?? 0) + length;
     }
-    const isWorth = pieces.map(
-      (piece, at) => (used[at] ?? 0) * 2 >= piece.length && isThere(piece),
+    const isReusable = pieces.map(
+      (piece, at) => (used[at] ?? 0) * 2 >= piece.length && isStored(piece),
     );
     for (let row = 0; row < parts.count; row++) {
       const { piece, digest } = parts.at(row);
-      if (isWorth[piece] === true) this.#rows.set(keyOf(digest), first + row);
+      if (isReusable[piece] === true) this.#rows.set(keyOf(digest), first + row);
     }
   }
 

@@ -3,24 +3,24 @@ import { expect, test } from "vitest";
 import { memorySettings } from "../broker/cluster-settings.ts";
 import { lastBackup, rememberBackup } from "./last-backup.ts";
 
-const said = (place: string, madeAtMs: string) => new URLSearchParams({ place, madeAtMs });
+const queryOf = (place: string, madeAtMs: string) => new URLSearchParams({ place, madeAtMs });
 
-test("the cluster remembers the newest backup that it was told of", async () => {
+test("the cluster records the newest reported backup", async () => {
   const settings = memorySettings();
   expect(lastBackup(settings)).toBeUndefined();
-  await rememberBackup(settings, said("/mnt/our backups", "1700000000000"));
-  await rememberBackup(settings, said("/tmp/late.kq", "1600000000000"));
+  await rememberBackup(settings, queryOf("/mnt/our backups", "1700000000000"));
+  await rememberBackup(settings, queryOf("/tmp/late.kq", "1600000000000"));
   expect(lastBackup(settings)).toEqual({ place: "/mnt/our backups", madeAtMs: 1_700_000_000_000 });
 });
 
-test("a backup of a node whose clock was ahead is remembered until the next one", async () => {
+test("a recorded backup with a future timestamp is replaced by the next one", async () => {
   const settings = memorySettings();
-  await rememberBackup(settings, said("/mnt/ahead", String(Date.UTC(9999, 0))));
-  await rememberBackup(settings, said("/mnt/next", "1700000000000"));
+  await rememberBackup(settings, queryOf("/mnt/ahead", String(Date.UTC(9999, 0))));
+  await rememberBackup(settings, queryOf("/mnt/next", "1700000000000"));
   expect(lastBackup(settings)?.place).toBe("/mnt/next");
 });
 
-test("what says no place or no time is refused, with what would be right", async () => {
+test("a report with an invalid location or time is rejected with an explanation", async () => {
   const settings = memorySettings();
   for (const [place, time, why] of [
     ["", "1", "place must name"],
@@ -29,7 +29,7 @@ test("what says no place or no time is refused, with what would be right", async
     ["a", "", 'madeAtMs is ""'],
     ["a", "soon", 'madeAtMs is "soon"'],
   ] as const) {
-    await expect(rememberBackup(settings, said(place, time))).rejects.toThrow(why);
+    await expect(rememberBackup(settings, queryOf(place, time))).rejects.toThrow(why);
   }
   expect(lastBackup(settings)).toBeUndefined();
 });

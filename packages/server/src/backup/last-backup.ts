@@ -29,16 +29,16 @@ export function lastBackup(settings: Pick<ClusterSettings, "get">): LastBackup |
  */
 export async function rememberBackup(
   settings: ClusterSettings,
-  said: URLSearchParams,
+  query: URLSearchParams,
 ): Promise<void> {
-  const place = said.get("place") ?? "";
-  const madeAtMs = Number(said.get("madeAtMs") || Number.NaN);
+  const place = query.get("place") ?? "";
+  const madeAtMs = Number(query.get("madeAtMs") || Number.NaN);
   if (!/^[^\p{Cc}]+$/u.test(place) || place.length > PLACE_CHARACTERS_MAX) {
-    const text = `place must name where the backup is, in at most ${PLACE_CHARACTERS_MAX} characters`;
+    const text = `place must name the backup's location in at most ${PLACE_CHARACTERS_MAX} characters`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   if (!Number.isSafeInteger(madeAtMs) || madeAtMs < 0) {
-    const text = `madeAtMs is "${said.get("madeAtMs") ?? ""}"; it must be Unix time in milliseconds`;
+    const text = `madeAtMs is "${query.get("madeAtMs") ?? ""}"; it must be Unix time in milliseconds`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const last = lastBackup(settings);

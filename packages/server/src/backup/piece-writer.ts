@@ -9,7 +9,7 @@ import { digestOf, encodePart, PartList, type PieceRow, type Recipe } from "./pl
 import type { BackupStore } from "./store.ts";
 
 /** A chunk file is closed once it reaches this size. */
-const PIECE_BYTES = 4 * 1_048_576;
+const CHUNK_FILE_BYTES = 4 * 1_048_576;
 /** The maximum number of concurrent writes, which hides the latency of a remote store. */
 const WRITES_MAX = 4;
 
@@ -18,7 +18,7 @@ export class PieceWriter {
   readonly #store: BackupStore;
   readonly #known: KnownParts;
   readonly #parts = new ByteWriter(64 * 1_024);
-  readonly #pieces: { digest: string; length: number }[] = [];
+  readonly #chunkFiles: { digest: string; length: number }[] = [];
   /** The row of each existing chunk file that this backup references, by digest. */
   readonly #rows = new Map<string, number>();
   readonly #writes = new Set<Promise<void>>();
@@ -40,36 +40,36 @@ export class PieceWriter {
       return;
     }
     if (this.#open.row === -1) {
-      this.#open.row = this.#pieces.length;
-      this.#pieces.push({ digest: "", length: 0 });
+      this.#open.row = this.#chunkFiles.length;
+      this.#chunkFiles.push({ digest: "", length: 0 });
     }
     encodePart(this.#parts, { piece: this.#open.row, offset: this.#open.length, length, digest });
     // Copy the part. Otherwise, when little has changed, each new part would retain the whole MiB buffer that it came
     // from.
     this.#open.chunks.push(new Uint8Array(bytes));
     this.#open.length += length;
-    if (this.#open.length >= PIECE_BYTES) await this.#close();
+    if (this.#open.length >= CHUNK_FILE_BYTES) await this.#close();
   }
 
   async finish(): Promise<Recipe> {
     await this.#close();
     await Promise.all(this.#writes);
-    this.#check();
-    return { pieces: this.#pieces, parts: new PartList(this.#parts.take()) };
+    this.#throwIfFailed();
+    return { pieces: this.#chunkFiles, parts: new PartList(this.#parts.take()) };
   }
 
   /** Called when the source stream fails. It indexes the files written so far, so that the next attempt reuses them. */
   async stop(): Promise<void> {
     await Promise.all(this.#writes);
-    const recipe = { pieces: this.#pieces, parts: new PartList(this.#parts.take()) };
+    const recipe = { pieces: this.#chunkFiles, parts: new PartList(this.#parts.take()) };
     this.#known.add(recipe, ({ digest }) => this.#written.has(digest));
   }
 
   #rowOf(piece: PieceRow): number {
     const found = this.#rows.get(piece.digest);
     if (found !== undefined) return found;
-    const row = this.#pieces.length;
-    this.#pieces.push({ ...piece });
+    const row = this.#chunkFiles.length;
+    this.#chunkFiles.push({ ...piece });
     this.#rows.set(piece.digest, row);
     return row;
   }
@@ -80,7 +80,7 @@ export class PieceWriter {
     this.#open = { row: -1, chunks: [], length: 0 };
     const bytes = Buffer.concat(chunks);
     const digest = digestOf(bytes);
-    this.#pieces[row] = { digest, length };
+    this.#chunkFiles[row] = { digest, length };
     const write: Promise<void> = this.#store
       .write(`pieces/${digest}`, bytes)
       .then(() => void this.#written.add(digest))
@@ -90,10 +90,10 @@ export class PieceWriter {
       .finally(() => this.#writes.delete(write));
     this.#writes.add(write);
     if (this.#writes.size >= WRITES_MAX) await Promise.race(this.#writes);
-    this.#check();
+    this.#throwIfFailed();
   }
 
-  #check(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 }

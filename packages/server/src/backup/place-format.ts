@@ -9,8 +9,8 @@ import { DIGEST_BYTES } from "@kqueuey/storage";
 import type { BackupStore } from "./store.ts";
 
 const FORMAT = 1;
-const MARK = "kqueuey-backups.json";
-const PIECE_ROW_BYTES = 36;
+const MARKER_FILE = "kqueuey-backups.json";
+const CHUNK_ROW_BYTES = 36;
 const PART_ROW_BYTES = 12 + DIGEST_BYTES;
 
 /** The content of `backups/ID.json`. */
@@ -93,22 +93,23 @@ export function digestOf(bytes: Uint8Array): string {
  * Verifies that the store is a backup repository of a supported format. With `create`, an empty store is initialised.
  */
 export async function openPlace(store: BackupStore, create: boolean): Promise<void> {
-  const found = await store.read(MARK);
+  const found = await store.read(MARKER_FILE);
   if (found !== undefined) {
     const { format } = parseObject(found);
     if (typeof format === "number" && format > FORMAT) {
-      const text = `${store.where} has format ${format}, this program reads ${FORMAT}: use a newer kqueuey`;
+      const text = `${store.where} has format ${format}, but this version reads only ${FORMAT}: use a newer kqueuey`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
     if (format === FORMAT) return;
-    throw new KQueueyError("INVALID_ARGUMENT", `${store.where}: ${MARK} is damaged`);
+    throw new KQueueyError("INVALID_ARGUMENT", `${store.where}: ${MARKER_FILE} is corrupt`);
   }
-  if (!create) throw new KQueueyError("INVALID_ARGUMENT", `${store.where} holds no backups`);
+  if (!create)
+    throw new KQueueyError("INVALID_ARGUMENT", `${store.where} is not a backup repository`);
   if (!(await store.isEmpty())) {
-    const text = `${store.where} holds other things: name an empty folder for backups`;
+    const text = `${store.where} is neither empty nor a backup repository: choose an empty directory for backups`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  await store.write(MARK, toBytes({ is: "backups of KQueuey clusters", format: FORMAT }));
+  await store.write(MARKER_FILE, toBytes({ is: "backups of KQueuey clusters", format: FORMAT }));
 }
 
 /** Writes a backup's three metadata files. The backup exists once the last one, the summary, is written. */
@@ -117,7 +118,7 @@ export async function writeBackup(
   summary: BackupSummary,
   recipe: Recipe,
 ): Promise<void> {
-  const pieces = encodePieces(recipe.pieces);
+  const pieces = encodeChunkList(recipe.pieces);
   const parts = recipe.parts.bytes;
   await store.write(`backups/${summary.id}.pieces`, pieces);
   await store.write(`backups/${summary.id}.recipe`, parts);
@@ -140,7 +141,7 @@ export function idOf(name: string): string | undefined {
 /** Returns the backups with a valid summary, ordered by id. `onCorrupt` receives the ids of the others. */
 export async function readDated(
   store: BackupStore,
-  damaged: (id: string) => void = () => undefined,
+  onCorrupt: (id: string) => void = () => undefined,
 ): Promise<readonly DatedBackup[]> {
   const backups: DatedBackup[] = [];
   const files = await store.list("backups");
@@ -152,11 +153,11 @@ export async function readDated(
     if (bytes === undefined) continue;
     const summary = summaryIn(parseObject(bytes));
     if (summary?.id !== id) {
-      damaged(id);
+      onCorrupt(id);
       continue;
     }
-    const saidMs = Date.parse(summary.madeAt);
-    backups.push({ summary, saidMs, storedMs: Math.min(saidMs, changedAtMs) });
+    const nodeMs = Date.parse(summary.madeAt);
+    backups.push({ summary, saidMs: nodeMs, storedMs: Math.min(nodeMs, changedAtMs) });
   }
   return backups.sort((a, b) => (a.summary.id < b.summary.id ? -1 : 1));
 }
@@ -166,11 +167,11 @@ export async function readPieces(
   store: BackupStore,
   id: string,
 ): Promise<readonly PieceRow[] | undefined> {
-  const bytes = await readDescribed(store, id, "pieces");
+  const bytes = await readVerified(store, id, "pieces");
   if (bytes === undefined) return undefined;
   const reader = new ByteReader(bytes);
   const rows: PieceRow[] = [];
-  while (reader.remaining >= PIECE_ROW_BYTES) {
+  while (reader.remaining >= CHUNK_ROW_BYTES) {
     const digest = Buffer.from(reader.raw(32)).toString("hex");
     rows.push({ digest, length: reader.u32() });
   }
@@ -180,13 +181,13 @@ export async function readPieces(
 /** Returns a backup's recipe, or undefined if it is missing or corrupt. */
 export async function readRecipe(store: BackupStore, id: string): Promise<Recipe | undefined> {
   const pieces = await readPieces(store, id);
-  const parts = await readDescribed(store, id, "recipe");
+  const parts = await readVerified(store, id, "recipe");
   return pieces === undefined || parts === undefined
     ? undefined
     : { pieces, parts: new PartList(parts) };
 }
 
-async function readDescribed(
+async function readVerified(
   store: BackupStore,
   id: string,
   kind: "pieces" | "recipe",
@@ -197,8 +198,8 @@ async function readDescribed(
   return parseObject(summary)[`${kind}Digest`] === digestOf(bytes) ? bytes : undefined;
 }
 
-function encodePieces(rows: readonly PieceRow[]): Uint8Array {
-  const writer = new ByteWriter(rows.length * PIECE_ROW_BYTES);
+function encodeChunkList(rows: readonly PieceRow[]): Uint8Array {
+  const writer = new ByteWriter(rows.length * CHUNK_ROW_BYTES);
   for (const { digest, length } of rows) {
     writer.raw(Buffer.from(digest, "hex"));
     writer.u32(length);

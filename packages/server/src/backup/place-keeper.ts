@@ -31,24 +31,24 @@ export async function removeOld(
   rule: KeepRule,
   newest: BackupSummary,
 ): Promise<Removal> {
-  const mark = await RunningMark.set(store, "removal");
+  const lock = await RunningMark.set(store, "removal");
   try {
     const { clusterId, id: newestId } = newest;
     const own = (await readDated(store)).filter(({ summary }) => summary.clusterId === clusterId);
-    const backups = oldOf(own, rule, newestId).map(({ summary }) => summary.id);
+    const backups = selectExpired(own, rule, newestId).map(({ summary }) => summary.id);
     for (const id of backups) await store.remove(`backups/${id}.json`);
-    if (await mark.othersRun()) return { backups, pieces: 0, bytes: 0, isPartial: true };
-    await mark.removeGone();
-    return { backups, ...(await removeUnneeded(store, mark)) };
+    if (await lock.othersRun()) return { backups, pieces: 0, bytes: 0, isPartial: true };
+    await lock.removeGone();
+    return { backups, ...(await removeUnreferenced(store, lock)) };
   } finally {
-    await mark.clear().catch(() => undefined);
+    await lock.clear().catch(() => undefined);
   }
 }
 
 /**
  * Selects the backups to remove. Either clock may have been wrong, so a backup is removed only if it is old by both.
  */
-function oldOf(
+function selectExpired(
   own: readonly DatedBackup[],
   rule: KeepRule,
   newestId: string,
@@ -57,12 +57,12 @@ function oldOf(
   // The newest backup was removed or corrupted concurrently, so the age of the others cannot be determined.
   if (newest === undefined) return [];
   const others = own.filter((one) => one !== newest);
-  const oldBy = (clock: "saidMs" | "storedMs"): readonly DatedBackup[] => {
+  const oldBy = (clock: "nodeMs" | "storedMs"): readonly DatedBackup[] => {
     if ("ageMs" in rule) return others.filter((one) => one[clock] < newest[clock] - rule.ageMs);
     const excess = Math.max(0, others.length - (rule.count - 1));
     return others.toSorted((a, b) => a[clock] - b[clock]).slice(0, excess);
   };
-  const old = new Set(oldBy("saidMs"));
+  const old = new Set(oldBy("nodeMs"));
   return oldBy("storedMs").filter((one) => old.has(one));
 }
 
@@ -70,9 +70,9 @@ function oldOf(
  * Removes unreferenced files, including those left by interrupted backups. It stops if its lock has expired, because
  * other backups may since have started to rely on the existing files.
  */
-async function removeUnneeded(
+async function removeUnreferenced(
   store: BackupStore,
-  mark: RunningMark,
+  lock: RunningMark,
 ): Promise<Omit<Removal, "backups">> {
   const needed = new Set<string>();
   const ids = new Set<string>();
@@ -88,14 +88,14 @@ async function removeUnneeded(
   }
   for (const { name } of files) {
     if (ids.has(name.replace(/\.\w+$/, ""))) continue;
-    if (!(await mark.isThere())) return { pieces: 0, bytes: 0, isPartial: true };
+    if (!(await lock.isThere())) return { pieces: 0, bytes: 0, isPartial: true };
     await store.remove(`backups/${name}`);
   }
   let pieces = 0;
   let bytes = 0;
   for (const file of await store.list("pieces")) {
     if (needed.has(file.name)) continue;
-    if (!(await mark.isThere())) return { pieces, bytes, isPartial: true };
+    if (!(await lock.isThere())) return { pieces, bytes, isPartial: true };
     await store.remove(`pieces/${file.name}`);
     pieces += 1;
     bytes += file.bytes;

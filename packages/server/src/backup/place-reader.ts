@@ -22,7 +22,7 @@ import type { BackupStore } from "./store.ts";
  * The number of chunk files cached in memory. Consecutive parts that were written at different times are in different
  * files.
  */
-const PIECES_MAX = 16;
+const CACHED_CHUNKS_MAX = 16;
 
 /** Returns all backups in the repository, oldest first. */
 export async function listBackups(store: BackupStore): Promise<readonly BackupSummary[]> {
@@ -43,7 +43,7 @@ export async function findBackup(
   const clusters = new Set(backups.map(({ summary }) => summary.clusterId));
   if (clusters.size > 1) {
     const which = at === undefined ? "" : ` whose ids begin with ${at}`;
-    const text = `${store.where} holds backups of ${clusters.size} clusters${which}: say which one with --at`;
+    const text = `${store.where} holds backups of ${clusters.size} clusters${which}: select one with --at`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
   const found = await newestOf(store, backups);
@@ -60,11 +60,14 @@ export async function newestOf(
   store: BackupStore,
   backups: readonly DatedBackup[],
 ): Promise<BackupSummary | undefined> {
-  const lastBy = (clock: "saidMs" | "storedMs"): BackupSummary | undefined =>
+  const lastBy = (clock: "nodeMs" | "storedMs"): BackupSummary | undefined =>
     backups.toSorted((a, b) => a[clock] - b[clock]).at(-1)?.summary;
-  const [said, stored] = [lastBy("saidMs"), lastBy("storedMs")];
-  if (said === undefined || stored === undefined || said === stored) return said;
-  return (await indexOf(store, said)) > (await indexOf(store, stored)) ? said : stored;
+  const [byNodeClock, byStoreClock] = [lastBy("nodeMs"), lastBy("storedMs")];
+  if (byNodeClock === undefined || byStoreClock === undefined || byNodeClock === byStoreClock)
+    return byNodeClock;
+  return (await indexOf(store, byNodeClock)) > (await indexOf(store, byStoreClock))
+    ? byNodeClock
+    : byStoreClock;
 }
 
 /** Returns the index of the backup's last Raft log entry, or 0 if the backup is unreadable. */
@@ -83,10 +86,10 @@ export async function* readBackup(
   id: string,
 ): AsyncGenerator<Uint8Array, void> {
   const recipe = await readRecipe(store, id);
-  if (recipe === undefined) throw damaged(store, `what describes backup ${id}`);
+  if (recipe === undefined) throw corruptError(store, `the metadata of backup ${id}`);
   const state = partsOf(store, recipe);
   const first = await state.next();
-  if (first.done === true) throw damaged(store, `what describes backup ${id}`);
+  if (first.done === true) throw corruptError(store, `the metadata of backup ${id}`);
   yield first.value;
   const { list } = await new BackupReader(only(first.value)).head();
   let number = 0;
@@ -119,23 +122,23 @@ async function* partsOf(
   store: BackupStore,
   { pieces, parts }: Recipe,
 ): AsyncGenerator<Uint8Array, void> {
-  const held = new RecentMap<number, Promise<Uint8Array>>(PIECES_MAX);
+  const cache = new RecentMap<number, Promise<Uint8Array>>(CACHED_CHUNKS_MAX);
   for (let row = 0; row < parts.count; row++) {
     const { piece, offset, length } = parts.at(row);
-    const read = held.get(piece) ?? readPiece(store, pieces[piece]);
-    held.set(piece, read);
+    const read = cache.get(piece) ?? readChunkFile(store, pieces[piece]);
+    cache.set(piece, read);
     yield (await read).subarray(offset, offset + length);
   }
 }
 
-async function readPiece(store: BackupStore, piece: PieceRow | undefined): Promise<Uint8Array> {
+async function readChunkFile(store: BackupStore, piece: PieceRow | undefined): Promise<Uint8Array> {
   const bytes = piece === undefined ? undefined : await store.read(`pieces/${piece.digest}`);
   if (piece !== undefined && bytes !== undefined && digestOf(bytes) === piece.digest) return bytes;
-  throw damaged(store, `piece ${piece?.digest ?? "?"}`);
+  throw corruptError(store, `chunk ${piece?.digest ?? "?"}`);
 }
 
-function damaged(store: BackupStore, what: string): KQueueyError {
-  const text = `${store.where}: ${what} is damaged or missing: kqueuey verify says which backups are whole`;
+function corruptError(store: BackupStore, what: string): KQueueyError {
+  const text = `${store.where}: ${what} is corrupt or missing: run kqueuey verify to see which backups are intact`;
   return new KQueueyError("MALFORMED_REQUEST", text);
 }
 
@@ -170,23 +173,25 @@ export async function checkPlace(
       else known.ids.push(id);
     }
   }
-  const wrong = new Map<string, readonly string[]>();
+  const corruptChunks = new Map<string, readonly string[]>();
   const all = [...users.values()].reduce((sum, { piece }) => sum + piece.length, 0);
   let read = 0;
   for (const { piece, ids } of users.values()) {
     const bytes = await store.read(`pieces/${piece.digest}`);
     if (bytes === undefined || digestOf(bytes) !== piece.digest) {
-      wrong.set(piece.digest, ids);
+      corruptChunks.set(piece.digest, ids);
       for (const id of ids) lost.add(id);
     }
     read += piece.length;
     progress(read, all);
   }
-  const there = await idsIn(store);
-  const isWhole = ({ id }: BackupSummary): boolean => there.has(id) && !lost.has(id);
+  const existing = await idsIn(store);
+  const isIntact = ({ id }: BackupSummary): boolean => existing.has(id) && !lost.has(id);
   return {
-    whole: backups.map(({ summary }) => summary).filter(isWhole),
-    damaged: [...lost].filter((id) => there.has(id)).sort(),
-    pieces: [...wrong].filter(([, ids]) => ids.some((id) => there.has(id))).map(([name]) => name),
+    whole: backups.map(({ summary }) => summary).filter(isIntact),
+    damaged: [...lost].filter((id) => existing.has(id)).sort(),
+    pieces: [...corruptChunks]
+      .filter(([, ids]) => ids.some((id) => existing.has(id)))
+      .map(([name]) => name),
   };
 }

@@ -45,7 +45,7 @@ interface Written {
 }
 
 /** The repository's content when the backup started. */
-interface Before {
+interface RepositoryState {
   readonly known: KnownParts;
   /** The node from which the cluster's newest backup was taken. */
   readonly node: number | undefined;
@@ -56,58 +56,58 @@ interface Before {
 /** Takes a backup into the repository, which is initialised if it is empty. */
 export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<BackupSummary> {
   await openPlace(store, true);
-  const mark = await RunningMark.set(store, "backup");
+  const lock = await RunningMark.set(store, "backup");
   try {
-    await mark.waitForRemovals(plan.signal);
-    const before = await lookAround(store, plan.clusterId);
+    await lock.waitForRemovals(plan.signal);
+    const before = await scanRepository(store, plan.clusterId);
     const { known, node } = before;
-    const written = await plan.copy((copy) => writePieces(store, { plan, known, copy }), node);
+    const written = await plan.copy((copy) => writeChunks(store, { plan, known, copy }), node);
     const summary = summaryOf(written, before, plan.clusterId);
-    await mark.check();
-    checkGoesOn(plan.signal);
+    await lock.check();
+    throwIfAborted(plan.signal);
     await writeBackup(store, summary, written.recipe);
-    if (await mark.isThere()) return summary;
+    if (await lock.isThere()) return summary;
     // The lock expired just now, so a concurrent prune may have removed chunk files that this backup needs.
     await store.remove(`backups/${summary.id}.json`);
-    throw mark.loss;
+    throw lock.loss;
   } finally {
     // If this fails, the lock expires by itself.
-    await mark.clear().catch(() => undefined);
+    await lock.clear().catch(() => undefined);
   }
 }
 
-async function writePieces(
+async function writeChunks(
   store: BackupStore,
   parts: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: ClusterCopy },
 ): Promise<Written> {
   const { plan, known, copy } = parts;
   const reader = new BackupReader(copy.source);
   const pieces = new PieceWriter(store, known);
-  const cutter = new Cutter((part) => pieces.add(part));
-  const census = new Census();
+  const chunker = new Cutter((part) => pieces.add(part));
+  const counter = new Census();
   try {
     const head = await reader.head();
     await pieces.add(encodeBackupHead(head.manifest, head.madeAtMs));
     let bytes = 0;
-    for await (const piece of reader.pieces(head)) {
-      const place = head.list.place(piece.number);
-      census.take(place, piece.bytes);
-      await cutter.take(place, piece.bytes);
-      bytes += piece.bytes.length;
+    for await (const chunk of reader.pieces(head)) {
+      const location = head.list.place(chunk.number);
+      counter.take(location, chunk.bytes);
+      await chunker.take(location, chunk.bytes);
+      bytes += chunk.bytes.length;
       plan.progress(bytes, head.bytes);
-      checkGoesOn(plan.signal);
+      throwIfAborted(plan.signal);
     }
     for await (const frame of reader.keys()) await pieces.add(frame);
     const recipe = await pieces.finish();
-    return { head, node: copy.node, census, recipe };
+    return { head, node: copy.node, census: counter, recipe };
   } catch (error) {
     await pieces.stop();
     throw error;
   }
 }
 
-function summaryOf(written: Written, before: Before, clusterId: string): BackupSummary {
-  const { head, node, census, recipe } = written;
+function summaryOf(written: Written, before: RepositoryState, clusterId: string): BackupSummary {
+  const { head, node, census: counter, recipe } = written;
   const added = recipe.pieces.filter(({ digest }) => !before.pieces.has(digest));
   const madeAt = new Date(head.madeAtMs).toISOString();
   return {
@@ -115,24 +115,24 @@ function summaryOf(written: Written, before: Before, clusterId: string): BackupS
     madeAt,
     clusterId,
     node,
-    queues: census.queues.length,
-    messages: census.messages,
+    queues: counter.queues.length,
+    messages: counter.messages,
     bytes: head.bytes,
     addedBytes: added.reduce((sum, { length }) => sum + length, 0),
   };
 }
 
-async function lookAround(store: BackupStore, clusterId: string): Promise<Before> {
+async function scanRepository(store: BackupStore, clusterId: string): Promise<RepositoryState> {
   const files = await store.list("pieces");
   const pieces = new Map(files.map(({ name, bytes }) => [name, bytes]));
   const known = new KnownParts();
   const own = (await readDated(store)).filter(({ summary }) => summary.clusterId === clusterId);
   const last = await newestOf(store, own);
   const recipe = last === undefined ? undefined : await readRecipe(store, last.id);
-  if (recipe !== undefined) known.add(recipe, (piece) => pieces.get(piece.digest) === piece.length);
+  if (recipe !== undefined) known.add(recipe, (chunk) => pieces.get(chunk.digest) === chunk.length);
   return { known, node: last?.node, pieces };
 }
 
-function checkGoesOn(signal: AbortSignal): void {
+function throwIfAborted(signal: AbortSignal): void {
   if (signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
 }

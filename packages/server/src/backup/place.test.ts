@@ -53,7 +53,7 @@ async function ids(): Promise<readonly string[]> {
   return (await listBackups(store)).map(({ id }) => id);
 }
 
-test("old backups go by number, and pieces with the last that needs them", async () => {
+test("pruning by count removes old backups and the chunk files that only they needed", async () => {
   await add(1, ["first", "shared"]);
   await add(1, ["of another cluster"], "b");
   await add(2, ["second", "shared"]);
@@ -65,7 +65,7 @@ test("old backups go by number, and pieces with the last that needs them", async
   expect(await store.list("running")).toEqual([]);
 });
 
-test("old backups go by age, but never the newest", async () => {
+test("pruning by age never removes the newest backup", async () => {
   for (const hour of [1, 2, 3]) await add(hour, [String(hour)]);
   const newest = await add(9, ["9"]);
   await removeOld(store, { ageMs: 0 }, newest);
@@ -73,7 +73,7 @@ test("old backups go by age, but never the newest", async () => {
   expect(store.pieces).toBe(1);
 });
 
-test("no piece goes while a backup runs that may need it, and all do once it is dead", async () => {
+test("no chunk file is pruned while a backup is running, until its lock expires", async () => {
   await add(1, ["old"]);
   const newest = await add(2, ["new"]);
   const running = await RunningMark.set(store, "backup");
@@ -89,40 +89,40 @@ test("no piece goes while a backup runs that may need it, and all do once it is 
     isPartial: false,
   });
   // The stalled backup resumes.
-  await expect(running.check()).rejects.toThrow("took it for dead");
+  await expect(running.check()).rejects.toThrow("lock expired");
   await running.clear();
 });
 
-test("a removal leaves the mark of a backup that has just begun", async () => {
+test("a prune does not remove the lock of a backup that has just started", async () => {
   const removal = await RunningMark.set(store, "removal");
   const begun = await RunningMark.set(store, "backup");
   await removal.removeGone();
   await begun.check();
-  for (const mark of [removal, begun]) await mark.clear();
+  for (const lock of [removal, begun]) await lock.clear();
 });
 
-test("the mark of a backup that is over does not come back from a slow store", async () => {
+test("a slow lock renewal does not recreate a released lock", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const mark = await RunningMark.set(store, "backup");
+  const lock = await RunningMark.set(store, "backup");
   const write = store.write.bind(store);
-  let goOn = (): void => undefined;
+  let resume = (): void => undefined;
   store.write = async (...file) => {
     store.write = write;
     await new Promise<void>((resolve) => {
-      goOn = resolve;
+      resume = resolve;
     });
     await write(...file);
   };
   await vi.advanceTimersByTimeAsync(60_000);
-  const cleared = mark.clear();
+  const cleared = lock.clear();
   await vi.advanceTimersByTimeAsync(0);
-  goOn();
+  resume();
   await cleared;
   expect(await store.list("running")).toEqual([]);
 });
 
-test("a removal that stood still takes nothing from a backup that was made meanwhile", async () => {
+test("a stalled prune does not remove chunk files of a backup made in the meantime", async () => {
   await add(1, ["first", "again"]);
   const newest = await add(2, ["new"]);
   const remove = store.remove.bind(store);
@@ -142,7 +142,7 @@ test("a removal that stood still takes nothing from a backup that was made meanw
   expect([whole.length, damaged]).toEqual([2, []]);
 });
 
-test("what waits for its piece holds nothing of the memory that it came in", async () => {
+test("a buffered part does not reference the memory that it came from", async () => {
   const writer = new PieceWriter(store, new KnownParts());
   const memory = Buffer.from("one and much else");
   await writer.add(memory.subarray(0, 3));
@@ -151,7 +151,7 @@ test("what waits for its piece holds nothing of the memory that it came in", asy
   expect(pieces.map(({ digest }) => digest)).toEqual([digestOf(Buffer.from("one"))]);
 });
 
-test("what a stopped backup left behind goes with the next removal", async () => {
+test("a prune removes the files left by an interrupted backup", async () => {
   const newest = await add(1, ["kept"]);
   await store.write("pieces/unfinished", Buffer.from("x"));
   await store.write("backups/2026-01-31T00-x.pieces", Buffer.from("x"));
@@ -160,7 +160,7 @@ test("what a stopped backup left behind goes with the next removal", async () =>
   expect(await store.list("backups")).toHaveLength(3);
 });
 
-test("a damaged piece names the backups that need it, and a damaged list keeps all pieces", async () => {
+test("verification reports the backups that need a corrupt chunk, and a corrupt chunk list prevents the pruning of chunks", async () => {
   await add(1, ["one", "shared"]);
   const newest = await add(2, ["two", "shared"]);
   const one = digestOf(Buffer.from("one"));
@@ -172,7 +172,7 @@ test("a damaged piece names the backups that need it, and a damaged list keeps a
   expect(await removeOld(store, { count: 5 }, newest)).toMatchObject({ pieces: 0 });
 });
 
-test("a backup that is removed while the place is checked is not called damaged", async () => {
+test("a backup pruned during verification is not reported as corrupt", async () => {
   const { id } = await add(1, ["first", "later"]);
   const newest = await add(2, ["new"]);
   const later = digestOf(Buffer.from("later"));
@@ -182,7 +182,7 @@ test("a backup that is removed while the place is checked is not called damaged"
   expect(checked).toEqual({ whole: [newest], damaged: [], pieces: [] });
 });
 
-test("a backup is found by the beginning of its id; of several clusters one must be named", async () => {
+test("a backup is found by an id prefix, which must select a single cluster", async () => {
   await expect(findBackup(store, undefined)).rejects.toThrow("holds no backup yet");
   await add(1, ["1"]);
   await add(2, ["2"]);
@@ -190,17 +190,19 @@ test("a backup is found by the beginning of its id; of several clusters one must
   expect((await findBackup(store, "2026-01-31T01")).id).toBe("2026-01-31T01-a");
   await expect(findBackup(store, "2027")).rejects.toThrow("holds no backup 2027");
   await add(3, ["3"], "b");
-  await expect(findBackup(store, undefined)).rejects.toThrow("say which one with --at");
+  await expect(findBackup(store, undefined)).rejects.toThrow("select one with --at");
   await add(3, ["4"]);
   await expect(findBackup(store, "2026-01-31T03")).rejects.toThrow("2 clusters whose ids begin");
   expect((await findBackup(store, "2026-01-31T03-a")).clusterId).toBe("a");
 });
 
-test("a place of something else, or of a later format, is left alone", async () => {
+test("a store with unrelated files or a newer format is rejected", async () => {
   const other = new MemoryStore();
-  await expect(openPlace(other, false)).rejects.toThrow("holds no backups");
+  await expect(openPlace(other, false)).rejects.toThrow("is not a backup repository");
   await other.write("photo.jpg", Buffer.from("x"));
-  await expect(openPlace(other, true)).rejects.toThrow("holds other things");
+  await expect(openPlace(other, true)).rejects.toThrow("is neither empty nor a backup repository");
   await other.write("kqueuey-backups.json", Buffer.from('{"format":2}'));
-  await expect(openPlace(other, true)).rejects.toThrow("has format 2, this program reads 1");
+  await expect(openPlace(other, true)).rejects.toThrow(
+    "has format 2, but this version reads only 1",
+  );
 });

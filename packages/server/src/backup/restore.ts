@@ -33,14 +33,14 @@ export async function restoreBackup(
   // Without the lock, a concurrent restore would mistake this one's files for an interrupted attempt and delete them.
   const unlock = await lockDirectory(storageDirectory);
   try {
-    const why = "a copy is put back into an empty directory alone";
-    const draft = new StagedDirectory(storageDirectory, why);
+    const why = "the restore target must be an empty directory";
+    const staged = new StagedDirectory(storageDirectory, why);
     try {
-      const head = await fill(source, { ...config, storageDirectory: draft.path }, progress);
-      draft.finish();
+      const head = await fill(source, { ...config, storageDirectory: staged.path }, progress);
+      staged.finish();
       return head;
     } catch (error) {
-      draft.abandon();
+      staged.abandon();
       throw error;
     }
   } finally {
@@ -76,22 +76,22 @@ async function fill(
   try {
     await settled((done) => restoration.begin(done));
     let bytes = 0;
-    for await (const piece of reader.pieces(head)) {
+    for await (const chunk of reader.pieces(head)) {
       await new Promise<void>((resolve, reject) => {
-        restoration.accept(piece.number, piece.bytes, (taken) => {
-          if (taken.ok && taken.value.accepted) resolve();
-          else reject(failed(taken.ok ? "a piece was refused" : taken.failure.message));
+        restoration.accept(chunk.number, chunk.bytes, (result) => {
+          if (result.ok && result.value.accepted) resolve();
+          else reject(failed(result.ok ? "a chunk was rejected" : result.failure.message));
         });
       });
-      bytes += piece.bytes.length;
+      bytes += chunk.bytes.length;
       progress(bytes, head);
     }
     const keys = new KeyGatherer();
     for await (const frame of reader.keys()) keys.add(frame);
     await settled((done) => restoration.finish(done));
-    for (const age of keys.ages) {
-      const bytes = Buffer.concat(encodeAge(age, nodeCrc32));
-      const path = pathOfAge(groupId(0), age);
+    for (const generation of keys.ages) {
+      const bytes = Buffer.concat(encodeAge(generation, nodeCrc32));
+      const path = pathOfAge(groupId(0), generation);
       await settled((done) => writeWholeFile(disk, { path, bytes }, done));
     }
     markRestored(storageDirectory);
@@ -111,5 +111,5 @@ function settled(step: (done: (failure: StoreFailure | undefined) => void) => vo
 }
 
 function failed(why: string): KQueueyError {
-  return new KQueueyError("CONFIG_INVALID", `the copy could not be put back: ${why}`);
+  return new KQueueyError("CONFIG_INVALID", `the backup could not be restored: ${why}`);
 }

@@ -8,9 +8,9 @@ import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import type { BackupStore } from "./store.ts";
 
-const SAY_EVERY_MS = 30_000;
-const GONE_AFTER_MS = 15 * 60_000;
-const LOOK_EVERY_MS = 500;
+const RENEW_INTERVAL_MS = 30_000;
+const EXPIRY_MS = 15 * 60_000;
+const POLL_INTERVAL_MS = 500;
 
 /** The operation that holds a lock. It is the prefix of the lock's file name, and "removal" means a prune. */
 export type Running = "backup" | "removal";
@@ -19,64 +19,64 @@ export type Running = "backup" | "removal";
 export class RunningMark {
   readonly #store: BackupStore;
   readonly #name: string;
-  readonly #saying: NodeJS.Timeout;
+  readonly #renewTimer: NodeJS.Timeout;
   #writing: Promise<void> = Promise.resolve();
-  #isGone = false;
+  #isExpired = false;
 
   private constructor(store: BackupStore, name: string) {
     this.#store = store;
     this.#name = name;
-    this.#saying = setInterval(() => {
+    this.#renewTimer = setInterval(() => {
       // A failed renewal is retried next time. A longer outage of the store also fails the operation itself.
-      this.#writing = this.#writing.then(() => this.#sayAgain()).catch(() => undefined);
-    }, SAY_EVERY_MS);
-    this.#saying.unref();
+      this.#writing = this.#writing.then(() => this.#renew()).catch(() => undefined);
+    }, RENEW_INTERVAL_MS);
+    this.#renewTimer.unref();
   }
 
   static async set(store: BackupStore, what: Running): Promise<RunningMark> {
-    const mark = new RunningMark(store, `${what}-${randomBytes(8).toString("hex")}`);
-    await mark.#say();
-    return mark;
+    const lock = new RunningMark(store, `${what}-${randomBytes(8).toString("hex")}`);
+    await lock.#write();
+    return lock;
   }
 
-  #say(): Promise<void> {
+  #write(): Promise<void> {
     return this.#store.write(`running/${this.#name}`, Buffer.from(`${this.#name}\n`));
   }
 
   /** Renews the lock, but throws if its file was removed, because rewriting it would hide that it had expired. */
-  async #sayAgain(): Promise<void> {
+  async #renew(): Promise<void> {
     await this.othersRun();
-    await this.#say();
+    await this.#write();
   }
 
   /** Returns whether another live lock of the given kind, or of any kind, exists. */
   async othersRun(kind?: Running): Promise<boolean> {
     const others = await this.#others();
-    return others.some(({ name, isGone }) => !isGone && name.startsWith(kind ?? ""));
+    return others.some(({ name, isGone: isExpired }) => !isExpired && name.startsWith(kind ?? ""));
   }
 
   /** Removes the expired locks of the given kind, or of any kind. Their owners notice that if they resume. */
   async removeGone(kind?: Running): Promise<void> {
-    for (const { name, isGone } of await this.#others()) {
-      if (isGone && name.startsWith(kind ?? "")) await this.#store.remove(`running/${name}`);
+    for (const { name, isGone: isExpired } of await this.#others()) {
+      if (isExpired && name.startsWith(kind ?? "")) await this.#store.remove(`running/${name}`);
     }
   }
 
   async #others(): Promise<readonly { readonly name: string; readonly isGone: boolean }[]> {
     const files = await this.#store.list("running");
     const own = files.find(({ name }) => name === this.#name);
-    this.#isGone ||= own === undefined;
-    if (own === undefined || this.#isGone) throw this.loss;
+    this.#isExpired ||= own === undefined;
+    if (own === undefined || this.#isExpired) throw this.loss;
     return files
       .filter((file) => file !== own)
       .map(({ name, changedAtMs }) => {
-        return { name, isGone: own.changedAtMs - changedAtMs >= GONE_AFTER_MS };
+        return { name, isGone: own.changedAtMs - changedAtMs >= EXPIRY_MS };
       });
   }
 
   async waitForRemovals(signal: AbortSignal): Promise<void> {
     while (await this.othersRun("removal")) {
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
       if (signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     }
     await this.removeGone("removal");
@@ -90,19 +90,19 @@ export class RunningMark {
   /** Returns whether this lock is still held. */
   async isThere(): Promise<boolean> {
     const files = await this.#store.list("running");
-    this.#isGone ||= files.every(({ name }) => name !== this.#name);
-    return !this.#isGone;
+    this.#isExpired ||= files.every(({ name }) => name !== this.#name);
+    return !this.#isExpired;
   }
 
   async clear(): Promise<void> {
-    clearInterval(this.#saying);
+    clearInterval(this.#renewTimer);
     await this.#writing;
     await this.#store.remove(`running/${this.#name}`);
   }
 
   /** The error to throw when this lock has expired. */
   get loss(): KQueueyError {
-    const text = `${this.#store.where}: this backup stood still for so long that another one took it for dead: try again`;
+    const text = `${this.#store.where}: the backup's lock expired after 15 minutes without renewal: try again`;
     return new KQueueyError("UNAVAILABLE", text);
   }
 }

@@ -13,18 +13,18 @@ import { backUpTo } from "./place-writer.ts";
 import { restoreBackup } from "./restore.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 
-const COPY = fs.readFileSync(new URL("../../testdata/backup-version-1.kq", import.meta.url));
+const BACKUP = fs.readFileSync(new URL("../../testdata/backup-version-1.kq", import.meta.url));
 
 const HOUR_MS = 3_600_000;
-const AGES = [1, 2, 3].map((hour) => ({
+const GENERATIONS = [1, 2, 3].map((hour) => ({
   of: "keys" as const,
   startedAt: hour * HOUR_MS,
   endedAt: hour * HOUR_MS + 60_000,
   chunks: [Buffer.alloc(40_000, hour), Buffer.alloc(500, 7)],
 }));
 /** The deduplication keys known when the backup started, which the current version appends to it. */
-const KNOWN = keysKnownAt(AGES, 3 * HOUR_MS);
-const WITH_KEYS = Buffer.concat([COPY, ...encodeKeys(KNOWN)]);
+const KNOWN = keysKnownAt(GENERATIONS, 3 * HOUR_MS);
+const WITH_KEYS = Buffer.concat([BACKUP, ...encodeKeys(KNOWN)]);
 
 async function* slices(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   for (let at = 0; at < bytes.length; at += 1_000) yield bytes.subarray(at, at + 1_000);
@@ -39,11 +39,11 @@ function emptyFolder(): string {
 const IDENTITY = { clusterId: "new", nodeId: 1, peers: [] };
 const PEERS = [{ id: 1, peerAddress: { host: "127.0.0.1", port: 1 }, clientUrl: undefined }];
 
-test("says beforehand how long what it knows of keys is", () => {
-  expect(bytesOfKeys(KNOWN)).toBe(WITH_KEYS.length - COPY.length);
+test("bytesOfKeys predicts the encoded size of the deduplication keys", () => {
+  expect(bytesOfKeys(KNOWN)).toBe(WITH_KEYS.length - BACKUP.length);
 });
 
-test("makes a directory with everything in it", async () => {
+test("restoring a version 1 backup recreates all queues, messages and deduplication keys", async () => {
   const storageDirectory = emptyFolder();
   const config = { ...IDENTITY, peers: PEERS, storageDirectory };
   await restoreBackup(slices(WITH_KEYS), config, () => undefined);
@@ -60,22 +60,22 @@ test("makes a directory with everything in it", async () => {
   });
 });
 
-test("one that breaks off leaves the directory empty, and a place without a backup", async () => {
+test("restoring a truncated backup fails and leaves the directory empty", async () => {
   const storageDirectory = emptyFolder();
-  const cut = COPY.subarray(0, COPY.length - 500);
+  const cut = BACKUP.subarray(0, BACKUP.length - 500);
   const config = { ...IDENTITY, storageDirectory };
-  await expect(restoreBackup(slices(cut), config, () => undefined)).rejects.toThrow("too early");
+  await expect(restoreBackup(slices(cut), config, () => undefined)).rejects.toThrow("is truncated");
   expect(fs.readdirSync(storageDirectory)).toEqual([]);
 });
 
-test("a second restore into the same directory is refused, and the first one goes on", async () => {
+test("a concurrent restore into the same directory is rejected, and the first one completes", async () => {
   const storageDirectory = emptyFolder();
   const config = { ...IDENTITY, peers: PEERS, storageDirectory };
   async function* slow(): AsyncGenerator<Uint8Array, void> {
-    yield COPY.subarray(0, 5_000);
-    const second = restoreBackup(slices(COPY), config, () => undefined);
+    yield BACKUP.subarray(0, 5_000);
+    const second = restoreBackup(slices(BACKUP), config, () => undefined);
     await expect(second).rejects.toThrow(`in use by process ${process.pid}`);
-    yield COPY.subarray(5_000);
+    yield BACKUP.subarray(5_000);
   }
   await restoreBackup(slow(), config, () => undefined);
   expect(fs.readdirSync(storageDirectory)).toContain("node.meta");
@@ -84,13 +84,13 @@ test("a second restore into the same directory is refused, and the first one goe
 });
 
 test.each([
-  ["without keys", COPY],
+  ["without keys", BACKUP],
   ["with keys", WITH_KEYS],
 ])(
-  "goes through a place %s and comes out the same, also when its node was gone in between",
+  "a backup %s round-trips through a repository, even if the first node fails midway",
   async (_, copy) => {
     const store = new MemoryStore();
-    const asked: (number | undefined)[] = [];
+    const preferredNodes: (number | undefined)[] = [];
     const plan = {
       clusterId: "a",
       signal: new AbortController().signal,
@@ -99,9 +99,9 @@ test.each([
         run: (copy: { node: number; source: AsyncIterable<Uint8Array> }) => Promise<T>,
         preferred: number | undefined,
       ): Promise<T> => {
-        asked.push(preferred);
+        preferredNodes.push(preferred);
         const half = slices(copy.subarray(0, copy.length / 2));
-        await expect(run({ node: 2, source: half })).rejects.toThrow("too early");
+        await expect(run({ node: 2, source: half })).rejects.toThrow("is truncated");
         return run({ node: 3, source: slices(copy) });
       },
     };
@@ -109,7 +109,7 @@ test.each([
     expect(first).toMatchObject({ node: 3, queues: 3, messages: 184 });
     const second = await backUpTo(store, plan);
     expect(second.addedBytes).toBe(0);
-    expect(asked).toEqual([undefined, 3]);
+    expect(preferredNodes).toEqual([undefined, 3]);
     const parts: Uint8Array[] = [];
     for await (const part of readBackup(store, second.id)) parts.push(part);
     expect(Buffer.concat(parts).equals(copy)).toBe(true);

@@ -36,7 +36,7 @@ export function zoneRisk(voters: readonly NodeZone[]): string | undefined {
   for (const zone of new Set(voters.map((voter) => voter.zone))) {
     const count = voters.filter((voter) => voter.zone === zone).length;
     if (zone === "" || count <= mayFail) continue;
-    return `${count} of ${voters.length} voters are in zone ${zone}: if it fails, the cluster stops until it is back`;
+    return `${count} of ${voters.length} voters are in zone ${zone}: if it fails, the cluster loses its quorum until the zone recovers`;
   }
   return undefined;
 }
@@ -51,34 +51,31 @@ export interface OwnZoneParts {
 /** Keeps this node's registered zone equal to its configured zone. */
 export class OwnZone {
   readonly #own: NodeZone;
-  readonly #parts: OwnZoneParts;
-  #isTelling = false;
+  readonly #deps: OwnZoneParts;
+  #isRegistering = false;
 
-  constructor(
-    own: { readonly id: number; readonly zone: string | undefined },
-    parts: OwnZoneParts,
-  ) {
+  constructor(own: { readonly id: number; readonly zone: string | undefined }, deps: OwnZoneParts) {
     this.#own = { id: own.id, zone: own.zone ?? "" };
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Registers the zone if it differs and the cluster can accept it. Call it periodically. */
   look(): void {
-    const { engine, settings } = this.#parts;
+    const { engine, settings } = this.#deps;
     const replica = engine.replica(CATALOGUE);
-    if (this.#isTelling || engine.phase !== "running" || replica === undefined) return;
+    if (this.#isRegistering || engine.phase !== "running" || replica === undefined) return;
     const { leader, membership } = replica.raft.status();
     if (leader === undefined || replica.machine.level < LEVEL) return;
     if (!membership.members.some(({ id }) => id === this.#own.id)) return;
     if (zoneOf(settings, this.#own.id) === this.#own.zone) return;
-    this.#isTelling = true;
-    void this.#tell().finally(() => {
-      this.#isTelling = false;
+    this.#isRegistering = true;
+    void this.#register().finally(() => {
+      this.#isRegistering = false;
     });
   }
 
-  async #tell(): Promise<void> {
-    const { engine, logger, settings } = this.#parts;
+  async #register(): Promise<void> {
+    const { engine, logger, settings } = this.#deps;
     const { id, zone } = this.#own;
     try {
       if (zone === "") await forgetZone(settings, id);

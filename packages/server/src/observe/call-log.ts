@@ -39,9 +39,9 @@ export class CallLog {
   readonly #options: CallLogOptions;
   #windowEndsMs = 0;
   #lines = 0;
-  #untold = 0;
+  #suppressed = 0;
   /** Reports the suppressed count at the end of the window, even if no further call fails. */
-  #telling: NodeJS.Timeout | undefined;
+  #reportTimer: NodeJS.Timeout | undefined;
 
   constructor(options: CallLogOptions) {
     this.#options = options;
@@ -55,9 +55,9 @@ export class CallLog {
   answered({ operation, asked, tookMs, code }: AnsweredCall): void {
     const [{ signal, principal, from }, queue] = asked;
     const isSlow = code === undefined && tookMs >= SLOW_MS && operation !== "receive";
-    const isTrouble = isSlow || hasFailed(code);
-    if (!isTrouble && !this.#options.all) return;
-    this.#write("call", isTrouble, {
+    const isProblem = isSlow || hasFailed(code);
+    if (!isProblem && !this.#options.all) return;
+    this.#write("call", isProblem, {
       requestId: signal.callId,
       operation,
       ...(typeof queue === "string" && { queue }),
@@ -71,21 +71,21 @@ export class CallLog {
   /** Logs a call that another node forwarded to this node's engine. */
   served({ callId: requestId, from: node, asked, tookMs, answer }: ServedCall): void {
     const isSlow = tookMs >= SLOW_MS && asked !== "receive";
-    const isTrouble = isSlow || hasFailed(answer) || answer === "not-leader";
-    if (!isTrouble && !this.#options.all) return;
+    const isProblem = isSlow || hasFailed(answer) || answer === "not-leader";
+    if (!isProblem && !this.#options.all) return;
     const fields = { requestId, fromNode: node, asked, tookMs: Math.round(tookMs), answer };
-    this.#write("call.served", isTrouble, fields);
+    this.#write("call.served", isProblem, fields);
   }
 
-  #write(event: string, isTrouble: boolean, fields: LogFields): void {
+  #write(event: string, isProblem: boolean, fields: LogFields): void {
     const { all, logger, monotonicMs } = this.#options;
-    if (!isTrouble || all) {
-      logger[isTrouble ? "warn" : "debug"](event, fields);
+    if (!isProblem || all) {
+      logger[isProblem ? "warn" : "debug"](event, fields);
       return;
     }
     const nowMs = monotonicMs();
     if (nowMs >= this.#windowEndsMs) {
-      this.#tellUntold();
+      this.#reportSuppressed();
       this.#windowEndsMs = nowMs + WINDOW_MS;
       this.#lines = 0;
     }
@@ -94,15 +94,18 @@ export class CallLog {
       logger.warn(event, fields);
       return;
     }
-    this.#untold += 1;
-    this.#telling ??= setTimeout(() => this.#tellUntold(), this.#windowEndsMs - nowMs).unref();
+    this.#suppressed += 1;
+    this.#reportTimer ??= setTimeout(
+      () => this.#reportSuppressed(),
+      this.#windowEndsMs - nowMs,
+    ).unref();
   }
 
-  #tellUntold(): void {
-    clearTimeout(this.#telling);
-    this.#telling = undefined;
-    if (this.#untold > 0) this.#options.logger.warn("call.untold", { calls: this.#untold });
-    this.#untold = 0;
+  #reportSuppressed(): void {
+    clearTimeout(this.#reportTimer);
+    this.#reportTimer = undefined;
+    if (this.#suppressed > 0) this.#options.logger.warn("call.untold", { calls: this.#suppressed });
+    this.#suppressed = 0;
   }
 }
 

@@ -13,24 +13,24 @@ export async function* copyOf(
   cluster: MemoryCluster,
   madeAtMs: number,
 ): AsyncGenerator<Uint8Array, void> {
-  const replica = must(cluster.node.engine.replica(CATALOGUE), "the node runs");
+  const replica = must(cluster.node.engine.replica(CATALOGUE), "the node is running");
   const snapshot = taken<SnapshotSender>(cluster, (done) => replica.snapshot(done));
   yield encodeBackupHead(snapshot.manifest, wallTime(madeAtMs));
   for (let number = 0; number < snapshot.chunkCount; number++) {
-    const piece = taken<Uint8Array>(cluster, (done) => snapshot.readChunk(number, done));
-    yield encodePieceLength(piece.length);
-    yield piece;
+    const chunk = taken<Uint8Array>(cluster, (done) => snapshot.readChunk(number, done));
+    yield encodePieceLength(chunk.length);
+    yield chunk;
   }
   snapshot.release();
 }
 
-function taken<T>(cluster: MemoryCluster, ask: (done: StoreDone<T>) => void): T {
+function taken<T>(cluster: MemoryCluster, request: (done: StoreDone<T>) => void): T {
   let taken: T | undefined;
   cluster.node.engine.inTurn(() =>
-    ask((result) => {
+    request((result) => {
       if (result.ok) taken = result.value;
     }),
   );
   cluster.advance(CHECKPOINT_MS);
-  return must(taken, "the node answered");
+  return must(taken, "the node responded");
 }
