@@ -1,3 +1,4 @@
+/** Tests the ordering and the time limits of the discrete-event scheduler. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { World } from "./world.ts";
@@ -7,7 +8,9 @@ interface Planned {
   readonly order: number;
 }
 
-/** Tasks that schedule more tasks, some at once; what they were to be, and in which order they ran. */
+/**
+ * Runs tasks that schedule further tasks, some without delay. Returns them in scheduling order and in execution order.
+ */
 function runWorld(seed: number): { readonly planned: Planned[]; readonly ran: Planned[] } {
   const random = new Prng(seed);
   const world = new World();

@@ -1,6 +1,7 @@
 /**
- * Virtual time: things to do, ordered by (time, order of scheduling); a heap, and a line for the half of
- * them that are due at once. The only loop of the simulator. Equal seeds and equal schedules give equal runs.
+ * The discrete-event scheduler, which is the simulator's only event loop and its source of virtual time. Tasks run in
+ * order of time, then of scheduling, so the same seed always produces the same run. Future tasks are kept in a heap.
+ * Zero-delay tasks, about half of all, use a cheaper FIFO queue.
  */
 import { assert, Heap } from "@kqueuey/base";
 
@@ -10,30 +11,31 @@ interface Task {
   readonly run: () => void;
 }
 
+/** Runs scheduled tasks under virtual time. */
 export class World {
-  /** What is due later than it was scheduled. */
+  /** The tasks that were scheduled with a delay. */
   readonly #tasks = new Heap<Task>((a, b) =>
     a.atMs === b.atMs ? a.order < b.order : a.atMs < b.atMs,
   );
-  /** What is due at the moment at which it was scheduled, in order: after all of `#tasks` for that moment. */
+  /** The zero-delay tasks, in order. They run after all of `#tasks` that are due at the same time. */
   #atOnce: (() => void)[] = [];
-  /** The first of `#atOnce` that was not run. */
+  /** The index of the next zero-delay task to run. */
   #next = 0;
   #nowMs = 0;
   #order = 0;
   #steps = 0;
 
-  /** Virtual ms since the world began. */
+  /** Virtual ms since the start of the simulation. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** Tasks run so far. */
+  /** The number of tasks run so far. */
   get steps(): number {
     return this.#steps;
   }
 
-  /** Runs `task` after `delayMs` virtual ms (0 or more), after everything scheduled before for that time. */
+  /** Runs `task` after `delayMs` virtual ms, following all tasks already scheduled for that time. */
   schedule(delayMs: number, task: () => void): void {
     assert(delayMs >= 0, "the past cannot be scheduled");
     const atMs = this.#nowMs + delayMs;
@@ -45,10 +47,10 @@ export class World {
     this.#tasks.push({ atMs, order: this.#order, run: task });
   }
 
-  /** Runs the next task; false when there is none. */
+  /** Runs the next task. Returns false if there is none. */
   step(): boolean {
     const first = this.#tasks.peek();
-    // What was scheduled earlier for this moment comes first, and all of that is in the heap.
+    // Heap tasks that are due now were scheduled before any zero-delay task, so they run first.
     const isLater = first === undefined || first.atMs > this.#nowMs;
     const atOnce = isLater ? this.#takeAtOnce() : undefined;
     if (atOnce !== undefined) {
@@ -75,20 +77,20 @@ export class World {
     return task;
   }
 
-  /** When the next task is due; infinity when there is none. */
+  /** Returns the time of the next task, or infinity if there is none. */
   #nextMs(): number {
     if (this.#next < this.#atOnce.length) return this.#nowMs;
     return this.#tasks.peek()?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Runs everything due within the next `durationMs`, and moves the clock to its end. */
+  /** Runs all tasks due within the next `durationMs` and advances the clock to the end of that period. */
   runFor(durationMs: number): void {
     const end = this.#nowMs + durationMs;
     while (this.#nextMs() <= end) this.step();
     this.#nowMs = end;
   }
 
-  /** Runs until `condition` holds; false when it did not within `limitMs`. */
+  /** Runs until `condition` holds. Returns false if it does not hold within `limitMs`. */
   runUntil(condition: () => boolean, limitMs: number): boolean {
     const end = this.#nowMs + limitMs;
     while (!condition()) {

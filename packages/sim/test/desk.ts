@@ -1,4 +1,4 @@
-/** A simulated cluster at which a test asks one thing after another, each at the node that it names. */
+/** A simulated cluster with a synchronous client: a test makes one call at a time, each on a node of its choice. */
 import { assert, ByteWriter, must, type NodeId, wallTime } from "@kqueuey/base";
 import {
   asKeyHash,
@@ -23,13 +23,13 @@ import { crc32, digest16 } from "../src/digests.ts";
 const QUEUE = queueId(5);
 const PATIENCE_MS = 120_000;
 
-/** The request id of a call by its name, and by what it says. */
+/** Builds a request id from a name and a number that stands for the request's content. */
 export function idOf(name: string, content = 0): RequestId {
   const hash = digest16(new TextEncoder().encode(name));
   return { kind: "hash", hash: withContent(hash, content) };
 }
 
-/** The request id of a send that is one for a day. */
+/** Builds the request id of a send with a deduplication key, which is deduplicated for a day. */
 export function keyOf(name: string): RequestId {
   return { kind: "hash", hash: asKeyHash(digest16(new TextEncoder().encode(name))) };
 }
@@ -43,7 +43,7 @@ export class Desk {
     this.cluster.awaitLeader(30_000);
   }
 
-  /** At a cluster that is not started yet. */
+  /** Wraps a cluster that has not been started yet. */
   static at(cluster: SimCluster): Desk {
     return new Desk({}, cluster);
   }
@@ -56,7 +56,7 @@ export class Desk {
     return this.cluster.ids.filter((id) => id !== this.leader);
   }
 
-  /** Lets time pass with a call now and then, as it does for users: a cluster without work writes nothing. */
+  /** Advances time with an occasional send, as in real use, because an idle cluster writes no entries. */
   passTime(ms: number): void {
     const { world } = this.cluster;
     const until = world.nowMs + ms;
@@ -66,13 +66,13 @@ export class Desk {
     }
   }
 
-  /** The leader ends, and another is elected. */
+  /** Crashes the leader and waits for the failover. */
   loseLeader(): void {
     this.cluster.crash(this.leader, "process");
     this.cluster.awaitLeader(30_000);
   }
 
-  /** Leaders end until this node is the one. */
+  /** Crashes and restarts leaders until `node` is elected. */
   makeLead(node: NodeId): void {
     const { cluster } = this;
     for (let tries = 0; this.leader !== node; tries++) {
@@ -84,7 +84,7 @@ export class Desk {
     }
   }
 
-  /** Every node ends and is started anew, one after another, as an update does it. */
+  /** Restarts every node in sequence, as a rolling upgrade does. */
   restartInTurn(): void {
     const { cluster } = this;
     for (const id of cluster.ids) {
@@ -95,7 +95,7 @@ export class Desk {
     }
   }
 
-  /** Asks a node and lets time pass until it answers. */
+  /** Sends a request to a node and advances time until it responds. */
   ask(node: NodeId, request: EngineRequest): EngineReply {
     let answer: EngineReply | undefined;
     const engine = must(this.cluster.engine(node), "the node is up");
@@ -147,7 +147,7 @@ export class Desk {
     );
   }
 
-  /** A receive of one message. */
+  /** Receives at most one message. */
   receive(
     node: NodeId,
     more: { id?: RequestId; waitMs?: number; leaseMs?: number } = {},
@@ -166,7 +166,7 @@ export class Desk {
     return reply.grant;
   }
 
-  /** The node found nobody to hand the grant to. */
+  /** Undoes a grant, as a node does when its client is gone. */
   giveBack(node: NodeId, grant: GrantedOutcome): EngineReply {
     const leases = Array.from(grant.sequences, (at, i) => ({
       sequence: sequence(at),

@@ -1,6 +1,7 @@
 /**
- * Five nodes, never more than two of them failed. Two were cut off and come back in the moment in which the leader
- * loses its power and another one its memory: of those who are left one alone has what was acknowledged.
+ * Tests that no acknowledged message is lost when a node loses its state. Of five nodes, at most two are faulty at a
+ * time. Two partitioned nodes return just as the leader loses power and another node loses its data, so only one of the
+ * remaining nodes has the acknowledged messages.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
@@ -10,11 +11,11 @@ import { Stored } from "./stored.ts";
 interface Stage {
   readonly cluster: SimCluster;
   readonly stored: Stored;
-  /** The leader, which has lost its power. */
+  /** The old leader, which has lost power. */
   readonly leader: NodeId;
-  /** One of the two others that had everything. It is down. */
+  /** One of the two followers that had all entries. It is down. */
   readonly hurt: NodeId;
-  /** Those who were cut off can be reached again. */
+  /** Heals the partition of the two lagging nodes. */
   mend(): void;
 }
 
@@ -38,7 +39,7 @@ function stage(seed: number, bootstrap = false): Stage {
   return { cluster, stored, leader, hurt: b, mend };
 }
 
-/** What is there once the old leader is back, at the latest. */
+/** Restarts the old leader after a while and returns the number of messages that the cluster then has. */
 function keptAtLast({ cluster, stored, leader }: Stage): number {
   const { world } = cluster;
   world.runFor(8_000);
@@ -84,7 +85,7 @@ test("two empty disks under --bootstrap wait beside the one that has everything"
   for (const id of cluster.ids) cluster.crash(id, "process");
   for (const id of emptied) cluster.wipe(id);
   for (const id of emptied) cluster.start(id);
-  // They hear each other first, but the third one before they stop listening.
+  // The wiped nodes find each other first, but reach the third node before their discovery period ends.
   world.runFor(1_000);
   cluster.start(leader);
   world.runFor(20_000);

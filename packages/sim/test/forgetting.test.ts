@@ -1,22 +1,25 @@
-/** That a node forgot is on its disk before anything is cut away, so the power may go at any point of its start. */
+/**
+ * Tests that a node durably records a loss of state before it discards anything, so that a power loss at any point of
+ * its startup is safe.
+ */
 import { assert, must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../src/cluster/cluster.ts";
 import type { DiskImage, SimulatedDisk } from "../src/disk/disk.ts";
 import { Stored } from "./stored.ts";
 
-/** More effects than the start of a damaged node has. */
+/** More than the number of effects in the startup of a node with a corrupt disk. */
 const EFFECTS_MAX = 400;
 
 interface Patient {
   readonly cluster: SimCluster;
   readonly id: NodeId;
   readonly image: DiskImage;
-  /** The last entry that was on its disk. */
+  /** The last index that was durable before the corruption. */
   readonly durable: number;
 }
 
-/** A follower with a log and a checkpoint, down, hurt, and cut off: what it becomes is its own doing. */
+/** Prepares a stopped follower with a log, a checkpoint and a corrupt disk. Its peers are down and cannot help it. */
 function hurtFollower(hurt: (disk: SimulatedDisk) => void): Patient {
   const cluster = new SimCluster({ seed: 31, nodes: 3, checkpointEveryBytes: 4 * 1024 });
   const { world } = cluster;
@@ -39,7 +42,10 @@ function hurtFollower(hurt: (disk: SimulatedDisk) => void): Patient {
   return { cluster, id, image: disk.image(), durable };
 }
 
-/** Starts the node, takes its power before the effect, starts it again. Undefined: its start had fewer effects. */
+/**
+ * Starts the node, cuts its power before `effect`, restarts it and returns its state. Returns undefined if the startup
+ * has fewer effects.
+ */
 function startTwice({ cluster, id, image, durable }: Patient, effect: number): string | undefined {
   const { world } = cluster;
   cluster.disk(id).restore(image);
@@ -55,7 +61,7 @@ function startTwice({ cluster, id, image, durable }: Patient, effect: number): s
   const phase = cluster.process(id)?.engine.phase;
   cluster.crash(id, "process");
   if (!wasReached) return undefined;
-  // One that has nothing at all asks the others first, and they know better.
+  // A node without any state first queries its peers, which know that it had state.
   if (status === undefined) return phase ?? "ended";
   if (status.probation) return "probation";
   return status.lastIndex >= durable ? "whole" : `believes in ${status.lastIndex} entries`;
@@ -67,7 +73,7 @@ function damageManifest(disk: SimulatedDisk): void {
   }
 }
 
-/** A bit in the middle of what the log holds. */
+/** Flips a bit in the middle of the WAL. */
 function damageLog(disk: SimulatedDisk): void {
   const segment = must(
     disk.files().find(({ path }) => path.endsWith(".seg")),

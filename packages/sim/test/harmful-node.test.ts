@@ -1,4 +1,4 @@
-/** A node may be wrong, or have a strange past; the others go on. */
+/** Tests that a node with diverged state or an extreme boot counter does not take down the other nodes. */
 import { crc32 } from "node:zlib";
 import { ByteWriter, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
@@ -6,7 +6,7 @@ import { SimCluster } from "../src/cluster/cluster.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";
 
-/** A cluster with load. Who dies is started again, as a supervisor does, and named in `deaths`. */
+/** Starts a cluster under load. A node that exits is recorded in `deaths` and restarted, as a supervisor would do. */
 function busyCluster(): {
   readonly cluster: SimCluster;
   readonly workload: Workload;

@@ -1,4 +1,6 @@
-/** A cluster whose disks are hurt in known places: messages are sent, found on the disks, and damaged there. */
+/**
+ * A simulated cluster for targeted corruption: it sends named messages, locates them on the disks and flips their bits.
+ */
 import { ByteWriter, decodeUtf8, encodeUtf8, must, type NodeId, wallTime } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
@@ -18,10 +20,10 @@ import { type ClusterOptions, GROUP, SimCluster } from "../src/cluster/cluster.t
 import { crc32 } from "../src/digests.ts";
 
 const QUEUE = queueId(5);
-/** What passes through it lets the log grow. */
+/** A second queue, whose traffic only serves to grow the log. */
 const PASSING = queueId(6);
 const BODY_BYTES = 300;
-/** Virtual time after which what should have happened never will. */
+/** The virtual time after which a call is considered to have failed. */
 const PATIENCE_MS = 60_000;
 
 export class HurtCluster {
@@ -44,17 +46,17 @@ export class HurtCluster {
     }
   }
 
-  /** Sends one message an entry, each under a text of its own. */
+  /** Sends each name as a message in its own entry. */
   send(names: readonly string[], queue = QUEUE): void {
     for (const name of names) this.#call({ kind: "command", command: sendOf([name], queue) });
   }
 
-  /** Sends all of them in one entry. */
+  /** Sends all names as messages in one entry. */
   sendTogether(names: readonly string[]): void {
     this.#call({ kind: "command", command: sendOf(names, QUEUE) });
   }
 
-  /** Sends one after another until a leader's disk is full; how many were taken. */
+  /** Sends messages until one is rejected with STORAGE_FULL. Returns how many were accepted. */
   sendUntilFull(): number {
     for (let taken = 0; ; taken++) {
       const command = sendOf([`more-${taken}`], QUEUE);
@@ -68,7 +70,7 @@ export class HurtCluster {
     this.ask((writer) => encodePurgeQueue(writer, { requestId: NO_REQUEST_ID, queueId: QUEUE }));
   }
 
-  /** Receives until nothing comes any more, and tombstones what came; the names in their order. */
+  /** Receives and tombstones until the queue is empty. Returns the names in delivery order. */
   drain(): string[] {
     const names: string[] = [];
     for (;;) {
@@ -85,7 +87,7 @@ export class HurtCluster {
     return reply;
   }
 
-  /** Asks a node for messages, which are leased for `leaseMs`, and waits for no answer. */
+  /** Starts a receive with a lease of `leaseMs` on a node, without waiting for the response. */
   beginReceive(id: NodeId, leaseMs: number): void {
     this.cluster.engine(id)?.call(GROUP, receiveOf(QUEUE, leaseMs), () => undefined);
   }
@@ -100,24 +102,27 @@ export class HurtCluster {
     );
   }
 
-  /** How many messages the queue has, leased ones included. */
+  /** Returns the number of messages in the queue, including leased and delayed ones. */
   depth(): number {
     const reply = this.#call({ kind: "describe", queueId: QUEUE });
     const view = must(reply.kind === "described" ? reply.view : undefined, "the queue");
     return view.available + view.inFlight + view.delayed;
   }
 
-  /** Turns a bit over in the message's body, wherever the node has it on its disk. */
+  /** Flips a bit in the message's body, in every file of the node that holds it and matches `kind`. */
   hurt(id: NodeId, name: string, kind = /./): void {
     this.#change(id, { name, kind, at: BODY_BYTES / 2 });
   }
 
-  /** Turns a bit over in what stands around the body: the message's length, its command, its entry's head. */
+  /** Flips a bit in the framing before the body: the message's length, its command or its entry header. */
   hurtAround(id: NodeId, name: string, kind = /./): void {
     this.#change(id, { name, kind, at: -60 });
   }
 
-  /** Sends and tombstones until `count` messages that stayed were moved out of the log on every node; their names. */
+  /**
+   * Generates traffic until `count` long-lived messages have been compacted out of the WAL on every node. Returns their
+   * names.
+   */
   outlive(count: number): string[] {
     const kept = Array.from({ length: count }, (_, i) => `kept-${i}`);
     const isMoved = (): boolean =>
@@ -140,7 +145,7 @@ export class HurtCluster {
   }
 
   stopAll(): void {
-    // An idle log confirms its last write: what is damaged before cannot pass for torn.
+    // An idle WAL confirms its last write, so that later corruption cannot be mistaken for a torn write.
     this.cluster.world.runFor(300);
     for (const id of this.cluster.ids) this.cluster.crash(id, "process");
   }
@@ -179,7 +184,7 @@ export class HurtCluster {
     return reply;
   }
 
-  /** Asks until it is answered: leaders come and go here. */
+  /** Retries until the request succeeds, because these tests cause failovers. */
   #call(request: EngineRequest): EngineReply {
     const { cluster } = this;
     const endMs = cluster.world.nowMs + PATIENCE_MS;

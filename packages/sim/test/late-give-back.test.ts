@@ -1,4 +1,4 @@
-/** A lease that is given back belongs to the hand-over that gave it, whatever stood still in between. */
+/** Tests that a node can undo only a grant that no other node has delivered, however long it stalled. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Desk, idOf } from "./desk.ts";
@@ -21,7 +21,7 @@ test("a lease that its client got through another node is not given back by the 
   const [first, second] = desk.followers;
   const slow = must(first, "a follower");
   const quick = must(second, "another follower");
-  // The slow node has the answer and stands still; its client asks the other one under the same id.
+  // The slow node has the response but stalls, so its client retries on the other node with the same request id.
   const unseen = desk.receive(slow, { id: idOf("receive") });
   const taken = desk.receive(quick, { id: idOf("receive") });
   expect(taken.tokens).toEqual(unseen.tokens);
@@ -42,7 +42,7 @@ test("nor when another leader answered in between", () => {
   cluster.crash(before, "process");
   cluster.world.runUntil(() => cluster.leader() !== undefined, 30_000);
   expect(desk.receive(quick, { id: idOf("receive") }).tokens).toEqual(unseen.tokens);
-  // And the leadership goes on to a third, which saw none of it.
+  // Leadership then moves to a third node, which saw neither response.
   cluster.start(before);
   cluster.world.runFor(2_000);
   const between = desk.leader;

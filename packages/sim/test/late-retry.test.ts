@@ -1,4 +1,4 @@
-/** A call that comes again within five minutes is the same call, however many came in between. */
+/** Tests that a request retried within five minutes is deduplicated, regardless of what happened in between. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Desk, idOf, keyOf } from "./desk.ts";
@@ -23,7 +23,7 @@ test("also when nothing else was asked of the cluster for some seconds", () => {
   desk.send(desk.leader, "order", { id: idOf("order") });
   world.runFor(65_000);
   desk.send(desk.leader, "other", { delayMs: 3_600_000 });
-  // The next entry has the ledger forget the first send.
+  // The next entry expires the first send from the state machine's request table.
   world.runFor(58_000);
   desk.send(desk.leader, "order", { id: idOf("order") });
   expect([desk.receive(desk.leader).count, desk.receive(desk.leader).count]).toEqual([1, 0]);

@@ -1,6 +1,6 @@
 /**
- * Some nodes have an older program. While one of them is a member nothing is written that it could not read; the level
- * is raised once all are new, with crashes in between.
+ * Tests a rolling upgrade with crashes. While any member runs the older version, nothing is written that it cannot
+ * read. The feature level rises once all nodes are upgraded.
  */
 import { expect, test } from "vitest";
 import { olderOf, updateInTurn } from "../planted/scenarios/older-nodes.ts";

@@ -1,4 +1,4 @@
-/** Damage to different messages on different nodes is mended from each other; nobody stops or is admitted anew. */
+/** Tests that nodes repair corrupt messages from each other, without any node exiting or entering probation. */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { HurtCluster } from "./hurt-cluster.ts";
@@ -91,7 +91,7 @@ test("what no node has any more keeps nothing else back, is named, and ends at a
   expect(hurt.depth()).toBe(1);
   const lost = must(hurt.cluster.replica(leader), "a leader").lost.list(10);
   expect(lost).toMatchObject([{ queue: "q-5", messageId: expect.any(String) }]);
-  // Everybody is told: the next leader knows it, too.
+  // Discard on every node, so that the next leader knows about it too.
   for (const id of hurt.cluster.ids) hurt.cluster.replica(id)?.giveUpLost(lost, () => undefined);
   hurt.cluster.replica(leader)?.raft.stepDownFor("shutdown");
   hurt.cluster.world.runFor(60_000);
@@ -186,7 +186,7 @@ test("what a leader lacks and hands on is not given out by the next leader", () 
   cluster.world.runFor(2_000);
   cluster.replica(a)?.raft.stepDownFor("shutdown");
   cluster.world.runUntil(() => cluster.leader() === c, 10_000);
-  // The new leader has what it was given in memory. Only the node that is down has the message.
+  // The new leader has the corrupt body in its cache. Only the stopped node has the intact message.
   expect(hurt.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
   cluster.start(b);
   cluster.world.runFor(60_000);

@@ -1,4 +1,7 @@
-/** A cluster goes back to an older program: what the newer one wrote is no damage, and is there when it returns. */
+/**
+ * Tests a rollback to an older version. It must not treat data in a newer format as corrupt, and must leave that data
+ * intact for the newer version.
+ */
 import { must, type NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
@@ -6,12 +9,12 @@ import { SimCluster } from "../src/cluster/cluster.ts";
 import { plainWorkload } from "../src/workload/plan.ts";
 import { Workload } from "../src/workload/workload.ts";
 
-/** The version that only the newer program knows. It means there what 2 does here, for pages and for entries. */
+/** A format version that only the mocked newer program knows. It is equivalent to version 2, for pages and entries. */
 const NEWER = 9;
 const KNOWN = 2;
 const PAGE = 3;
 
-/** Which program runs. */
+/** Selects which program version the mock imitates. */
 const program = vi.hoisted(() => ({ isNewer: false }));
 
 vi.mock("@kqueuey/queue", async (load) => {
@@ -58,7 +61,7 @@ afterEach(() => {
 interface Running {
   readonly cluster: SimCluster;
   readonly workload: Workload;
-  /** Why each node ended by itself. */
+  /** The reason for which each node exited. */
   readonly ends: Map<NodeId, string>;
 }
 
@@ -77,7 +80,7 @@ function begin(): Running {
   return { cluster, workload, ends };
 }
 
-/** Every node is started twice, as a supervisor does, and ends because it is too old. */
+/** Starts every node twice, as a supervisor would, and expects each to reject the newer format. */
 function expectRefusals({ cluster, ends }: Running): void {
   for (let round = 0; round < 2; round++) {
     ends.clear();
@@ -87,7 +90,7 @@ function expectRefusals({ cluster, ends }: Running): void {
   }
 }
 
-/** The newer program is back: every node has what it had, and is believed. */
+/** Returns to the newer program and expects every node to have its whole log and not to be in probation. */
 function expectAllThere({ cluster }: Running, before: ReadonlyMap<NodeId, number>): void {
   program.isNewer = true;
   cluster.startAll();
@@ -99,7 +102,7 @@ function expectAllThere({ cluster }: Running, before: ReadonlyMap<NodeId, number
   }
 }
 
-/** Ends all processes; gives how far each node's log was on its disk. */
+/** Stops all processes and returns each node's durable index. */
 function endAll(cluster: SimCluster): Map<NodeId, number> {
   const durable = new Map<NodeId, number>();
   for (const id of cluster.ids) {

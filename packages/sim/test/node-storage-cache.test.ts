@@ -1,11 +1,11 @@
-/** How much of the newest entries a store keeps in memory: bodies are given out by leaders alone. */
+/** Tests the size of the store's cache of recent entries. Only leaders deliver bodies, so followers cache little. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { StoreHarness } from "./store-harness.ts";
 
 const CACHE_BYTES = 64 * 1024;
 
-/** Appends four times what the cache may hold; gives what it holds then. */
+/** Appends four times the cache's capacity and returns the number of cached bytes. */
 function cachedAfterTraffic(harness: StoreHarness): number {
   for (let bytes = 0; bytes < 4 * CACHE_BYTES; bytes += 4 * 500) {
     harness.append(4, { bodyBytesMax: 1_000, kills: 1 });

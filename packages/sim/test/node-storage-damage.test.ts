@@ -1,6 +1,6 @@
 /**
- * Damage in any kind of file is met, named, and never served. Where bytes of entries are damaged others have them;
- * otherwise the node comes back empty-handed, in probation.
+ * Tests that the store detects and reports corruption in every kind of file, and never serves corrupt data. Corrupt
+ * entry data is repaired from peers. After any other corruption the node restarts empty, in probation.
  */
 import { assert, logIndex, must, Prng } from "@kqueuey/base";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
@@ -8,10 +8,10 @@ import { TOY_FRAMING } from "@kqueuey/storage/testing";
 import { describe, expect, test, vi } from "vitest";
 import { StoreHarness } from "./store-harness.ts";
 
-// Whole nodes live through whole lives here: seconds on a busy machine.
+// Each test simulates long node lifetimes, which takes seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
-/** A node with a checkpoint, bodies in the log and bodies that were moved out of it. */
+/** Prepares a store with a checkpoint, bodies in the WAL and bodies that were compacted out of it. */
 function prepared(seed: number, others = false): StoreHarness {
   const harness = new StoreHarness(new Prng(seed), { cacheBytesMax: 0, others });
   harness.start();
@@ -20,7 +20,7 @@ function prepared(seed: number, others = false): StoreHarness {
     harness.settle();
   }
   harness.finishCheckpoint();
-  // Two thirds die, all over the place: the segments of the log become mostly dead and are copied.
+  // Remove two thirds of the bodies at random, so that the WAL segments become sparse and are compacted.
   const goal = harness.machine.refs().length / 3;
   while (harness.machine.refs().length > goal) {
     harness.append(1, { bodyBytesMax: 20, kills: 10 });
@@ -34,7 +34,7 @@ function prepared(seed: number, others = false): StoreHarness {
   return harness;
 }
 
-/** Every file of the node whose path matches. */
+/** Returns the paths of the non-empty files that match. */
 function filesLike(harness: StoreHarness, pattern: RegExp): string[] {
   return harness.disk
     .files()
@@ -48,7 +48,7 @@ function readAll(harness: StoreHarness, refs: readonly BodyRef[]): readonly Uint
   return read.value;
 }
 
-/** Whether the next start, or reading everything after it, says that the store is damaged. */
+/** Whether the store reports corruption on the next start, or when everything is read afterwards. */
 function damageIsMet(harness: StoreHarness): boolean {
   harness.crash("process");
   const opened = harness.open();
@@ -70,7 +70,7 @@ function damageIsMet(harness: StoreHarness): boolean {
   return false;
 }
 
-/** Flips a bit of the body wherever it lies. */
+/** Flips a bit of the body in every file that holds it. */
 function damage(harness: StoreHarness, { entry, offset }: BodyRef): void {
   const { data } = must(harness.entries.get(entry), "its entry");
   const length = TOY_FRAMING.recordLength(data, offset);
@@ -88,7 +88,7 @@ interface GroupAt {
   readonly at: number;
 }
 
-/** Two write groups of one block each, with bodies of which each has a whole record where the other has one. */
+/** Finds two single-block write groups with the same layout, so that their body records are at the same offsets. */
 function alikeGroups(harness: StoreHarness): readonly [GroupAt, GroupAt] {
   const seen = new Map<string, GroupAt>();
   for (const path of filesLike(harness, /wal\/.*seg$/)) {
@@ -129,7 +129,7 @@ describe("damage", () => {
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
       if (damageIsMet(harness)) met += 1;
     }
-    // A page file also holds units that nothing names any more: a flip there changes nothing.
+    // A page file also holds units that are no longer referenced, where a flipped bit is harmless.
     expect(met).toBeGreaterThanOrEqual(pattern.source === "manifest$" ? rounds : rounds / 2);
   });
 
@@ -141,7 +141,7 @@ describe("damage", () => {
       const path = random.pick(filesLike(harness, round % 2 === 0 ? /bodies-/ : /wal\/.*seg$/));
       const bytes = harness.disk.contents(path).length;
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
-      // Everything that was read was compared with the model. What the log itself says cannot be got from others.
+      // Every read was compared with the model. Corrupt WAL metadata cannot be repaired from peers.
       if (damageIsMet(harness) || harness.asked === 0) continue;
       mended += 1;
       const { asked } = harness;
@@ -167,7 +167,7 @@ describe("damage", () => {
       harness.append(1, { bodyBytesMax: 20, kills: 10 });
       harness.settle();
     }
-    // What came last stays in the log.
+    // The most recent bodies stay in the WAL.
     const moving = harness.machine.refs().filter(({ entry }) => entry <= last / 2);
     for (const ref of moving.filter((_, at) => at % 10 === 0)) damage(harness, ref);
     harness.finishCheckpoint();
@@ -216,7 +216,7 @@ describe("damage", () => {
       const lost = prepared(50);
       for (const path of filesLike(lost, pattern)) lost.disk.loseFile(path);
       const isCurrent = pattern.source === "current$";
-      // Without `current` the newest generation that there can be is the first: the same.
+      // Without `current` the store falls back to the first generation, which is the right one here.
       expect(damageIsMet(lost), `lost ${pattern}`).toBe(!isCurrent);
       const cut = prepared(51);
       for (const path of filesLike(cut, pattern)) cut.disk.cutFile(path, 10);

@@ -1,13 +1,13 @@
 /**
- * Faults planted below and above the store: each breaks one of the orders that it relies on, and the
- * random runs must notice. A run that would pass over them proves nothing.
+ * Tests the store's test harness with faults planted below and above the store. Each fault breaks an ordering that the
+ * store relies on, and the randomised runs must detect it, or they prove nothing.
  */
 import { assert, logIndex, Prng } from "@kqueuey/base";
 import type { Disk, FileHandle } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
 import { live, StoreHarness } from "./store-harness.ts";
 
-/** A disk on which syncs of files that `lies` accepts do nothing. */
+/** Wraps a disk so that fsyncs do nothing for the paths that `lies` accepts. */
 function lyingDisk(disk: Disk, lies: (path: string) => boolean): Disk {
   const paths = new Map<FileHandle, string>();
   return {
@@ -40,7 +40,7 @@ function lyingDisk(disk: Disk, lies: (path: string) => boolean): Disk {
   };
 }
 
-/** Whether one of a number of runs notices what was planted. */
+/** Whether any of 60 seeds fails. */
 function isNoticed(run: (seed: number) => void): boolean {
   for (let seed = 0; seed < 60; seed++) {
     try {
@@ -91,7 +91,7 @@ describe("a planted fault is noticed", () => {
           harness.append(4, { bodyBytesMax: 2_000, kills: 1 });
           harness.settle();
         }
-        // The machine goes on referring to the body; the store believes that it is gone.
+        // The state machine still refers to the body, but the store is notified that it is dead.
         const [entry] = [...harness.machine.live.keys()];
         assert(entry !== undefined, "something is alive");
         const count = harness.machine.live.get(entry)?.size ?? 0;

@@ -1,4 +1,4 @@
-/** A whole state goes from one node to another in pieces, through interruptions on either side. */
+/** Tests the transfer of a snapshot between two stores in chunks, with interruptions on either side. */
 import { assert, incarnation, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import {
   type Appended,
@@ -11,10 +11,10 @@ import {
 import { describe, expect, test, vi } from "vitest";
 import { StoreHarness } from "./store-harness.ts";
 
-// Whole nodes live through whole lives here: seconds on a busy machine.
+// Each test simulates long node lifetimes, which takes seconds on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
-/** A node with a checkpoint, bodies in the log and in body segments. */
+/** Prepares a store with a checkpoint and with bodies in both the WAL and body segments. */
 function sendingNode(seed: number, rounds = 60, others = false): StoreHarness {
   const harness = new StoreHarness(new Prng(seed), {
     cacheBytesMax: 4096,
@@ -61,7 +61,7 @@ function piece(sender: StoreHarness, snapshot: SnapshotSender, number: number): 
   return read.value;
 }
 
-/** What reading all pieces comes to: the first failure's code, if any. */
+/** Reads all chunks and returns the code of the first failure, if any. */
 function readAll(sender: StoreHarness, snapshot: SnapshotSender): string | undefined {
   for (let number = 0; number < snapshot.chunkCount; number++) {
     const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
@@ -70,7 +70,7 @@ function readAll(sender: StoreHarness, snapshot: SnapshotSender): string | undef
   return undefined;
 }
 
-/** Sends up to `limit` missing pieces in a random order; gives how many were sent. */
+/** Sends up to `limit` missing chunks in random order and returns how many were sent. */
 function transfer(
   nodes: { readonly sender: StoreHarness; readonly receiver: StoreHarness },
   ends: { readonly snapshot: SnapshotSender; readonly installer: SnapshotInstaller },
@@ -93,7 +93,7 @@ function transfer(
   return chosen.length;
 }
 
-/** Installs, and checks that the receiver has the sender's state at the snapshot. */
+/** Installs the snapshot and checks that the receiver has the sender's state as of the snapshot. */
 function finish(sender: StoreHarness, receiver: StoreHarness, installer: SnapshotInstaller): void {
   const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
   assert(installed.ok, `the snapshot is installed: ${JSON.stringify(installed)}`);
@@ -101,7 +101,7 @@ function finish(sender: StoreHarness, receiver: StoreHarness, installer: Snapsho
   receiver.restore();
   receiver.checkBodies();
   expect(receiver.store.firstIndex()).toBe(installed.value.index + 1);
-  // Life goes on from there, also after a power cut.
+  // The receiver must keep working afterwards, including across a power loss.
   receiver.append(5, { bodyBytesMax: 100, kills: 3 });
   receiver.settle();
   receiver.crash("power");
@@ -180,7 +180,7 @@ describe("a snapshot", () => {
         receiver.start();
         installer = beginInstall(receiver, snapshot.manifest);
       }
-      // A process that ends takes nothing written with it; the host's memory keeps it.
+      // A process crash loses no written data, because the page cache keeps it.
       if (kind === "process") expect(installer.missingCount).toBe(installer.chunkCount - sent);
       transfer({ sender, receiver }, { snapshot, installer });
       finish(sender, receiver, installer);
@@ -273,7 +273,7 @@ describe("a snapshot", () => {
   test("a vote that the log takes while the snapshot becomes the state is answered", () => {
     const sender = sendingNode(16, 2);
     const snapshot = offer(sender);
-    // After each event of the installation in turn, until it is over before the vote is asked for.
+    // Append the vote after each event of the installation in sequence, until the installation finishes first.
     for (let events = 0, isOver = false; !isOver; events++) {
       const receiver = new StoreHarness(new Prng(17));
       receiver.start();
@@ -314,7 +314,7 @@ describe("a snapshot", () => {
     receiver.settle();
     const installer = beginInstall(receiver, snapshot.manifest);
     transfer({ sender, receiver }, { snapshot, installer });
-    // By itself the log writes that all of it is durable, a while after the last append.
+    // Some time after the last append, the WAL writes a durability marker on its own.
     receiver.append(1, { bodyBytesMax: 10, kills: 0 });
     receiver.settle();
     receiver.disk.faults.writeError = { of: 1, outOf: 1 };

@@ -1,4 +1,4 @@
-/** A full disk stops what grows and lets go on what makes room; nothing is corrupted meanwhile. */
+/** Tests the store on a full disk: growth fails, operations that free space proceed, and nothing is corrupted. */
 import { Prng } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { StoreHarness } from "./store-harness.ts";

@@ -1,10 +1,10 @@
-/** The store of a node under random work and random crashes keeps what it promised. */
+/** Tests the durability of a node's store under random operations and random crashes. */
 import { Prng } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { live, StoreHarness } from "./store-harness.ts";
 
-/** A node with bounds so small that everything happens within a few hundred steps. */
+/** Creates a store with limits so small that every mechanism runs within a few hundred steps. */
 function smallNode(seed: number): StoreHarness {
   const random = new Prng(seed);
   return new StoreHarness(random, {

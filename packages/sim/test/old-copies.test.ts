@@ -1,4 +1,4 @@
-/** Directories of an hour ago are put back on one node after the other, the next once the last one is ready. */
+/** Tests nodes that restart on stale copies of their data directories, and the readiness that they report. */
 import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../src/cluster/cluster.ts";

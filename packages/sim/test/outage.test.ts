@@ -1,4 +1,7 @@
-/** Time that passed while no node ran has passed: what was promised in seconds is not late by it, nor early. */
+/**
+ * Tests that cluster time advances across an outage of all nodes, so that delays and leases expire neither late nor
+ * early.
+ */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Desk } from "./desk.ts";
@@ -6,7 +9,7 @@ import { Desk } from "./desk.ts";
 const OUTAGE_MS = 30_000;
 const DAY_MS = 86_400_000;
 
-/** All nodes lose their power and come back after a while; meanwhile somebody may set their clocks. */
+/** Cuts the power of all nodes and restarts them later. `meanwhile` runs just before the restart. */
 function outage(desk: Desk, lastsMs = OUTAGE_MS, meanwhile: () => void = () => undefined): void {
   const { cluster } = desk;
   for (const id of cluster.ids) cluster.crash(id, "power");
@@ -16,7 +19,7 @@ function outage(desk: Desk, lastsMs = OUTAGE_MS, meanwhile: () => void = () => u
   cluster.awaitLeader(30_000);
 }
 
-/** Until the message that is sent with a delay of 20 s, before an outage of 30 s, can be received. */
+/** Sends a message with a 20 s delay, causes an outage, and returns the time until the message is delivered. */
 function delayedUntil(desk: Desk, lastsMs = OUTAGE_MS, meanwhile?: () => void): number {
   const { world } = desk.cluster;
   desk.createQueue();

@@ -1,6 +1,6 @@
 /**
- * A node is lost for good and a new machine takes its place, while clients go on and more goes wrong: the leader dies
- * in the middle of it, the power fails everywhere, the newcomer is lost for a while, the old node comes back.
+ * Tests the replacement of a permanently lost node under load and further faults: the leader crashes, all nodes lose
+ * power, the new node goes down for a while, or the old node returns.
  */
 import { type NodeId, Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
@@ -28,7 +28,7 @@ function lose(cluster: SimCluster, id: NodeId | undefined, forMs: number): void 
   });
 }
 
-/** What goes wrong while the node is being replaced. */
+/** The faults that may occur during the replacement. */
 const TROUBLES: readonly ((
   cluster: SimCluster,
   who: { readonly old: NodeId; readonly newcomer: NodeId },
@@ -60,7 +60,7 @@ function replaceOne(seed: number): Direction {
       const trouble = random.pick(TROUBLES);
       world.schedule(random.between(1, 2_500), () => trouble(cluster, { old, newcomer }));
     }
-    // The operator says it until it is so.
+    // The operator repeats the membership change until it takes effect.
     const order = (): void => {
       const leader = cluster.leader();
       const raft = leader === undefined ? undefined : cluster.replica(leader)?.raft;
@@ -82,7 +82,7 @@ function replaceOne(seed: number): Direction {
   };
 }
 
-/** More with `PROPERTY_RUNS=20`, for a longer hunt. */
+/** Set `PROPERTY_RUNS=20` to run 20 times as many seeds. */
 const SEEDS = Array.from(
   { length: 15 * Number(process.env["PROPERTY_RUNS"] ?? 1) },
   (_, at) => at + 1,

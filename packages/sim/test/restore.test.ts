@@ -1,4 +1,4 @@
-/** A copy of a running cluster's state makes a new cluster, of as many nodes as one likes. */
+/** Tests restoring a backup of a running cluster into a new cluster of any size. */
 import { assert, monotonic, must, type NodeId } from "@kqueuey/base";
 import { Restoration } from "@kqueuey/replica";
 import type { SnapshotSender, StoreResult } from "@kqueuey/storage";
@@ -14,11 +14,11 @@ const PATIENCE_MS = 60_000;
 interface Copy {
   readonly manifest: Uint8Array;
   readonly pieces: readonly Uint8Array[];
-  /** In time of the world. */
+  /** In virtual time. */
   readonly madeAtMs: number;
 }
 
-/** Waits for the answer to what is asked in the engine's next turn. */
+/** Runs `request` in the engine's next loop iteration and waits for its result. */
 function ask<T>(
   cluster: SimCluster,
   node: NodeId,
@@ -52,7 +52,7 @@ function copyOf(cluster: SimCluster, node: NodeId): Copy {
   return { manifest: manifest.slice(), pieces, madeAtMs: cluster.world.nowMs };
 }
 
-/** What became of putting the copy back at a node that was never started. */
+/** Restores the backup on a stopped node. Returns "done" or the error message. */
 function restore(cluster: SimCluster, nodeId: NodeId, copy: Copy): string {
   const disk = cluster.disk(nodeId);
   const restoration = new Restoration(

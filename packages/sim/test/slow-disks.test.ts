@@ -1,4 +1,4 @@
-/** Every disk takes most of a second for a write: the cluster goes on at that pace. */
+/** Tests that the cluster stays available when every write to every disk takes most of a second. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { SimCluster } from "../src/cluster/cluster.ts";

@@ -1,4 +1,6 @@
-/** Log that nothing needs is given back soon, whether or not anybody sends: after a purge, and on a full disk. */
+/**
+ * Tests that unneeded WAL segments are reclaimed promptly even without new sends: after a purge, and on a full disk.
+ */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { HurtCluster } from "./hurt-cluster.ts";
@@ -6,7 +8,7 @@ import { HurtCluster } from "./hurt-cluster.ts";
 const SEGMENT_BYTES = 64 * 1024;
 const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);
 
-/** Checkpoints by the amount of log alone would not come here. */
+/** Creates a cluster with a backlog. The checkpoint threshold is so high that log volume alone never triggers one. */
 function makeCluster(): HurtCluster {
   const hurt = new HurtCluster({
     cacheBytesMax: 0,
@@ -17,7 +19,7 @@ function makeCluster(): HurtCluster {
   return hurt;
 }
 
-/** What a log without anything in it may keep: the segment that is written, those ahead, and spare ones. */
+/** The segments that an empty WAL may keep: the active one, the preallocated ones and the spares. */
 const SEGMENTS_EMPTY = 6;
 
 function logSegments({ cluster }: HurtCluster): number[] {

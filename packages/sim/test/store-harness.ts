@@ -1,7 +1,7 @@
 /**
- * One node's store under virtual time with a toy state machine on it, and the model that says what must be
- * true after every restart: everything that was reported durable is there, the state is the log's, every
- * living body can be read and is the one that was sent.
+ * Runs one node's store under virtual time with a toy state machine, and checks it against a model after every restart.
+ * Everything reported as durable must be present, the state must match the log, and every live body must be readable
+ * and intact.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -40,20 +40,20 @@ import { World } from "../src/world.ts";
 
 export const GROUP: GroupId = groupId(0);
 const CLUSTER = new Uint8Array(16).fill(7);
-/** Virtual ms after which something that should have happened did not. */
+/** The virtual time after which a wait fails. */
 const PATIENCE_MS = 60_000;
 
 export interface HarnessOptions {
   readonly segmentBytes?: number;
   readonly bodySegmentBytes?: number;
   readonly cacheBytesMax?: number;
-  /** Puts something between the store and its disk: a planted fault. */
+  /** Wraps the store's disk, to plant a fault. */
   readonly between?: (disk: Disk) => Disk;
-  /** There are other replicas, which have all that was ever durable here. */
+  /** Whether there are peers that can repair anything that was ever durable on this node. */
   readonly others?: boolean;
 }
 
-/** Random work and crashes, then a check of everything. What the store promises is asserted all along. */
+/** Runs random operations and crashes, asserting the store's guarantees throughout, and ends with a full check. */
 export function live(harness: StoreHarness, steps: number): void {
   const { random } = harness;
   harness.start();
@@ -87,12 +87,12 @@ export class StoreHarness {
   readonly disk: SimulatedDisk;
   readonly random: Prng;
   readonly #options: HarnessOptions;
-  /** Every entry ever appended and not voided, by index; the model's log. */
+  /** The model's log: every appended entry that was not truncated, by index. */
   readonly entries = new Map<number, Entry>();
-  /** Every entry ever appended, by `index:term`: one that was voided may be back after a crash. */
+  /** Every entry ever appended, keyed by `index:term`, because a truncated entry may reappear after a crash. */
   readonly everAppended = new Map<string, Entry>();
   last = 0;
-  /** Everything up to here was reported durable. */
+  /** The highest index that was reported durable. */
   durable = 0;
   lastTerm = 1;
   machine = new ToyMachine();
@@ -100,9 +100,9 @@ export class StoreHarness {
   failure: StoreFailure | undefined;
   checkpoints = 0;
   restarts = 0;
-  /** What the others were asked for, because it was damaged here. */
+  /** The number of repair requests made to peers. */
   asked = 0;
-  /** Most body segments seen at a time: whether anything was moved at all. */
+  /** The peak number of body segments, which shows whether compaction ran. */
   bodySegmentsMost = 0;
 
   constructor(random: Prng, options: HarnessOptions = {}) {
@@ -122,7 +122,7 @@ export class StoreHarness {
     return monotonic(this.world.nowMs);
   }
 
-  /** Opens the node; the state is not restored yet. */
+  /** Opens the node's storage without restoring the state. */
   open(): OpenNodeResult {
     const started = this.disk.start();
     const disk = this.#options.between?.(started) ?? started;
@@ -162,7 +162,7 @@ export class StoreHarness {
     return opened;
   }
 
-  /** Opens the node and brings the machine to where it was. */
+  /** Opens the node's storage and restores the state machine. */
   start(): void {
     const opened = this.open();
     assert(opened.ok, `the store opens: ${JSON.stringify(opened)}`);
@@ -171,7 +171,7 @@ export class StoreHarness {
     this.restore();
   }
 
-  /** Loads the checkpoint, checks it against the model, replays the log. */
+  /** Loads the checkpoint, checks it against the model and replays the log. */
   restore(): void {
     const { store } = this;
     this.machine = new ToyMachine();
@@ -191,7 +191,7 @@ export class StoreHarness {
     this.#checkState(this.machine);
   }
 
-  /** The model begins anew, as a node does whose state was damaged. */
+  /** Resets the model, as a node does after its state was found corrupt. */
   forget(): void {
     this.entries.clear();
     this.everAppended.clear();
@@ -199,7 +199,7 @@ export class StoreHarness {
     this.durable = 0;
   }
 
-  /** The model is another node's up to `index`: after its snapshot was installed. */
+  /** Copies another node's model up to `index`, after that node's snapshot was installed. */
   adoptModel(other: StoreHarness, index: number): void {
     this.forget();
     for (let at = 1; at <= index; at++) {
@@ -218,7 +218,7 @@ export class StoreHarness {
     this.restarts += 1;
   }
 
-  /** Appends entries; does not wait. */
+  /** Appends entries without waiting for them to be durable. */
   append(count: number, options: { readonly bodyBytesMax: number; readonly kills: number }): void {
     const entries: Entry[] = [];
     for (let at = 0; at < count; at++) entries.push(this.#makeEntry(options));
@@ -232,12 +232,12 @@ export class StoreHarness {
     this.store.append({ hardState, entries }, (result) => {
       if (storage !== this.storage || !result.ok) return;
       const { index, term: ofTerm } = result.value;
-      // An entry of the same term is the same entry; of another, it was voided meanwhile.
+      // The same index and term identify the same entry. A different term means that it was truncated meanwhile.
       if (this.entries.get(index)?.term === ofTerm) this.durable = Math.max(this.durable, index);
     });
   }
 
-  /** Applies what is durable and not applied yet, up to `limit` entries. */
+  /** Applies up to `limit` durable entries. */
   apply(limit: number, committed: number = this.durable): void {
     const upTo = Math.min(committed, this.machine.appliedIndex + limit);
     while (this.machine.appliedIndex < upTo) {
@@ -247,7 +247,7 @@ export class StoreHarness {
     }
   }
 
-  /** Replaces what is not durable by entries of a new term. */
+  /** Replaces the entries that are not yet durable with entries of a new term. */
   overwrite(): void {
     const from = Math.max(this.durable, this.machine.appliedIndex) + 1;
     if (from > this.last) return;
@@ -257,7 +257,7 @@ export class StoreHarness {
     this.append(this.random.between(1, 3), { bodyBytesMax: 200, kills: 1 });
   }
 
-  /** Begins a checkpoint if none is running. */
+  /** Starts a checkpoint unless one is running. */
   checkpoint(): boolean {
     const index = logIndex(this.machine.appliedIndex);
     if (index === 0) return false;
@@ -268,7 +268,7 @@ export class StoreHarness {
     });
   }
 
-  /** Time passes; the store is ticked and pumped as its replica would. */
+  /** Advances time, ticking and pumping the store as its replica would. */
   run(durationMs: number): void {
     const end = this.world.nowMs + durationMs;
     while (this.world.nowMs < end) {
@@ -280,13 +280,13 @@ export class StoreHarness {
     }
   }
 
-  /** Runs until everything appended is durable and applied. */
+  /** Runs until every appended entry is durable and applied. */
   settle(): void {
     this.#wait(() => this.durable === this.last, "appends become durable");
     this.apply(Number.MAX_SAFE_INTEGER);
   }
 
-  /** Takes a checkpoint to its end. */
+  /** Takes a checkpoint and waits until it has finished. */
   finishCheckpoint(): void {
     this.#wait(() => !this.store.stats().checkpointRunning, "the checkpoint before ends");
     const before = this.checkpoints;
@@ -295,7 +295,7 @@ export class StoreHarness {
     this.#wait(() => !this.store.stats().checkpointRunning, "the checkpoint settles");
   }
 
-  /** Reads living bodies, a few at random or all, and compares. */
+  /** Reads all live bodies, or `limit` random ones, and compares them with the model. */
   checkBodies(limit?: number): void {
     let refs: readonly BodyRef[] = this.machine.refs();
     if (limit !== undefined) refs = this.random.shuffle(refs).slice(0, limit);
@@ -310,7 +310,7 @@ export class StoreHarness {
     }
   }
 
-  /** Reads entries as a follower's catch-up would, and compares. */
+  /** Reads entries as a follower's catch-up would, and compares them with the model. */
   checkEntries(from: number): void {
     const first = Math.max(from, this.store.firstIndex());
     if (first > this.last) return;
@@ -323,7 +323,7 @@ export class StoreHarness {
     for (const entry of read.value) this.#compare(entry);
   }
 
-  /** Runs a request to its completion. */
+  /** Runs a request to completion. */
   call<T>(request: (done: (result: StoreResult<T>) => void) => void): StoreResult<T> {
     let result: StoreResult<T> | undefined;
     request((answer) => {
@@ -381,7 +381,7 @@ export class StoreHarness {
     assert(equalBytes(entry.data, expected.data), `entry ${entry.index} has its data`);
   }
 
-  /** What was reported durable is there; of what was not, anything that was once handed over may be. */
+  /** Checks that every durable entry was recovered. Beyond those, any entry that was ever appended may be present. */
   #checkRecovered(): void {
     const { recovered } = this.store;
     assert(recovered.last.index >= this.durable, "nothing durable is lost");
@@ -413,7 +413,7 @@ export class StoreHarness {
     return toyBody(data.subarray(ref.offset, ref.offset + length));
   }
 
-  /** The machine's state is what the model's log says at its index. */
+  /** Checks that the state machine equals the result of applying the model's log up to its index. */
   #checkState(machine: ToyMachine): void {
     const model = new ToyMachine();
     const nobody = { bodiesBorn: () => undefined, bodiesDied: () => undefined };

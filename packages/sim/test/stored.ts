@@ -1,4 +1,4 @@
-/** What a test wants stored, one message at a time, and how much of what was acknowledged is still there. */
+/** Sends messages one at a time and counts the acknowledged ones, to compare with what a node still has. */
 import { ByteWriter, type NodeId, wallTime } from "@kqueuey/base";
 import { encodeSend, type QueueId } from "@kqueuey/queue";
 import { GROUP, type SimCluster } from "../src/cluster/cluster.ts";
@@ -9,12 +9,12 @@ import { Workload } from "../src/workload/workload.ts";
 const BODY_BYTES = 200;
 
 export class Stored {
-  /** Sends that were answered with success. */
+  /** The number of acknowledged sends. */
   acknowledged = 0;
   readonly #cluster: SimCluster;
   readonly #queue: QueueId;
 
-  /** Makes a queue: there must be a leader. */
+  /** Creates a queue. The cluster must have a leader. */
   constructor(cluster: SimCluster) {
     this.#cluster = cluster;
     const workload = new Workload(cluster, plainWorkload(1_000));
@@ -22,7 +22,7 @@ export class Stored {
     this.#queue = workload.queue;
   }
 
-  /** Asks a node to store a message. */
+  /** Sends a message through a node without waiting for the response. */
   send(by: NodeId): void {
     const { random } = this.#cluster;
     const body = new Uint8Array(BODY_BYTES);
@@ -52,7 +52,7 @@ export class Stored {
     }
   }
 
-  /** Messages in the state of a node; 0 without a node. */
+  /** Returns the number of messages in the node's state, or 0 if there is no such node. */
   keptBy(id: NodeId | undefined): number {
     const machine = id === undefined ? undefined : this.#cluster.replica(id)?.machine;
     const view = machine?.describe(this.#queue);

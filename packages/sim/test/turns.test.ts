@@ -1,4 +1,4 @@
-/** How much one step of the engine does at most: work is counted, never time. */
+/** Tests that one step of the engine does a bounded amount of work. Work is measured in operations, not in time. */
 import { ByteWriter, must, type NodeId, wallTime } from "@kqueuey/base";
 import {
   COMMAND_OPERATIONS_MAX,
@@ -17,13 +17,13 @@ import type { Checker } from "../src/checkers/checker.ts";
 import { GROUP, SimCluster } from "../src/cluster/cluster.ts";
 import { crc32 } from "../src/digests.ts";
 
-/** What is applied in a step, and the last entry of it, which began below that. */
+/** The budget of a step plus one full entry, because the last entry may start just below the budget. */
 const OPERATIONS_MAX = 1_024 + 1_024 + COMMAND_OPERATIONS_MAX;
 const QUEUE = queueId(5);
-/** Before the first command of an entry. */
+/** The size of the header before the first command of an entry. */
 const ENTRY_HEADER_BYTES = 16;
 
-/** Counts the operations of what a node applies between two of its steps. */
+/** Records the largest number of operations that each node applies in one step. */
 class Turns implements Checker {
   readonly name = "turns";
   readonly promise = "a step applies a bounded number of operations";
@@ -83,7 +83,7 @@ const send = command((writer) =>
   encodeSend(writer, { ...about, messages: Array(COMMAND_OPERATIONS_MAX).fill(message) }, crc32),
 );
 
-/** Asks the leader for all of it at once, and runs until all is answered. */
+/** Submits all requests to the leader at once and runs until all have completed. */
 function ask(cluster: SimCluster, requests: readonly EngineRequest[]): EngineReply[] {
   const engine = must(cluster.engine(must(cluster.leader(), "a leader")), "its engine");
   const replies: EngineReply[] = [];

@@ -1,4 +1,4 @@
-/** Disks are seldom full all at once. Nobody frees anything here: the queue is drained, and that has to do. */
+/** Tests clusters in which only some disks are full. No operator frees space, so draining the queue must be enough. */
 import type { NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { UnevenDisks } from "./uneven-disks.ts";

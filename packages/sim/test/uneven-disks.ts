@@ -1,19 +1,19 @@
-/** Three nodes with a backlog, of which some have little room left. */
+/** A three-node cluster with a backlog, in which selected disks can be made almost full. */
 import { must, type NodeId } from "@kqueuey/base";
 import type { ClusterOptions } from "../src/cluster/cluster.ts";
 import { HurtCluster } from "./hurt-cluster.ts";
 
 const SEGMENT_BYTES = 256 * 1024;
-/** Half of it holds a checkpoint; all of it holds no backlog. */
+/** Half of the reserve is enough for a checkpoint, but all of it is too small for the backlog. */
 const RESERVE_BYTES = 240 * 1024;
-/** Each takes a block of the log: more than a node has made ahead. */
+/** Each send takes one WAL block, and together they need more than a node has preallocated. */
 const SENDS = 400;
-/** Virtual time after which a node that is not back never will be. */
+/** The virtual time within which a node must recover. */
 const PATIENCE_MS = 60_000;
 
 export class UnevenDisks {
   readonly hurt: HurtCluster;
-  /** Messages so far. */
+  /** The number of messages sent so far. */
   sent = 0;
 
   constructor(seed: number, options: Partial<ClusterOptions> = {}) {
@@ -35,7 +35,7 @@ export class UnevenDisks {
     return [must(one, "a follower"), must(other, "another")];
   }
 
-  /** Leaves them less than a segment of the log takes. */
+  /** Leaves these nodes with less free space than one WAL segment. */
   fill(ids: readonly NodeId[]): void {
     for (const id of ids) {
       const disk = this.hurt.cluster.disk(id);
@@ -44,14 +44,14 @@ export class UnevenDisks {
     }
   }
 
-  /** Throws when they are refused for good. */
+  /** Sends a large backlog. Throws if the sends keep being rejected. */
   sendMany(): void {
     for (let send = 0; send < SENDS; send++) {
       this.hurt.sendTogether(Array.from({ length: 4 }, () => `message-${this.sent++}`));
     }
   }
 
-  /** It has all that the leader has, counts, and has room. */
+  /** Whether the node has caught up with the leader, is ready and has free space. */
   isBack(id: NodeId): boolean {
     const { cluster } = this.hurt;
     const leader = cluster.leader();

@@ -1,4 +1,4 @@
-/** Checkpoints that are whole, and that the program can't read: it ends, and the one that can finds everything. */
+/** Tests intact checkpoints that the program cannot decode: it must exit and leave them for a version that can. */
 import { QueueMachine } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { SimCluster } from "../src/cluster/cluster.ts";

@@ -1,7 +1,7 @@
 /**
- * A node's log on a simulated disk beside a model of it: random appends, truncations, snapshots,
- * reclaims and crashes, and after each crash the question whether what was recovered is what the log
- * may say: everything reported durable, nothing that was never asked for, in one order over all groups.
+ * Runs a node's WAL on a simulated disk next to a model, with random appends, truncations, snapshots, reclamation and
+ * crashes. After each crash the recovered state must contain everything reported as durable and nothing that was never
+ * appended, and must be a prefix of one order across all groups.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -32,11 +32,11 @@ import { type CrashKind, SimulatedDisk } from "../src/disk/disk.ts";
 import type { DiskFaults } from "../src/disk/disk-faults.ts";
 import { World } from "../src/world.ts";
 
-/** What a group's log is, as far as the model knows. */
+/** The model of one Raft group's log. */
 class ModelGroup {
   hardState: HardState | undefined;
   marker: SnapshotMarker | undefined;
-  /** The log begins after it; reclaiming may move it up to what is covered. */
+  /** The log starts after this point. Reclamation may advance it up to the checkpointed index. */
   base = { index: 0, term: 0 };
   entries = new Map<number, Entry>();
   last = { index: 0, term: 0 };
@@ -65,12 +65,12 @@ class ModelGroup {
   }
 }
 
-/** The smallest things that a crash leaves done or not done. */
+/** The atomic units of an append: a crash leaves each one either done or not done. */
 type Step =
   | { readonly kind: "preface"; readonly group: GroupId; readonly request: WalAppend }
   | { readonly kind: "entry"; readonly group: GroupId; readonly entry: Entry };
 
-/** Options of one run. */
+/** The options of one run. */
 export interface WalRunOptions {
   readonly seed: number;
   readonly actions: number;
@@ -87,16 +87,16 @@ export class WalHarness {
   readonly random: Prng;
   readonly medium: SimulatedDisk;
   readonly config: Partial<WalConfig>;
-  /** State after every step up to what was recovered last. */
+  /** The model's state after the steps that are known to be durable. */
   #groups = new Map<GroupId, ModelGroup>();
   #steps: Step[] = [];
-  /** Steps of completed appends. */
+  /** The number of steps whose appends have completed. */
   #durable = 0;
-  /** Indexes up to which the machine is checkpointed, and committed: never truncated again. */
+  /** Each group's checkpointed index. Entries up to it are committed and never truncated. */
   readonly #covered = new Map<GroupId, number>();
   #wal: Wal | undefined;
   #nextByte = 0;
-  /** After errors of the disk. */
+  /** The number of restarts after disk errors. */
   restarts = 0;
   #pinned: SegmentId | undefined;
 
@@ -119,7 +119,7 @@ export class WalHarness {
     return must(this.#wal, "the log is open");
   }
 
-  /** Begins to open the log as a new process does; the answer comes with time. */
+  /** Starts opening the WAL as a new process would. `result` is set once enough virtual time has passed. */
   startOpening(): { result: OpenWalResult | undefined } {
     const opening: { result: OpenWalResult | undefined } = { result: undefined };
     const ports = {
@@ -133,7 +133,7 @@ export class WalHarness {
     return opening;
   }
 
-  /** Opens the log and waits for the answer. */
+  /** Opens the WAL and waits for the result. */
   open(): OpenWalResult {
     const opening = this.startOpening();
     const done = this.world.runUntil(() => opening.result !== undefined, 1_000_000);
@@ -149,14 +149,14 @@ export class WalHarness {
     this.#pinned = undefined;
   }
 
-  /** Opens and compares; a text if what was recovered is wrong. */
+  /** Opens the WAL and compares it with the model. Returns a description of any mismatch. */
   reopen(): string | undefined {
     const opened = this.open();
     if (opened.kind !== "open") return `not opened: ${JSON.stringify(opened, textOf)}`;
     return this.check(opened.recovered.groups);
   }
 
-  /** Compares with every state that the log may be in now; a text if it is in none. */
+  /** Compares the recovered groups with every permitted state. Returns a description if none matches. */
   check(groups: ReadonlyMap<GroupId, RecoveredGroup>): string | undefined {
     const tried: string[] = [];
     for (;;) {
@@ -177,7 +177,7 @@ export class WalHarness {
 
   #replayed = 0;
 
-  /** Runs random actions; a text as soon as something is wrong. */
+  /** Runs random actions. Returns a description of the first mismatch, if any. */
   run(actions: number, crashKinds: readonly CrashKind[]): string | undefined {
     for (let i = 0; i < actions; i++) {
       const wrong = this.act(crashKinds);
@@ -186,7 +186,7 @@ export class WalHarness {
     return undefined;
   }
 
-  /** A log that the disk's errors ended: the process stops, and the next one finds a disk that works. */
+  /** Restarts after a disk error has failed the WAL. The disk has no errors during the recovery. */
   #restartAfterFailure(): string | undefined {
     this.replayDurable();
     this.crash(this.random.pick(["power", "process"]));
@@ -216,7 +216,7 @@ export class WalHarness {
     return undefined;
   }
 
-  /** Before a crash: what was reported durable must be there, so the model starts from it. */
+  /** Advances the model to the durable steps, which must all survive the coming crash. */
   replayDurable(): void {
     for (; this.#replayed < this.#durable; this.#replayed++) {
       this.#apply(must(this.#steps[this.#replayed], "a durable step"));
@@ -227,7 +227,7 @@ export class WalHarness {
     this.wal.tick(monotonic(this.world.nowMs));
   }
 
-  /** Lets everything that was accepted become durable and confirmed. */
+  /** Runs until every accepted append is durable and confirmed. */
   settle(): void {
     for (let i = 0; i < 20; i++) {
       this.world.runFor(100);
@@ -328,7 +328,7 @@ export class WalHarness {
     return entries;
   }
 
-  /** Remembers an append's steps; how many there are then. */
+  /** Records the steps of an append and returns the new total number of steps. */
   #record(group: GroupId, request: WalAppend): number {
     const preface: Step = { kind: "preface", group, request };
     this.#steps.push(preface);
@@ -341,7 +341,7 @@ export class WalHarness {
     return this.#steps.length;
   }
 
-  /** The group once everything accepted is done. */
+  /** Returns the group's state once all accepted appends have completed. */
   #ahead(group: GroupId): ModelGroup {
     return this.#aheadGroups.get(group) ?? new ModelGroup();
   }
@@ -356,7 +356,7 @@ export class WalHarness {
     applyStep(this.#groups, step);
   }
 
-  /** Up to here the group is durable and nothing that waits changes it: what a checkpoint may cover. */
+  /** Returns the highest durable index that no pending append changes, which is what a checkpoint may cover. */
   #settledLast(group: GroupId): number {
     this.replayDurable();
     const ahead = this.#ahead(group);
@@ -376,13 +376,13 @@ export class WalHarness {
       const wrong = compareGroup(model ?? new ModelGroup(), found, this.#covered.get(group) ?? 0);
       if (wrong !== undefined) return `group ${group}: ${wrong}`;
     }
-    // The model goes on from here; what it expected beyond was lost with the crash.
+    // The model continues from this state. Any later steps were lost in the crash.
     this.#aheadGroups = new Map();
     for (const [group, model] of this.#groups) this.#aheadGroups.set(group, model.copy());
     return undefined;
   }
 
-  /** The data of every entry in every group's log, read back. */
+  /** Reads back the data of every entry of every group and compares it with the model. */
   #checkData(recovered: ReadonlyMap<GroupId, RecoveredGroup>): string | undefined {
     for (const [group, found] of recovered) {
       const model = this.#groups.get(group);
@@ -399,7 +399,7 @@ export class WalHarness {
             placements.length(i),
           );
           if (lacking.has(index)) {
-            // What is damaged is told as it was written, so that others can be asked for it; and only what is damaged.
+            // A corrupt entry must keep its original checksum so that peers can repair it, and must really be corrupt.
             if (crc32(entry.data) !== placements.crc(i)) return `checksum of lacking ${index}`;
             if (equalBytes(bytes, entry.data)) return `entry ${index} lacks nothing`;
             continue;

@@ -1,14 +1,15 @@
+/** Tests the WAL against a model under random operations, crashes, disk errors and corruption. */
 import type { Placements, RecoveredGroup } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
 import { WalHarness, type WalRunOptions } from "./wal-harness.ts";
 
-/** Seeds 1 … `count`, or as many times more as KQUEUEY_SEEDS says. */
+/** Returns the seeds from 1 to `count`, multiplied by KQUEUEY_SEEDS if that is set. */
 function seeds(count: number): number[] {
   const times = Number(process.env["KQUEUEY_SEEDS"] ?? 1);
   return Array.from({ length: count * times }, (_, i) => i + 1);
 }
 
-/** One run: opens, acts at random with crashes, and says what went wrong. */
+/** Opens a WAL and runs random actions and crashes. Returns a description of any mismatch. */
 function runOnce(options: WalRunOptions): string | undefined {
   const harness = new WalHarness(options);
   const opened = harness.open();
@@ -16,7 +17,7 @@ function runOnce(options: WalRunOptions): string | undefined {
   return harness.run(options.actions, options.crashKinds ?? ["power", "process"]);
 }
 
-/** A log with some history, all of it durable and confirmed, its process ended. */
+/** Returns a WAL with a random history that is entirely durable and confirmed. */
 function settledLog(seed: number): WalHarness {
   const harness = new WalHarness({ seed, actions: 0 });
   expect(harness.open().kind).toBe("open");
@@ -101,7 +102,7 @@ describe("damage below what was confirmed", () => {
       const segments = harness.wal.segments();
       harness.crash("power");
       const segment = harness.random.pick(segments);
-      // Mostly where something was written: segments are not full.
+      // Usually aim at the start of the segment, because segments are not full.
       const reach = harness.random.chance(3, 4) ? 8_192 : segment.bytes;
       const position = harness.random.between(0, reach - 1);
       harness.medium.flipBit(segmentFile(segment.id), position, harness.random.between(0, 7));

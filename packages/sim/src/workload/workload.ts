@@ -1,4 +1,6 @@
-/** All clients of a simulated run, from the plan; they use the cluster and write down what they saw. */
+/**
+ * Creates all clients of a run from its plan. The clients call the cluster and record what they observe in the history.
+ */
 import { assert, must, type Prng } from "@kqueuey/base";
 import type { QueueAttributes, QueueId, QueueMachine } from "@kqueuey/queue";
 import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
@@ -19,6 +21,7 @@ import { Worker } from "./worker.ts";
 const DRAINERS_PER_QUEUE = 3;
 const CREATION_LIMIT_MS = 120_000;
 
+/** Controls the clients through the phases of a run: queue creation, load and drain. */
 export class Workload {
   readonly history: History = new History();
   readonly #stage: Stage;
@@ -40,7 +43,7 @@ export class Workload {
     });
   }
 
-  /** Creates the plan's queues, the targets of dead letters first; needs a leader. */
+  /** Creates the plan's queues in reverse order, so that dead-letter queues exist first. Requires a leader. */
   createQueues(): void {
     const { plan, queues, cluster } = this.#stage;
     const client = this.#newClient();
@@ -75,12 +78,12 @@ export class Workload {
     return { ...DEFAULT_ATTRIBUTES, ...times, ...kindOf(planned), deadLetter };
   }
 
-  /** The plan's first queue. */
+  /** The id of the plan's first queue. */
   get queue(): QueueId {
     return must(this.#stage.queues[0], "the queues were created").id;
   }
 
-  /** All clients begin. */
+  /** Starts all clients. */
   start(): void {
     const stage = this.#stage;
     const { senders, workers, readers, administrators, movers } = stage.plan;
@@ -96,7 +99,7 @@ export class Workload {
     for (let i = 0; i < movers; i++) new Mover(stage, this.#newClient()).run();
   }
 
-  /** A client whose requests are counted from now on, if the plan says so, once its session is open. */
+  /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
   #newCountingClient(): Client {
     const client = this.#newClient();
     const { plan } = this.#stage;
@@ -108,12 +111,12 @@ export class Workload {
     return client;
   }
 
-  /** Only workers go on. */
+  /** Stops all clients except the workers. */
   stopSending(): void {
     this.#stage.isSending = false;
   }
 
-  /** More and better workers, so that a backlog is gone soon. */
+  /** Stops all misbehaviour and adds workers, so that the backlog drains quickly. */
   drain(): void {
     const stage = this.#stage;
     stage.isCalm = true;
@@ -125,16 +128,16 @@ export class Workload {
     }
   }
 
-  /** True when no sender or administrator waits for an answer any more. */
+  /** True when no sender, administrator or mover is waiting for a response. */
   get quiet(): boolean {
     return this.#stage.busy === 0;
   }
 
-  /** Whether nothing is left in any queue that is still used. */
+  /** Whether all queues in use are empty. */
   isEmpty(machine: QueueMachine): boolean {
     const { queues, passing } = this.#stage;
     const seen = this.#seen;
-    // Asked after every step of the world, most of which change nothing.
+    // The result is cached because this is called after every simulated event, and most events change nothing.
     if (seen?.machine === machine && seen.index === machine.appliedIndex) return seen.isEmpty;
     const isEmpty = [...queues, ...passing].every(({ id }) => {
       const view = machine.describe(id);
@@ -144,7 +147,7 @@ export class Workload {
     return isEmpty;
   }
 
-  /** What is left, in words. */
+  /** Describes the remaining work, for the report of a liveness violation. */
   describeRest(machine: QueueMachine | undefined): string {
     const { queues, passing } = this.#stage;
     const rest = [...queues, ...passing].map(({ id, name }) => {
@@ -154,17 +157,17 @@ export class Workload {
     return `quiet ${this.quiet}, available/in flight/delayed ${rest.join(", ")}`;
   }
 
-  /** Effective tombstones so far. */
+  /** The number of successful tombstones so far. */
   get tombstones(): number {
     return this.#workers.reduce((sum, worker) => sum + worker.tombstones, 0);
   }
 
-  /** Sends acknowledged so far. */
+  /** The number of acknowledged messages so far. */
   get acknowledged(): number {
     return this.#senders.reduce((sum, sender) => sum + sender.acknowledged, 0);
   }
 
-  /** Sends refused because the disk was full. */
+  /** The number of messages rejected because the disk was full. */
   get refused(): number {
     return this.#senders.reduce((sum, sender) => sum + sender.refused, 0);
   }

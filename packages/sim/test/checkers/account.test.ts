@@ -1,4 +1,6 @@
-/** The checkers that compare with the auditor's account: each lets a true run pass and finds a lie. */
+/**
+ * Tests the checkers that compare with the auditor's model. Each must accept a correct run and report a falsified one.
+ */
 
 import { groupId, logIndex, term } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
@@ -30,7 +32,7 @@ function bookFor(make: (auditor: Auditor) => Checker): LogBook {
   return new LogBook([new LogMatching(auditor), make(auditor)]);
 }
 
-/** One message, sent at 0 and granted at 100 until 1,100. */
+/** Builds a log with one message, sent at time 0 and leased from 100 to 1,100. */
 function grantedA(make: (auditor: Auditor) => Checker): LogBook {
   return bookFor(make)
     .apply(0, ...creation(1, "orders"), send("a", { request: 1 }))
@@ -240,7 +242,9 @@ describe("audited-delays", () => {
 describe("audited-dead-letters", () => {
   const make = (auditor: Auditor): Checker => new AuditedDeadLetters(auditor);
   const deadLetter = { queueId: queueId(2), group: groupId(0), maximumReceives: 1 };
-  /** Granted at 100 under token 1, a dead letter at 1,100, granted there at 1,200. */
+  /**
+   * The message is granted at 100 with token 1, dead-lettered at 1,100 and granted from the dead-letter queue at 1,200.
+   */
   const book = (): LogBook =>
     bookFor(make)
       .apply(0, ...creation(1, "orders", { deadLetter }), ...creation(2, "dead"), send("a"))
@@ -257,7 +261,7 @@ describe("audited-dead-letters", () => {
   });
 
   test("finds a grant from where it had left", () => {
-    // Another message is granted late under token 2; somebody was given the first one instead.
+    // The log grants another message with token 2, but the client receives the first message instead.
     const late = book().apply(1_300, send("b")).apply(1_400, receive());
     const { history } = new HistoryBook().receive([60, 70], [{ ...first, token: 2 }]);
     expect(late.end(history)).toEqual(["a: left orders at 3, granted at 6"]);
@@ -272,7 +276,7 @@ describe("current-reads", () => {
     return new HistoryBook().call([from, to], { kind: "describe", queue: "orders" }, answer)
       .history;
   };
-  /** Empty from 10 on, one message from 100, two from 200. */
+  /** The queue is empty from time 10, holds one message from 100 and two from 200. */
   const book = (): LogBook =>
     bookFor(make)
       .apply(0, ...creation(1, "orders"))

@@ -1,4 +1,4 @@
-/** The checkers that watch nodes: each lets a true run pass and finds a node that does what it must not. */
+/** Tests the checkers that observe nodes. Each must accept a correct run and report a node that breaks its property. */
 import { incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { bodyRecordsOf } from "@kqueuey/queue";
 import { type Entry, encodeMembership, type Membership as Group } from "@kqueuey/raft";
@@ -55,7 +55,7 @@ describe("log-matching", () => {
     const content = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one);
     expect(content.applyAt(2, flipped(two.data.length - 1)).end(NOTHING)).toEqual([]);
     const state = newBook().applyAt(1, one).applyAt(1, two).applyAt(2, one);
-    // The checksum of the content is part of the state that all share.
+    // The body's checksum is part of the replicated state.
     const [record = 0] = bodyRecordsOf(two.data) ?? [];
     expect(state.applyAt(2, flipped(record + 4)).end(NOTHING)).toHaveLength(1);
   });
@@ -172,7 +172,7 @@ describe("membership", () => {
       lastIncarnation: one,
     };
   };
-  /** The others have `durable` each; then node 1 leads and its commit goes from 5 to 9. */
+  /** Gives the other nodes the `durable` indexes, then advances the commit index of leader 1 from 5 to 9. */
   function commitNine(membership: Group, durable: readonly number[]): string[] {
     const book = newBook();
     durable.forEach((index, i) => {
@@ -281,7 +281,7 @@ describe("cluster-time", () => {
     };
     expect(outage(13_400)).toEqual([]);
     expect(outage(5_600)).toEqual(["at the end it is 7887 ms behind"]);
-    // A new cluster has not written its time down yet.
+    // A new cluster has not persisted its time yet.
     expect(newBook(true).step(1, 9_500).apply(1_100).end(NOTHING)).toEqual([]);
   });
 });

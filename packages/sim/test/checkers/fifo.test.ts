@@ -1,4 +1,4 @@
-/** The checkers of FIFO queues: each lets a true run pass and finds a lie. */
+/** Tests the checkers of FIFO queues. Each must accept a correct run and report a falsified one. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import type { Checker } from "../../src/checkers/checker.ts";
@@ -16,7 +16,7 @@ import { creation, LogBook, receive, requestId, sendFifo, tombstone } from "./lo
 
 const FIFO = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
-/** The FIFO queue "orders" with a, b and c of one group. */
+/** Builds the FIFO queue "orders" with the messages a, b and c in one group. */
 function bookFor(make: (auditor: Auditor) => Checker): LogBook {
   const auditor = new Auditor();
   const checkers = [new LogMatching(auditor), new Counters(auditor), make(auditor)];
@@ -27,7 +27,7 @@ function bookFor(make: (auditor: Auditor) => Checker): LogBook {
   );
 }
 
-/** As a client was told: a has number 1, b number 2 and so on. */
+/** Builds a message as a client received it. Message a has sequence number 1, b has 2 and c has 3. */
 function told(body: "a" | "b" | "c", token: number, grantedAt: number): GrantedMessage {
   const messageId = messageIdOf(1, 1 + "abc".indexOf(body));
   return { body, messageId, token, receiveCount: 1, grantedAt, deadline: grantedAt + 1_000 };

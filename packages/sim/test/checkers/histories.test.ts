@@ -1,3 +1,6 @@
+/**
+ * Tests the history checks with a table of small handwritten histories, each of which is valid or has one violation.
+ */
 import { describe, expect, test } from "vitest";
 import { attributeLinearizability } from "../../src/checkers/attribute-linearizability.ts";
 import { judgeHistory } from "../../src/checkers/check-history.ts";
@@ -21,7 +24,9 @@ function sentA(): HistoryBook {
   return new HistoryBook().send([0, 10], [A]);
 }
 
-/** Delivered under token 1 in cluster time 1,000 to 2,000, which is 1,000 ms later than the clients' clock. */
+/**
+ * Message a is delivered with token 1 and a lease of one second. Cluster time is 1,000 ms ahead of the clients' clock.
+ */
 function deliveredA(): HistoryBook {
   return sentA().receive([20, 30], [{ ...A, token: 1, grantedAt: 1_025, deadline: 2_025 }]);
 }
@@ -30,7 +35,7 @@ interface Case {
   readonly judge: HistoryJudge;
   readonly about: string;
   readonly book: HistoryBook;
-  /** What is found, or nothing. */
+  /** The expected violation, or undefined if the history is valid. */
   readonly finds?: string;
 }
 

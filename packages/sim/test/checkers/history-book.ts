@@ -1,4 +1,4 @@
-/** Writes histories by hand, a line a call, for the tests of those who judge them. */
+/** A builder for handwritten client histories, one method call per client call, for the tests of the checkers. */
 import type {
   Answer,
   AttributeValues,
@@ -10,10 +10,10 @@ import type {
 } from "../../src/history/event.ts";
 import { History } from "../../src/history/history.ts";
 
-/** When a call is made and answered, ms; `never`: it gets no answer. */
+/** The invocation and completion times of a call, in ms. "never" means that the call does not complete. */
 export type Span = readonly [from: number, to: number | "never"];
 
-/** A grant of a message by its body; the rest has defaults. */
+/** A grant, identified by its body and token. The other fields have defaults. */
 export type BookedGrant = Partial<GrantedMessage> & {
   readonly body: string;
   readonly token: number;
@@ -34,7 +34,7 @@ export class HistoryBook {
     return this;
   }
 
-  /** A send of messages that get the ids 1, 2, … unless said otherwise. */
+  /** Adds a send. By default its messages get the ids 1, 2 and so on. */
   send(
     span: Span,
     messages: readonly NewMessage[],

@@ -1,6 +1,6 @@
 /**
- * Writes a log by hand and has it applied: by the real machine, or by one that heard something else. The checkers
- * are told as they are by a cluster.
+ * A builder for handwritten logs. It applies entries to real state machines and notifies checkers as a cluster would.
+ * To simulate a faulty replica, the machine can be given a different entry than the checkers.
  */
 import {
   ByteWriter,
@@ -52,13 +52,13 @@ export function encode(write: (writer: ByteWriter) => void): Uint8Array {
   return writer.take();
 }
 
-/** A request id and its name, by number. */
+/** Builds a request id and its key from a number. */
 export function requestId(number: number): { readonly id: RequestId; readonly key: string } {
   const hash = new Uint8Array(16).fill(number);
   return { id: { kind: "hash", hash }, key: requestKeyOf(hash) };
 }
 
-/** The commands of a queue's creation, which gets the id `id`: those of ids 1, 2, … in order. */
+/** Builds the commands that create queue `id`. Queues must be created in id order, starting at 1. */
 export function creation(
   id: number,
   name: string,
@@ -95,7 +95,7 @@ function recordOf(body: string): BodyRecord {
   };
 }
 
-/** To the FIFO queue 1, each message in the group "g" unless said otherwise, under its body as deduplication id. */
+/** Builds a send to FIFO queue 1. Each body is also its own deduplication id. */
 export function sendFifo(bodies: readonly string[], group = "g"): Uint8Array {
   const messages = bodies.map((body) => ({
     ...recordOf(body),
@@ -106,7 +106,7 @@ export function sendFifo(bodies: readonly string[], group = "g"): Uint8Array {
   return encode((to) => encodeSendFifo(to, command, crc32));
 }
 
-/** To the standard queue 1: each body with its message group, or with none. */
+/** Builds a send to standard queue 1 from a map of bodies to optional message groups. */
 export function sendGrouped(groups: Readonly<Record<string, string | undefined>>): Uint8Array {
   const messages = Object.entries(groups).map(([body, group]) => ({
     ...recordOf(body),
@@ -147,14 +147,14 @@ export function tombstone(at: number, token: number, request?: number): Uint8Arr
   return encode((to) => encodeTombstone(to, { requestId: id, queueId: queueId(1), leases }));
 }
 
-/** Has a lease end `ms` from now, also one that is over. */
+/** Builds an extension that ends the lease `ms` from now, even if it has already expired. */
 export function extend(at: number, token: number, ms: number): Uint8Array {
   const leases = [{ sequence: sequence(at), token: fencingToken(token), ms }];
   const about = { requestId: NO_REQUEST_ID, queueId: queueId(1) };
   return encode((to) => encodeExtend(to, { ...about, leases, revives: true }));
 }
 
-/** Begins to move what is in a queue, to another one or back to where it came from. */
+/** Builds the start of a move task, to queue `to` or back to each message's source queue. */
 export function startMove(
   from: number,
   options: { to?: number; perSecond?: number; task?: number } = {},
@@ -214,12 +214,12 @@ const STATUS: RaftStatus = {
   peers: [],
 };
 
-/** A Raft state as observers see it: a follower's of three, but for `changes`. */
+/** Returns the Raft status of a follower in a three-node cluster, with `changes` applied. */
 export function statusOf(changes: Partial<RaftStatus> = {}): RaftStatus {
   return { ...STATUS, ...changes };
 }
 
-/** Nodes that apply what they are told, and the checkers that watch them. */
+/** Drives a set of state machines and the checkers that observe them. */
 export class LogBook {
   readonly #checkers: readonly Checker[];
   readonly #restarts = new Map<number, number>();
@@ -230,13 +230,13 @@ export class LogBook {
     this.#checkers = checkers;
   }
 
-  /** Node 1 applies an entry at cluster time `atMs`. */
+  /** Applies an entry on node 1 at cluster time `atMs`. */
   apply(atMs: number, ...commands: Uint8Array[]): this {
     this.#index += 1;
     return this.applyAt(1, entryAt(this.#index, atMs, commands));
   }
 
-  /** A node applies an entry; `told` is what the observers are told that it was. */
+  /** Applies `entry` on a node and reports `reported` to the checkers. */
   applyAt(id: number, entry: Entry, told: Entry = entry): this {
     const node = nodeId(id);
     const machine = this.machine(id);
@@ -245,7 +245,7 @@ export class LogBook {
     return this;
   }
 
-  /** A node passes over an entry that is not for its machine. */
+  /** Skips an entry that is not meant for the state machine, such as a no-op. */
   skip(id: number, entry: Entry): this {
     const machine = this.machine(id);
     machine.skip(entry.index);
@@ -276,20 +276,20 @@ export class LogBook {
     };
   }
 
-  /** A node made a step, after which it is as `changes` says. */
+  /** Reports a step of a node, after which its Raft status has `changes`. */
   step(id: number, nowMs: number, changes: Partial<RaftStatus> = {}): this {
     for (const checker of this.#checkers) checker.stepped?.(this.view(id, changes), nowMs);
     return this;
   }
 
-  /** The node's process ended, and another one begins. */
+  /** Reports a restart of the node. */
   start(id: number): this {
     this.#restarts.set(id, 1 + (this.#restarts.get(id) ?? 0));
     for (const checker of this.#checkers) checker.started?.(nodeId(id));
     return this;
   }
 
-  /** The run is over; gives what was found, in words. */
+  /** Ends the run and returns the descriptions of all violations. */
   end(history: History): string[] {
     const nodes = [...this.#machines.keys()].map((id) => this.view(id));
     for (const checker of this.#checkers) checker.ended?.({ drained: true, nodes, history });

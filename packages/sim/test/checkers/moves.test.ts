@@ -1,4 +1,4 @@
-/** The checker of move tasks: it lets a true run pass and finds a lie. */
+/** Tests the checker of move tasks. It must accept a correct run and report a falsified one. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { AuditedDeadLetters } from "../../src/checkers/audited-dead-letters.ts";
@@ -19,7 +19,7 @@ function book(): LogBook {
   return new LogBook(checkers);
 }
 
-/** Three messages of queue 1, which a task is to move to queue 2, two a second. */
+/** Starts a task that moves three messages from queue 1 to queue 2, by default two per second. */
 function started(perSecond = 2): LogBook {
   return book()
     .apply(0, ...creation(1, "orders"), ...creation(2, "other"), send("a"), send("b"), send("c"))

@@ -1,3 +1,4 @@
+/** Verifies that docs/internals/checkers.md mentions every checker and that each checker's file is named after it. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { allCheckers } from "../../src/checkers/index.ts";

@@ -1,4 +1,4 @@
-/** The checker of message groups on standard queues: lets a true run pass and finds a lie. */
+/** Tests the fairness checker of standard queues. It must accept a correct run and report a falsified one. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { LogMatching } from "../../src/checkers/log-matching.ts";
@@ -10,7 +10,7 @@ import { creation, entryAt, LogBook, receive, sendGrouped } from "./log-book.ts"
 
 const FAIRNESS = { inFlightMin: 2, inFlightPercent: 50 };
 
-/** a … d are of one group, which has a and b in flight; e is of another one, f of none. All were sent at once. */
+/** Messages a to d are in one group, with a and b in flight. Message e is in another group and f in none. */
 function book(): LogBook {
   const auditor = new Auditor();
   return new LogBook([new LogMatching(auditor), new QuietFirst(auditor)])

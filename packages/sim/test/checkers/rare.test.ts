@@ -1,4 +1,4 @@
-/** What few clients ask for: the account follows the machine, and lies about it are found. */
+/** Tests the model and the checkers on rarely used features: revived leases and in-flight limits. */
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { Counters } from "../../src/checkers/counters.ts";
@@ -9,7 +9,7 @@ import { creation, entryAt, extend, LogBook, receive, requestId, send } from "./
 
 const { history: NO_HISTORY } = new HistoryBook();
 
-/** The queue "orders", whose leases last a second, with a and b. */
+/** Builds the queue "orders", with one-second leases and the messages a and b. */
 function book(): LogBook {
   const auditor = new Auditor();
   const checkers = [new LogMatching(auditor), new Counters(auditor), new Answers(auditor)];
