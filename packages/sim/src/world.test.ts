@@ -35,8 +35,8 @@ function runWorld(seed: number): { readonly planned: Planned[]; readonly ran: Pl
   return { planned, ran };
 }
 
-describe("the world", () => {
-  it("runs everything in order of time, and of scheduling for one time", () => {
+describe("World", () => {
+  it("tasks run in order of time, and in scheduling order at the same time", () => {
     for (let seed = 1; seed <= 50; seed++) {
       const { planned, ran } = runWorld(seed);
       const sorted = [...planned].sort((a, b) => a.atMs - b.atMs || a.order - b.order);
@@ -44,7 +44,7 @@ describe("the world", () => {
     }
   });
 
-  it("stops before what is due after its end, and stands at its end then", () => {
+  it("runFor and runUntil leave later tasks pending and advance the clock to their limit", () => {
     const world = new World();
     const ran: string[] = [];
     world.schedule(5, () => world.schedule(0, () => ran.push("at once")));

@@ -18,7 +18,7 @@ export class World {
     a.atMs === b.atMs ? a.order < b.order : a.atMs < b.atMs,
   );
   /** The zero-delay tasks, in order. They run after all of `#tasks` that are due at the same time. */
-  #atOnce: (() => void)[] = [];
+  #immediate: (() => void)[] = [];
   /** The index of the next zero-delay task to run. */
   #next = 0;
   #nowMs = 0;
@@ -37,10 +37,10 @@ export class World {
 
   /** Runs `task` after `delayMs` virtual ms, following all tasks already scheduled for that time. */
   schedule(delayMs: number, task: () => void): void {
-    assert(delayMs >= 0, "the past cannot be scheduled");
+    assert(delayMs >= 0, "the delay must not be negative");
     const atMs = this.#nowMs + delayMs;
     if (atMs === this.#nowMs) {
-      this.#atOnce.push(task);
+      this.#immediate.push(task);
       return;
     }
     this.#order += 1;
@@ -52,10 +52,10 @@ export class World {
     const first = this.#tasks.peek();
     // Heap tasks that are due now were scheduled before any zero-delay task, so they run first.
     const isLater = first === undefined || first.atMs > this.#nowMs;
-    const atOnce = isLater ? this.#takeAtOnce() : undefined;
-    if (atOnce !== undefined) {
+    const immediate = isLater ? this.#takeImmediate() : undefined;
+    if (immediate !== undefined) {
       this.#steps += 1;
-      atOnce();
+      immediate();
       return true;
     }
     if (first === undefined) return false;
@@ -66,12 +66,12 @@ export class World {
     return true;
   }
 
-  #takeAtOnce(): (() => void) | undefined {
-    const task = this.#atOnce[this.#next];
+  #takeImmediate(): (() => void) | undefined {
+    const task = this.#immediate[this.#next];
     if (task === undefined) return undefined;
     this.#next += 1;
-    if (this.#next === this.#atOnce.length) {
-      this.#atOnce = [];
+    if (this.#next === this.#immediate.length) {
+      this.#immediate = [];
       this.#next = 0;
     }
     return task;
@@ -79,7 +79,7 @@ export class World {
 
   /** Returns the time of the next task, or infinity if there is none. */
   #nextMs(): number {
-    if (this.#next < this.#atOnce.length) return this.#nowMs;
+    if (this.#next < this.#immediate.length) return this.#nowMs;
     return this.#tasks.peek()?.atMs ?? Number.POSITIVE_INFINITY;
   }
 

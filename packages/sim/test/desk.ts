@@ -76,7 +76,7 @@ export class Desk {
   makeLead(node: NodeId): void {
     const { cluster } = this;
     for (let tries = 0; this.leader !== node; tries++) {
-      assert(tries < 50, `node ${node} leads before long`);
+      assert(tries < 50, `node ${node} was not elected in 50 failovers`);
       const before = this.leader;
       this.loseLeader();
       cluster.start(before);
@@ -98,16 +98,16 @@ export class Desk {
   /** Sends a request to a node and advances time until it responds. */
   ask(node: NodeId, request: EngineRequest): EngineReply {
     let answer: EngineReply | undefined;
-    const engine = must(this.cluster.engine(node), "the node is up");
+    const engine = must(this.cluster.engine(node), "a running node");
     engine.call(GROUP, request, (reply) => {
       answer = reply;
     });
     const { world } = this.cluster;
     assert(
       world.runUntil(() => answer !== undefined, PATIENCE_MS),
-      "an answer in time",
+      "the node did not respond in time",
     );
-    return must(answer, "an answer");
+    return must(answer, "a response");
   }
 
   command(node: NodeId, encode: (writer: ByteWriter) => void): EngineReply {
@@ -162,7 +162,7 @@ export class Desk {
     });
     const command = writer.take();
     const reply = this.ask(node, { kind: "receive", command, waitMs: more.waitMs ?? 0 });
-    assert(reply.kind === "granted", `a grant, not ${JSON.stringify(reply)}`);
+    assert(reply.kind === "granted", `expected a grant, got ${JSON.stringify(reply)}`);
     return reply.grant;
   }
 

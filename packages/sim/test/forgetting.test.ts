@@ -11,7 +11,7 @@ import { Stored } from "./stored.ts";
 /** More than the number of effects in the startup of a node with a corrupt disk. */
 const EFFECTS_MAX = 400;
 
-interface Patient {
+interface CorruptNode {
   readonly cluster: SimCluster;
   readonly id: NodeId;
   readonly image: DiskImage;
@@ -20,7 +20,7 @@ interface Patient {
 }
 
 /** Prepares a stopped follower with a log, a checkpoint and a corrupt disk. Its peers are down and cannot help it. */
-function hurtFollower(hurt: (disk: SimulatedDisk) => void): Patient {
+function corruptFollower(corrupt: (disk: SimulatedDisk) => void): CorruptNode {
   const cluster = new SimCluster({ seed: 31, nodes: 3, checkpointEveryBytes: 4 * 1024 });
   const { world } = cluster;
   cluster.startAll();
@@ -36,9 +36,9 @@ function hurtFollower(hurt: (disk: SimulatedDisk) => void): Patient {
   const disk = cluster.disk(id);
   assert(
     disk.files().some(({ path }) => path.endsWith("/manifest")),
-    "it has a checkpoint",
+    "the follower must have a checkpoint",
   );
-  hurt(disk);
+  corrupt(disk);
   return { cluster, id, image: disk.image(), durable };
 }
 
@@ -46,7 +46,10 @@ function hurtFollower(hurt: (disk: SimulatedDisk) => void): Patient {
  * Starts the node, cuts its power before `effect`, restarts it and returns its state. Returns undefined if the startup
  * has fewer effects.
  */
-function startTwice({ cluster, id, image, durable }: Patient, effect: number): string | undefined {
+function startTwice(
+  { cluster, id, image, durable }: CorruptNode,
+  effect: number,
+): string | undefined {
   const { world } = cluster;
   cluster.disk(id).restore(image);
   cluster.start(id);
@@ -64,39 +67,42 @@ function startTwice({ cluster, id, image, durable }: Patient, effect: number): s
   // A node without any state first queries its peers, which know that it had state.
   if (status === undefined) return phase ?? "ended";
   if (status.probation) return "probation";
-  return status.lastIndex >= durable ? "whole" : `believes in ${status.lastIndex} entries`;
+  return status.lastIndex >= durable ? "intact" : `trusts a log of ${status.lastIndex} entries`;
 }
 
-function damageManifest(disk: SimulatedDisk): void {
+function corruptManifest(disk: SimulatedDisk): void {
   for (const { path } of disk.files()) {
     if (path.endsWith("/manifest")) disk.overwrite(path, 16, new Uint8Array(64));
   }
 }
 
 /** Flips a bit in the middle of the WAL. */
-function damageLog(disk: SimulatedDisk): void {
+function corruptWal(disk: SimulatedDisk): void {
   const segment = must(
     disk.files().find(({ path }) => path.endsWith(".seg")),
-    "a segment of the log",
+    "a WAL segment",
   );
   disk.flipBit(segment.path, 4_096 + 20, 3);
 }
 
 test.each([
-  ["a damaged checkpoint", damageManifest],
-  ["a damaged log", damageLog],
-  ["a lost log", (disk: SimulatedDisk): void => disk.wipe("wal")],
+  ["a corrupt checkpoint", corruptManifest],
+  ["a corrupt WAL", corruptWal],
+  ["a lost WAL", (disk: SimulatedDisk): void => disk.wipe("wal")],
   ["a lost checkpoint", (disk: SimulatedDisk): void => disk.wipe("groups")],
-])("after %s a node is whole or in probation, whenever its start was cut short", (_, hurt) => {
-  const patient = hurtFollower(hurt);
-  const found = new Map<string, number>();
-  let effect = 1;
-  for (; effect <= EFFECTS_MAX; effect++) {
-    const became = startTwice(patient, effect);
-    if (became === undefined) break;
-    if (!found.has(became)) found.set(became, effect);
-  }
-  expect(effect, "the start has a last effect").toBeLessThan(EFFECTS_MAX);
-  const wrong = [...found.keys()].filter((became) => became !== "probation" && became !== "whole");
-  expect(wrong).toEqual([]);
-});
+])(
+  "after %s a node is intact or in probation, wherever a power loss interrupts its startup",
+  (_, corrupt) => {
+    const node = corruptFollower(corrupt);
+    const found = new Map<string, number>();
+    let effect = 1;
+    for (; effect <= EFFECTS_MAX; effect++) {
+      const state = startTwice(node, effect);
+      if (state === undefined) break;
+      if (!found.has(state)) found.set(state, effect);
+    }
+    expect(effect, "the startup has a finite number of effects").toBeLessThan(EFFECTS_MAX);
+    const wrong = [...found.keys()].filter((state) => state !== "probation" && state !== "intact");
+    expect(wrong).toEqual([]);
+  },
+);

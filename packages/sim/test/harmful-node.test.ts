@@ -28,36 +28,36 @@ function busyCluster(): {
   return { cluster, workload, deaths };
 }
 
-test("a leader whose state is not that of the others stops, and they do not", () => {
+test("a leader whose state diverges from the majority exits, and the followers keep running", () => {
   const { cluster, deaths } = busyCluster();
-  const wrong = must(cluster.leader(), "a leader");
-  const { machine } = must(cluster.replica(wrong), "its replica");
+  const diverged = must(cluster.leader(), "a leader");
+  const { machine } = must(cluster.replica(diverged), "its replica");
   Object.defineProperty(machine, "chainHash", { get: () => "00000000deadbeef" });
   expect(cluster.world.runUntil(() => deaths.length > 0, 20_000)).toBe(true);
   cluster.world.runFor(1_000);
   expect(deaths).toHaveLength(1);
-  expect(deaths[0]).toMatch(new RegExp(`^${wrong}: state of group 0 .* a majority`));
+  expect(deaths[0]).toMatch(new RegExp(`^${diverged}: state of group 0 .* a majority`));
 });
 
-test("a node that was started more often than the log can record does its leader no harm", () => {
+test("a follower whose boot counter is too large for a log record does not crash the leader", () => {
   const { cluster, workload, deaths } = busyCluster();
   const leader = must(cluster.leader(), "a leader");
-  const often = must(
+  const follower = must(
     cluster.ids.find((id) => id !== leader),
     "a follower",
   );
-  cluster.crash(often, "process");
-  const meta = cluster.disk(often).contents("node.meta");
+  cluster.crash(follower, "process");
+  const meta = cluster.disk(follower).contents("node.meta");
   const writer = new ByteWriter();
   writer.raw(meta.subarray(0, 24));
   writer.u53(2 ** 48);
   writer.raw(meta.subarray(32, 44));
   writer.u32(crc32(writer.view()));
-  cluster.disk(often).overwrite("node.meta", 0, writer.take());
-  cluster.start(often);
+  cluster.disk(follower).overwrite("node.meta", 0, writer.take());
+  cluster.start(follower);
   const before = workload.acknowledged;
   cluster.world.runFor(2_500);
   expect(deaths).toEqual([]);
   expect(workload.acknowledged).toBeGreaterThan(before);
-  expect(must(cluster.replica(often), "its replica").raft.status().leader).not.toBe(0);
+  expect(must(cluster.replica(follower), "its replica").raft.status().leader).not.toBe(0);
 });

@@ -21,7 +21,7 @@ import { crc32 } from "../src/digests.ts";
 
 const QUEUE = queueId(5);
 /** A second queue, whose traffic only serves to grow the log. */
-const PASSING = queueId(6);
+const FILLER_QUEUE = queueId(6);
 const BODY_BYTES = 300;
 /** The virtual time after which a call is considered to have failed. */
 const PATIENCE_MS = 60_000;
@@ -33,14 +33,14 @@ export class HurtCluster {
     this.cluster = new SimCluster({ seed: 1, nodes: 3, ...options });
     this.cluster.startAll();
     this.cluster.awaitLeader(30_000);
-    for (const id of [QUEUE, PASSING]) {
-      const about = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
+    for (const id of [QUEUE, FILLER_QUEUE]) {
+      const fields = { attributes: DEFAULT_ATTRIBUTES, extra: new Map(), tags: new Map() };
       const queue = {
         requestId: NO_REQUEST_ID,
         queueId: id,
         name: `q-${id}`,
         placement: 1,
-        ...about,
+        ...fields,
       };
       this.ask((writer) => encodeCreateQueue(writer, queue));
     }
@@ -58,11 +58,11 @@ export class HurtCluster {
 
   /** Sends messages until one is rejected with STORAGE_FULL. Returns how many were accepted. */
   sendUntilFull(): number {
-    for (let taken = 0; ; taken++) {
-      const command = sendOf([`more-${taken}`], QUEUE);
+    for (let accepted = 0; ; accepted++) {
+      const command = sendOf([`more-${accepted}`], QUEUE);
       const reply = this.#try({ kind: "command", command });
-      if (reply?.kind === "failed" && reply.code === "STORAGE_FULL") return taken;
-      if (reply?.kind !== "outcome") throw new Error(`no sent message: ${JSON.stringify(reply)}`);
+      if (reply?.kind === "failed" && reply.code === "STORAGE_FULL") return accepted;
+      if (reply?.kind !== "outcome") throw new Error(`the send failed: ${JSON.stringify(reply)}`);
     }
   }
 
@@ -83,7 +83,7 @@ export class HurtCluster {
 
   receive(queue = QUEUE): Granted {
     const reply = this.#call(receiveOf(queue));
-    if (reply.kind !== "granted") throw new Error(`a grant, not ${JSON.stringify(reply)}`);
+    if (reply.kind !== "granted") throw new Error(`expected a grant, got ${JSON.stringify(reply)}`);
     return reply;
   }
 
@@ -111,12 +111,12 @@ export class HurtCluster {
 
   /** Flips a bit in the message's body, in every file of the node that holds it and matches `kind`. */
   hurt(id: NodeId, name: string, kind = /./): void {
-    this.#change(id, { name, kind, at: BODY_BYTES / 2 });
+    this.#flipBit(id, { name, kind, at: BODY_BYTES / 2 });
   }
 
   /** Flips a bit in the framing before the body: the message's length, its command or its entry header. */
   hurtAround(id: NodeId, name: string, kind = /./): void {
-    this.#change(id, { name, kind, at: -60 });
+    this.#flipBit(id, { name, kind, at: -60 });
   }
 
   /**
@@ -126,18 +126,20 @@ export class HurtCluster {
   outlive(count: number): string[] {
     const kept = Array.from({ length: count }, (_, i) => `kept-${i}`);
     const isMoved = (): boolean =>
-      this.cluster.ids.every((id) => kept.every((name) => this.#placesOf(id, name, /bodies-/) > 0));
+      this.cluster.ids.every((id) =>
+        kept.every((name) => this.#filesHolding(id, name, /bodies-/) > 0),
+      );
     for (let round = 0; round < 400; round++) {
       if (isMoved()) return kept;
       this.send(kept.slice(round, round + 1));
-      const passing = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
-      this.send(passing, PASSING);
-      this.tombstone(this.receive(PASSING));
+      const filler = Array.from({ length: 10 }, (_, i) => `passing-${round}-${i}`);
+      this.send(filler, FILLER_QUEUE);
+      this.tombstone(this.receive(FILLER_QUEUE));
     }
-    throw new Error("nothing is moved out of the log");
+    throw new Error("compaction did not move the messages out of the WAL");
   }
 
-  #placesOf(id: NodeId, name: string, kind: RegExp): number {
+  #filesHolding(id: NodeId, name: string, kind: RegExp): number {
     const disk = this.cluster.disk(id);
     const files = disk.files().filter(({ path }) => kind.test(path));
     return files.filter(({ path }) => Buffer.from(disk.contents(path)).includes(`<${name}>`))
@@ -156,7 +158,7 @@ export class HurtCluster {
     return this.#call({ kind: "command", command: writer.take() });
   }
 
-  #change(
+  #flipBit(
     id: NodeId,
     to: { readonly name: string; readonly kind: RegExp; readonly at: number },
   ): void {
@@ -193,7 +195,7 @@ export class HurtCluster {
       if (reply !== undefined && reply.kind !== "failed") return reply;
       cluster.world.runFor(100);
     }
-    throw new Error(`no answer to ${request.kind}:\n${cluster.trace.slice(-40).join("\n")}`);
+    throw new Error(`no response to ${request.kind}:\n${cluster.trace.slice(-40).join("\n")}`);
   }
 }
 
@@ -214,12 +216,12 @@ function sendOf(names: readonly string[], queue: typeof QUEUE): Uint8Array {
 
 function receiveOf(queue: typeof QUEUE, visibilityTimeoutMs?: number): EngineRequest {
   const writer = new ByteWriter();
-  const what = { requestId: NO_REQUEST_ID, queueId: queue, limit: 10, maxBytes: 1_000_000 };
-  encodeReceive(writer, { ...what, visibilityTimeoutMs });
+  const fields = { requestId: NO_REQUEST_ID, queueId: queue, limit: 10, maxBytes: 1_000_000 };
+  encodeReceive(writer, { ...fields, visibilityTimeoutMs });
   return { kind: "receive", command: writer.take(), waitMs: 0 };
 }
 
 function nameIn(record: Uint8Array): string {
-  const { body } = must(readBodyRecord(record), "a whole record");
+  const { body } = must(readBodyRecord(record), "an intact record");
   return (decodeUtf8(body) ?? "").replace(/\.*$/, "").slice(1, -1);
 }

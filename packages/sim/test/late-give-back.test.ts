@@ -3,7 +3,7 @@ import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Desk, idOf } from "./desk.ts";
 
-test("a lease that nobody took is given back at once, and its receive does not count", () => {
+test("an undelivered grant is undone immediately and does not count as a receive", () => {
   const desk = new Desk();
   desk.createQueue();
   desk.send(desk.leader, "job");
@@ -14,7 +14,7 @@ test("a lease that nobody took is given back at once, and its receive does not c
   expect([again.count, again.receiveCounts[0]]).toEqual([1, 1]);
 });
 
-test("a lease that its client got through another node is not given back by the first", () => {
+test("a late undo has no effect if the client received the grant through another node", () => {
   const desk = new Desk();
   desk.createQueue();
   desk.send(desk.leader, "job");
@@ -29,7 +29,7 @@ test("a lease that its client got through another node is not given back by the 
   expect(desk.receive(quick, { id: idOf("other worker") }).count).toBe(0);
 });
 
-test("nor when another leader answered in between", () => {
+test("a late undo has no effect if another leader replayed the grant in between", () => {
   const desk = new Desk();
   const { cluster } = desk;
   desk.createQueue();

@@ -5,7 +5,7 @@ import { Desk, idOf, keyOf } from "./desk.ts";
 
 const MINUTES_4 = 240_000;
 
-test("a send that is tried again after four minutes is stored once", () => {
+test("a send retried after four minutes is stored once", () => {
   const desk = new Desk();
   desk.createQueue();
   const first = desk.send(desk.leader, "order", { id: idOf("order") });
@@ -16,7 +16,7 @@ test("a send that is tried again after four minutes is stored once", () => {
   expect([desk.receive(desk.leader).count, desk.receive(desk.leader).count]).toEqual([1, 0]);
 });
 
-test("also when nothing else was asked of the cluster for some seconds", () => {
+test("a late retry is stored once even if the cluster was idle before it", () => {
   const desk = new Desk();
   desk.createQueue();
   const { world } = desk.cluster;
@@ -29,7 +29,7 @@ test("also when nothing else was asked of the cluster for some seconds", () => {
   expect([desk.receive(desk.leader).count, desk.receive(desk.leader).count]).toEqual([1, 0]);
 });
 
-test("also when another node leads by then", () => {
+test("a late retry is stored once after a failover", () => {
   const desk = new Desk();
   desk.createQueue();
   desk.send(desk.leader, "order", { id: idOf("order") });
@@ -40,7 +40,7 @@ test("also when another node leads by then", () => {
   expect([desk.receive(desk.leader).count, desk.receive(desk.leader).count]).toEqual([1, 0]);
 });
 
-test("also when every node was started anew meanwhile, from a checkpoint", () => {
+test("a late retry is stored once after every node has restarted from a checkpoint", () => {
   const desk = new Desk({ checkpointEveryBytes: 256, retainedBytesMax: 256 });
   desk.createQueue();
   desk.send(desk.leader, "order", { id: idOf("order") });
@@ -50,7 +50,7 @@ test("also when every node was started anew meanwhile, from a checkpoint", () =>
   expect([desk.receive(desk.leader).count, desk.receive(desk.leader).count]).toEqual([1, 0]);
 });
 
-test("also when a node leads that was given an empty disk", () => {
+test("a late retry is stored once when the new leader was rebuilt from an empty disk", () => {
   const desk = new Desk({ checkpointEveryBytes: 256, retainedBytesMax: 256 });
   desk.createQueue();
   desk.send(desk.leader, "order", { id: idOf("order") });
@@ -65,7 +65,7 @@ test("also when a node leads that was given an empty disk", () => {
   expect([desk.receive(node).count, desk.receive(node).count]).toEqual([1, 0]);
 });
 
-test("a key is one message for longer, whatever it says and whoever was started anew", () => {
+test("a deduplication key outlasts the retry window and restarts, even with a different body", () => {
   const desk = new Desk({ checkpointEveryBytes: 256, retainedBytesMax: 256 });
   desk.createQueue();
   desk.send(desk.leader, "order", { id: keyOf("order 7") });
@@ -76,7 +76,7 @@ test("a key is one message for longer, whatever it says and whoever was started 
   expect(desk.receive(desk.leader).count).toBe(0);
 });
 
-test("another call under the same id is stored, too, soon or late", () => {
+test("a different request with the same id is stored, whether it comes early or late", () => {
   const desk = new Desk();
   desk.createQueue();
   desk.send(desk.leader, "first", { id: idOf("order", 1) });

@@ -9,10 +9,18 @@ import { execute } from "../src/run.ts";
 
 const SEEDS = Array.from({ length: 8 }, (_, at) => at + 1);
 
-test.each(SEEDS)("older nodes keep the level down until they are updated (seed %i)", (seed) => {
-  const plan = { ...planOf(seed, { faultyMs: 1_000 }), nodes: 3, strikes: [], lastingMinority: [] };
-  const older = olderOf(seed);
-  const result = execute(plan, updateInTurn(seed, older), older);
-  expect(result.violations).toEqual([]);
-  expect(result.acknowledged).toBeGreaterThan(0);
-});
+test.each(SEEDS)(
+  "the feature level stays at 1 until all older nodes are upgraded (seed %i)",
+  (seed) => {
+    const plan = {
+      ...planOf(seed, { faultyMs: 1_000 }),
+      nodes: 3,
+      strikes: [],
+      lastingMinority: [],
+    };
+    const older = olderOf(seed);
+    const result = execute(plan, updateInTurn(seed, older), older);
+    expect(result.violations).toEqual([]);
+    expect(result.acknowledged).toBeGreaterThan(0);
+  },
+);

@@ -10,14 +10,14 @@ function nodesOf(hurt: HurtCluster): [NodeId, NodeId, NodeId] {
   return [must(a, "1"), must(b, "2"), must(c, "3")];
 }
 
-function expectSound({ cluster }: HurtCluster): void {
+function expectHealthy({ cluster }: HurtCluster): void {
   expect(cluster.deaths).toEqual([]);
   for (const id of cluster.ids) {
     expect(cluster.replica(id)?.raft.status().probation, `node ${id}`).toBe(false);
   }
 }
 
-test("each of three nodes lacks another message at start: all are served", () => {
+test("all messages are delivered when each of three nodes starts with a different corrupt message", () => {
   const hurt = new HurtCluster();
   hurt.send(NAMES);
   hurt.stopAll();
@@ -28,10 +28,10 @@ test("each of three nodes lacks another message at start: all are served", () =>
   hurt.cluster.startAll();
   hurt.cluster.awaitLeader(10_000);
   expect(hurt.drain()).toEqual(NAMES);
-  expectSound(hurt);
+  expectHealthy(hurt);
 });
 
-test("two nodes lack different messages, the third does not come back: they have all of it between them", () => {
+test("two nodes with different corrupt messages deliver everything while the third stays down", () => {
   const hurt = new HurtCluster();
   hurt.send(NAMES);
   hurt.stopAll();
@@ -47,7 +47,7 @@ test("two nodes lack different messages, the third does not come back: they have
   expect(hurt.cluster.deaths).toEqual([]);
 });
 
-test("the leader meets damage while it runs, and so does the next: both serve on", () => {
+test("a running leader repairs corrupt messages on reading them and keeps its leadership", () => {
   const hurt = new HurtCluster({ cacheBytesMax: 0 });
   hurt.send(NAMES);
   hurt.cluster.world.runFor(300);
@@ -55,11 +55,11 @@ test("the leader meets damage while it runs, and so does the next: both serve on
   for (const [at, id] of hurt.cluster.ids.entries()) hurt.hurt(id, `message-${3 + at}`);
   hurt.hurtAround(leader, "message-9");
   expect(hurt.drain()).toEqual(NAMES);
-  expectSound(hurt);
+  expectHealthy(hurt);
   expect(hurt.cluster.leader()).toBe(leader);
 });
 
-test("bodies that were moved out of the log are mended too", () => {
+test("corrupt bodies that were compacted out of the WAL are repaired", () => {
   const hurt = new HurtCluster({
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,
@@ -79,7 +79,7 @@ test("bodies that were moved out of the log are mended too", () => {
   expect(hurt.cluster.deaths).toEqual([]);
 });
 
-test("what no node has any more keeps nothing else back, is named, and ends at a word", () => {
+test("a message that is corrupt on all nodes blocks nothing, is listed as lost and can be discarded", () => {
   const hurt = new HurtCluster();
   hurt.send(NAMES);
   hurt.stopAll();
@@ -87,7 +87,7 @@ test("what no node has any more keeps nothing else back, is named, and ends at a
   hurt.cluster.startAll();
   const leader = hurt.cluster.awaitLeader(10_000);
   expect(hurt.drain()).toEqual(NAMES.filter((name) => name !== "message-12"));
-  expectSound(hurt);
+  expectHealthy(hurt);
   expect(hurt.depth()).toBe(1);
   const lost = must(hurt.cluster.replica(leader), "a leader").lost.list(10);
   expect(lost).toMatchObject([{ queue: "q-5", messageId: expect.any(String) }]);
@@ -100,7 +100,7 @@ test("what no node has any more keeps nothing else back, is named, and ends at a
   expect(hurt.depth()).toBe(0);
 });
 
-test("what was given up before a receive has met it is given up after a restart, too", () => {
+test("a lost message that is discarded before any receive reaches it stays discarded after a restart", () => {
   const hurt = new HurtCluster();
   const { cluster } = hurt;
   hurt.send(NAMES);
@@ -123,33 +123,33 @@ test("what was given up before a receive has met it is given up after a restart,
   expect(hurt.depth()).toBe(0);
 });
 
-test("a command that no disk has any more is named by everybody, and comes back with a copy of one disk", () => {
+test("every node reports a command that is corrupt on all disks, and restoring one disk image recovers it", () => {
   const hurt = new HurtCluster();
   const { cluster } = hurt;
   hurt.send(NAMES);
   hurt.stopAll();
   const [a] = nodesOf(hurt);
-  const copy = cluster.image(a);
+  const image = cluster.image(a);
   for (const id of cluster.ids) hurt.hurtAround(id, "message-12");
   cluster.startAll();
   cluster.world.runFor(20_000);
   for (const id of cluster.ids) {
-    const why = cluster.process(id)?.engine.unreadyReason();
-    expect(why).toMatch(
+    const reason = cluster.process(id)?.engine.unreadyReason();
+    expect(reason).toMatch(
       /^entry \d+ of the log is damaged here and on nodes \d, \d: no node has it/,
     );
     const lines = cluster.trace.filter((line) => line.includes(` ${id} node.unready`));
     expect(lines.some((line) => line.includes("no node has it"))).toBe(true);
   }
   cluster.crash(a, "process");
-  cluster.disk(a).restore(copy);
+  cluster.disk(a).restore(image);
   cluster.start(a);
   cluster.awaitLeader(120_000);
   expect(hurt.drain()).toEqual(NAMES);
-  expectSound(hurt);
+  expectHealthy(hurt);
 });
 
-test("a leader that has lost a body gives a follower its snapshot, and loses no place by it", () => {
+test("a leader with corrupt bodies sends a snapshot, and only the body that no node has is lost", () => {
   const hurt = new HurtCluster({
     cacheBytesMax: 0,
     checkpointEveryBytes: 16 * 1024,
@@ -171,7 +171,7 @@ test("a leader that has lost a body gives a follower its snapshot, and loses no 
   expect(hurt.drain().sort()).toEqual(kept.filter((name) => name !== kept[3]).sort());
 });
 
-test("what a leader lacks and hands on is not given out by the next leader", () => {
+test("a corrupt body that a leader replicates is not delivered by the next leader", () => {
   const hurt = new HurtCluster({ cacheBytesMax: 64 * 1024 * 1024 });
   const { cluster } = hurt;
   const [a, b, c] = nodesOf(hurt);
@@ -194,7 +194,7 @@ test("what a leader lacks and hands on is not given out by the next leader", () 
   expect(cluster.deaths).toEqual([]);
 });
 
-test("a node that founded its cluster alone asks those who joined since for what it lacks", () => {
+test("a node that bootstrapped the cluster alone repairs from nodes that joined later", () => {
   const hurt = new HurtCluster({ nodes: 1, namesMembers: true });
   const { cluster } = hurt;
   const founder = must(cluster.ids[0], "1");
@@ -210,5 +210,5 @@ test("a node that founded its cluster alone asks those who joined since for what
   cluster.start(founder);
   cluster.awaitLeader(10_000);
   expect(hurt.drain()).toEqual(NAMES);
-  expectSound(hurt);
+  expectHealthy(hurt);
 });

@@ -81,7 +81,7 @@ function begin(): Running {
 }
 
 /** Starts every node twice, as a supervisor would, and expects each to reject the newer format. */
-function expectRefusals({ cluster, ends }: Running): void {
+function expectRejections({ cluster, ends }: Running): void {
   for (let round = 0; round < 2; round++) {
     ends.clear();
     cluster.startAll();
@@ -91,7 +91,7 @@ function expectRefusals({ cluster, ends }: Running): void {
 }
 
 /** Returns to the newer program and expects every node to have its whole log and not to be in probation. */
-function expectAllThere({ cluster }: Running, before: ReadonlyMap<NodeId, number>): void {
+function expectDataIntact({ cluster }: Running, before: ReadonlyMap<NodeId, number>): void {
   program.isNewer = true;
   cluster.startAll();
   cluster.awaitLeader(10_000);
@@ -103,7 +103,7 @@ function expectAllThere({ cluster }: Running, before: ReadonlyMap<NodeId, number
 }
 
 /** Stops all processes and returns each node's durable index. */
-function endAll(cluster: SimCluster): Map<NodeId, number> {
+function stopAll(cluster: SimCluster): Map<NodeId, number> {
   const durable = new Map<NodeId, number>();
   for (const id of cluster.ids) {
     durable.set(id, must(cluster.replica(id), "its replica").raft.status().durable);
@@ -112,17 +112,17 @@ function endAll(cluster: SimCluster): Map<NodeId, number> {
   return durable;
 }
 
-test("a checkpoint of a newer program ends an older one, which changes nothing", () => {
+test("an older version exits on a checkpoint in a newer format and leaves the data intact", () => {
   program.isNewer = true;
   const running = begin();
   running.cluster.world.runFor(2_500);
-  const before = endAll(running.cluster);
+  const before = stopAll(running.cluster);
   program.isNewer = false;
-  expectRefusals(running);
-  expectAllThere(running, before);
+  expectRejections(running);
+  expectDataIntact(running, before);
 });
 
-test("an entry of a newer program ends an older one, which changes nothing", () => {
+test("an older version exits on a log entry in a newer format and leaves the data intact", () => {
   program.isNewer = true;
   const running = begin();
   const { cluster } = running;
@@ -133,8 +133,8 @@ test("an entry of a newer program ends an older one, which changes nothing", () 
     return propose(batch);
   });
   cluster.world.runFor(300);
-  const before = endAll(cluster);
+  const before = stopAll(cluster);
   program.isNewer = false;
-  expectRefusals(running);
-  expectAllThere(running, before);
+  expectRejections(running);
+  expectDataIntact(running, before);
 });

@@ -14,8 +14,8 @@ function cachedAfterTraffic(harness: StoreHarness): number {
   return harness.store.stats().cacheBytes;
 }
 
-describe("recent entries in memory", () => {
-  test("are many while the node leads and few while it follows", () => {
+describe("entry cache", () => {
+  test("the store fills its entry cache while the node leads and keeps it small while it follows", () => {
     const harness = new StoreHarness(new Prng(3), { cacheBytesMax: CACHE_BYTES });
     harness.start();
     expect(cachedAfterTraffic(harness)).toBeLessThan(CACHE_BYTES / 8);

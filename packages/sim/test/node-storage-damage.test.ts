@@ -44,15 +44,15 @@ function filesLike(harness: StoreHarness, pattern: RegExp): string[] {
 
 function readAll(harness: StoreHarness, refs: readonly BodyRef[]): readonly Uint8Array[] {
   const read = harness.call<readonly Uint8Array[]>((done) => harness.store.readBodies(refs, done));
-  assert(read.ok, "bodies are read");
+  assert(read.ok, "reading the bodies must succeed");
   return read.value;
 }
 
 /** Whether the store reports corruption on the next start, or when everything is read afterwards. */
-function damageIsMet(harness: StoreHarness): boolean {
+function isCorruptionDetected(harness: StoreHarness): boolean {
   harness.crash("process");
   const opened = harness.open();
-  assert(opened.ok, "a damaged store still opens");
+  assert(opened.ok, "a corrupt store must still open");
   if (harness.store.recovered.corruption !== undefined) {
     expect(harness.store.recovered.checkpoint).toBeUndefined();
     expect(harness.store.recovered.last.index).toBe(0);
@@ -64,14 +64,17 @@ function damageIsMet(harness: StoreHarness): boolean {
     harness.checkEntries(1);
   } catch (error) {
     harness.run(100);
-    assert(harness.failure?.code === "damaged", `damage is named: ${String(error)}`);
+    assert(
+      harness.failure?.code === "damaged",
+      `the failure must be reported as corruption: ${String(error)}`,
+    );
     return true;
   }
   return false;
 }
 
 /** Flips a bit of the body in every file that holds it. */
-function damage(harness: StoreHarness, { entry, offset }: BodyRef): void {
+function corruptBody(harness: StoreHarness, { entry, offset }: BodyRef): void {
   const { data } = must(harness.entries.get(entry), "its entry");
   const length = TOY_FRAMING.recordLength(data, offset);
   const record = data.subarray(offset, offset + length);
@@ -89,7 +92,7 @@ interface GroupAt {
 }
 
 /** Finds two single-block write groups with the same layout, so that their body records are at the same offsets. */
-function alikeGroups(harness: StoreHarness): readonly [GroupAt, GroupAt] {
+function matchingGroups(harness: StoreHarness): readonly [GroupAt, GroupAt] {
   const seen = new Map<string, GroupAt>();
   for (const path of filesLike(harness, /wal\/.*seg$/)) {
     const contents = harness.disk.contents(path);
@@ -103,10 +106,10 @@ function alikeGroups(harness: StoreHarness): readonly [GroupAt, GroupAt] {
       seen.set(shape, { path, at });
     }
   }
-  throw new Error("two write groups are alike");
+  throw new Error("no two write groups have the same layout");
 }
 
-describe("damage", () => {
+describe("store corruption", () => {
   test("the prepared store uses every kind of file", () => {
     const harness = prepared(1);
     for (const pattern of [/manifest$/, /pages-/, /bodies-/, /wal\//]) {
@@ -118,42 +121,42 @@ describe("damage", () => {
   test.each([
     ["manifest", /manifest$/],
     ["page file", /pages-/],
-  ])("a flipped bit in a %s is met at the next start", (_, pattern) => {
+  ])("a flipped bit in a %s is detected at the next start", (_, pattern) => {
     const random = new Prng(7);
-    let met = 0;
+    let detected = 0;
     const rounds = 12;
     for (let round = 0; round < rounds; round++) {
       const harness = prepared(round + 10);
       const path = random.pick(filesLike(harness, pattern));
       const bytes = harness.disk.contents(path).length;
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
-      if (damageIsMet(harness)) met += 1;
+      if (isCorruptionDetected(harness)) detected += 1;
     }
     // A page file also holds units that are no longer referenced, where a flipped bit is harmless.
-    expect(met).toBeGreaterThanOrEqual(pattern.source === "manifest$" ? rounds : rounds / 2);
+    expect(detected).toBeGreaterThanOrEqual(pattern.source === "manifest$" ? rounds : rounds / 2);
   });
 
-  test("a flipped bit in a body segment or the log is mended before the body is given out", () => {
+  test("a flipped bit in a body segment or the WAL is repaired before the body is returned", () => {
     const random = new Prng(8);
-    let mended = 0;
+    let repaired = 0;
     for (let round = 0; round < 24; round++) {
       const harness = prepared(round + 30, true);
       const path = random.pick(filesLike(harness, round % 2 === 0 ? /bodies-/ : /wal\/.*seg$/));
       const bytes = harness.disk.contents(path).length;
       harness.disk.flipBit(path, random.between(0, bytes - 1), random.between(0, 7));
       // Every read was compared with the model. Corrupt WAL metadata cannot be repaired from peers.
-      if (damageIsMet(harness) || harness.asked === 0) continue;
-      mended += 1;
+      if (isCorruptionDetected(harness) || harness.asked === 0) continue;
+      repaired += 1;
       const { asked } = harness;
       harness.checkBodies();
       harness.finishCheckpoint();
-      expect(damageIsMet(harness)).toBe(false);
-      expect(harness.asked, "it is whole again").toBe(asked);
+      expect(isCorruptionDetected(harness)).toBe(false);
+      expect(harness.asked, "no further repair is needed").toBe(asked);
     }
-    expect(mended).toBeGreaterThan(4);
+    expect(repaired).toBeGreaterThan(4);
   });
 
-  test("that is met while bodies are moved is mended, and all of them arrive", () => {
+  test("corruption found during compaction is repaired, and all bodies are copied", () => {
     const harness = new StoreHarness(new Prng(11), { cacheBytesMax: 0, others: true });
     harness.start();
     for (let round = 0; round < 40; round++) {
@@ -169,7 +172,7 @@ describe("damage", () => {
     }
     // The most recent bodies stay in the WAL.
     const moving = harness.machine.refs().filter(({ entry }) => entry <= last / 2);
-    for (const ref of moving.filter((_, at) => at % 10 === 0)) damage(harness, ref);
+    for (const ref of moving.filter((_, at) => at % 10 === 0)) corruptBody(harness, ref);
     harness.finishCheckpoint();
     harness.run(8_000);
     harness.finishCheckpoint();
@@ -180,51 +183,55 @@ describe("damage", () => {
     const left = filesLike(harness, /wal\/.*seg$/);
     expect(before.filter((path) => left.includes(path)).length).toBeLessThan(before.length / 2);
     harness.checkBodies();
-    expect(harness.asked, "all that was moved is whole").toBe(asked);
+    expect(harness.asked, "all compacted bodies are intact").toBe(asked);
   });
 
-  test("without others a damaged record is lost, and none of its neighbours", () => {
+  test("without peers a corrupt record is lost, but its neighbours are not", () => {
     const harness = prepared(90);
     const refs = harness.machine.refs();
     const lost = refs[Math.floor(refs.length / 2)];
-    assert(lost !== undefined, "a living body");
-    damage(harness, lost);
+    assert(lost !== undefined, "there must be a live body");
+    corruptBody(harness, lost);
     const records = readAll(harness, refs);
     expect(refs.filter((_, at) => records[at] === LOST_BODY)).toEqual([lost]);
     expect(harness.store.lostBodies()).toEqual([lost]);
     expect(harness.failure).toBeUndefined();
   });
 
-  test("a body is not given out for another one over which its write group went astray", () => {
+  test("a body overwritten by a misdirected write group is reported as lost instead of returning the wrong body", () => {
     const harness = new StoreHarness(new Prng(9), { cacheBytesMax: 0 });
     harness.start();
     for (let round = 0; round < 40; round++) {
       harness.append(1, { bodyBytesMax: 1, kills: 0 });
       harness.settle();
     }
-    const [over, astray] = alikeGroups(harness);
+    const [overwritten, misdirected] = matchingGroups(harness);
     const { disk } = harness;
-    disk.overwrite(over.path, over.at, disk.peek(astray.path, astray.at, BLOCK_BYTES));
+    disk.overwrite(
+      overwritten.path,
+      overwritten.at,
+      disk.peek(misdirected.path, misdirected.at, BLOCK_BYTES),
+    );
     const refs = harness.machine.refs();
     const records = readAll(harness, refs);
     const lost = refs.filter((_, at) => records[at] === LOST_BODY);
     expect(new Set(lost.map(({ entry }) => entry)).size).toBe(1);
   });
 
-  test("a missing or cut file is met at the next start", () => {
+  test("a missing or truncated file is detected at the next start", () => {
     for (const pattern of [/manifest$/, /pages-/, /bodies-/, /current$/]) {
       const lost = prepared(50);
       for (const path of filesLike(lost, pattern)) lost.disk.loseFile(path);
       const isCurrent = pattern.source === "current$";
       // Without `current` the store falls back to the first generation, which is the right one here.
-      expect(damageIsMet(lost), `lost ${pattern}`).toBe(!isCurrent);
+      expect(isCorruptionDetected(lost), `lost ${pattern}`).toBe(!isCurrent);
       const cut = prepared(51);
       for (const path of filesLike(cut, pattern)) cut.disk.cutFile(path, 10);
-      expect(damageIsMet(cut), `cut ${pattern}`).toBe(true);
+      expect(isCorruptionDetected(cut), `truncated ${pattern}`).toBe(true);
     }
   });
 
-  test("a log that can't be read just now is told to whoever reads it", () => {
+  test("a read error in the WAL is returned to the caller", () => {
     const harness = prepared(55);
     harness.disk.faults.readError = { of: 1, outOf: 1 };
     const range = {
@@ -236,15 +243,15 @@ describe("damage", () => {
     expect(read).toMatchObject({ ok: false });
   });
 
-  test("a lost log is not taken for a fresh directory", () => {
+  test("a directory that has lost its WAL is not mistaken for a fresh one", () => {
     const harness = prepared(60);
     for (const path of filesLike(harness, /^wal\//)) harness.disk.loseFile(path);
-    expect(damageIsMet(harness)).toBe(true);
+    expect(isCorruptionDetected(harness)).toBe(true);
     expect(harness.storage?.fresh).toBe(false);
     expect(harness.storage?.corruption?.message).toContain("the log is gone");
   });
 
-  test("damage met while running is remembered by the next start, which sets the state aside", () => {
+  test("corruption found at run time is persisted, and the next start quarantines the state", () => {
     const harness = prepared(70);
     for (const path of filesLike(harness, /pages-/)) harness.disk.cutFile(path, 10);
     const loaded = harness.call((done) => harness.store.loadCheckpoint(() => undefined, done));
@@ -254,7 +261,7 @@ describe("damage", () => {
     expect(failure?.code).toBe("damaged");
     harness.crash("process");
     const opened = harness.open();
-    assert(opened.ok, "it opens");
+    assert(opened.ok, "the store must open");
     expect(harness.store.recovered.corruption).toEqual(failure);
     expect(harness.store.recovered.hardState?.incarnation).toBe(0);
     expect(harness.store.recovered.last.index).toBe(0);
@@ -262,12 +269,12 @@ describe("damage", () => {
     expect(filesLike(harness, /groups\/00000\/damaged$/)).toEqual([]);
   });
 
-  test("after damage the node begins anew and keeps what it is given then", () => {
+  test("after corruption the store starts empty and keeps the data that it receives afterwards", () => {
     const harness = prepared(80);
     const [path] = filesLike(harness, /manifest$/);
-    assert(path !== undefined, "a manifest");
+    assert(path !== undefined, "there must be a manifest");
     harness.disk.flipBit(path, 30, 1);
-    expect(damageIsMet(harness)).toBe(true);
+    expect(isCorruptionDetected(harness)).toBe(true);
     harness.forget();
     harness.restore();
     harness.append(5, { bodyBytesMax: 100, kills: 0 });

@@ -41,7 +41,7 @@ function lyingDisk(disk: Disk, lies: (path: string) => boolean): Disk {
 }
 
 /** Whether any of 60 seeds fails. */
-function isNoticed(run: (seed: number) => void): boolean {
+function isDetected(run: (seed: number) => void): boolean {
   for (let seed = 0; seed < 60; seed++) {
     try {
       run(seed);
@@ -60,16 +60,16 @@ function small(seed: number, between?: (disk: Disk) => Disk): StoreHarness {
   );
 }
 
-describe("a planted fault is noticed", () => {
+describe("StoreHarness with planted faults", () => {
   test.each([
-    ["the log is not durable when it says so: checkpoints run ahead of it", /^wal\/\d/],
-    ["page files are not durable when the manifest names them", /pages-/],
-    ["body segments are not durable when the map points at them", /bodies-/],
-    ["a manifest's name is not durable when older files are removed", /gen-\d+\/$/],
-  ])("%s", (_, pattern) => {
+    ["WAL writes are not durable, so that checkpoints get ahead of the log", /^wal\/\d/],
+    ["page files are not durable when the manifest refers to them", /pages-/],
+    ["body segments are not durable when the body map refers to them", /bodies-/],
+    ["the manifest's directory entry is not durable when older files are removed", /gen-\d+\/$/],
+  ])("the harness detects that %s", (_, pattern) => {
     const lies = (path: string): boolean => pattern.test(path);
     expect(
-      isNoticed((seed) =>
+      isDetected((seed) =>
         live(
           small(seed, (disk) => lyingDisk(disk, lies)),
           250,
@@ -78,13 +78,13 @@ describe("a planted fault is noticed", () => {
     ).toBe(true);
   });
 
-  test("the same runs without a fault pass", () => {
+  test("the same runs pass without a planted fault", () => {
     for (let seed = 0; seed < 6; seed++) live(small(seed), 250);
   });
 
-  test("space is given back too early: a living body is reported dead", () => {
+  test("the harness detects space that is reclaimed while a body is still live", () => {
     expect(
-      isNoticed((seed) => {
+      isDetected((seed) => {
         const harness = small(seed);
         harness.start();
         for (let round = 0; round < 30; round++) {
@@ -93,7 +93,7 @@ describe("a planted fault is noticed", () => {
         }
         // The state machine still refers to the body, but the store is notified that it is dead.
         const [entry] = [...harness.machine.live.keys()];
-        assert(entry !== undefined, "something is alive");
+        assert(entry !== undefined, "there must be a live body");
         const count = harness.machine.live.get(entry)?.size ?? 0;
         harness.store.bodiesDied(logIndex(entry), count);
         harness.finishCheckpoint();
@@ -103,9 +103,9 @@ describe("a planted fault is noticed", () => {
     ).toBe(true);
   });
 
-  test("compaction is not told of a living body", () => {
+  test("the harness detects compaction that skips a live body", () => {
     expect(
-      isNoticed((seed) => {
+      isDetected((seed) => {
         const harness = small(seed);
         harness.start();
         const { machine } = harness;

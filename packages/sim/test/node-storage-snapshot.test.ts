@@ -43,7 +43,7 @@ function sendingNode(seed: number, rounds = 60, others = false): StoreHarness {
 
 function offer(sender: StoreHarness): SnapshotSender {
   const made = sender.call<SnapshotSender>((done) => sender.store.createSnapshot(done));
-  assert(made.ok, "a snapshot is made");
+  assert(made.ok, "creating the snapshot must succeed");
   return made.value;
 }
 
@@ -51,13 +51,13 @@ function beginInstall(receiver: StoreHarness, manifest: Uint8Array): SnapshotIns
   const begun = receiver.call<SnapshotInstaller>((done) =>
     receiver.store.beginInstall(manifest, done),
   );
-  assert(begun.ok, `an installation begins: ${JSON.stringify(begun)}`);
+  assert(begun.ok, `the installation must begin: ${JSON.stringify(begun)}`);
   return begun.value;
 }
 
-function piece(sender: StoreHarness, snapshot: SnapshotSender, number: number): Uint8Array {
+function readChunk(sender: StoreHarness, snapshot: SnapshotSender, number: number): Uint8Array {
   const read = sender.call<Uint8Array>((done) => snapshot.readChunk(number, done));
-  assert(read.ok, `a piece is read: ${JSON.stringify(read)}`);
+  assert(read.ok, `reading a chunk must succeed: ${JSON.stringify(read)}`);
   return read.value;
 }
 
@@ -84,11 +84,11 @@ function transfer(
   }
   const chosen = receiver.random.shuffle(numbers).slice(0, limit);
   for (const number of chosen) {
-    const bytes = piece(sender, snapshot, number);
-    const taken = receiver.call<{ readonly accepted: boolean }>((done) =>
+    const bytes = readChunk(sender, snapshot, number);
+    const result = receiver.call<{ readonly accepted: boolean }>((done) =>
       installer.accept(number, bytes, done),
     );
-    assert(taken.ok && taken.value.accepted, "a piece is taken");
+    assert(result.ok && result.value.accepted, "the chunk must be accepted");
   }
   return chosen.length;
 }
@@ -96,7 +96,7 @@ function transfer(
 /** Installs the snapshot and checks that the receiver has the sender's state as of the snapshot. */
 function finish(sender: StoreHarness, receiver: StoreHarness, installer: SnapshotInstaller): void {
   const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
-  assert(installed.ok, `the snapshot is installed: ${JSON.stringify(installed)}`);
+  assert(installed.ok, `installing the snapshot must succeed: ${JSON.stringify(installed)}`);
   receiver.adoptModel(sender, installed.value.index);
   receiver.restore();
   receiver.checkBodies();
@@ -115,8 +115,8 @@ function finish(sender: StoreHarness, receiver: StoreHarness, installer: Snapsho
   receiver.checkBodies();
 }
 
-describe("a snapshot", () => {
-  test("brings an empty node to the sender's checkpoint", () => {
+describe("snapshot transfer", () => {
+  test("a snapshot brings an empty node to the sender's checkpoint", () => {
     const sender = sendingNode(1);
     const snapshot = offer(sender);
     expect(snapshot.chunkCount).toBeGreaterThan(3);
@@ -129,7 +129,7 @@ describe("a snapshot", () => {
     finish(sender, receiver, installer);
   });
 
-  test("replaces the state of a node that fell behind, and the old one's space comes back", () => {
+  test("a snapshot replaces the state of a lagging node, and the old generation is deleted", () => {
     const sender = sendingNode(3);
     const receiver = new StoreHarness(new Prng(4));
     receiver.start();
@@ -148,25 +148,25 @@ describe("a snapshot", () => {
     expect([...generations]).toEqual(["gen-00000002"]);
   });
 
-  test("refuses pieces that are not what the manifest says, and takes the right ones later", () => {
+  test("the installer rejects a chunk that does not match the manifest and accepts the correct one later", () => {
     const sender = sendingNode(5);
     const snapshot = offer(sender);
     const receiver = new StoreHarness(new Prng(6));
     receiver.start();
     const installer = beginInstall(receiver, snapshot.manifest);
-    const bytes = piece(sender, snapshot, 0).slice();
+    const bytes = readChunk(sender, snapshot, 0).slice();
     bytes[9] = (bytes[9] ?? 0) ^ 1;
-    const taken = receiver.call<{ readonly accepted: boolean }>((done) =>
+    const result = receiver.call<{ readonly accepted: boolean }>((done) =>
       installer.accept(0, bytes, done),
     );
-    expect(taken).toEqual({ ok: true, value: { accepted: false } });
+    expect(result).toEqual({ ok: true, value: { accepted: false } });
     expect(installer.nextMissing(0)).toBe(0);
     transfer({ sender, receiver }, { snapshot, installer });
     finish(sender, receiver, installer);
   });
 
   test.each(["power", "process"] as const)(
-    "goes on after the receiver lost its %s, with the pieces that it has",
+    "a transfer resumes with the chunks already received after a %s crash of the receiver",
     (kind) => {
       const sender = sendingNode(7);
       const snapshot = offer(sender);
@@ -187,7 +187,7 @@ describe("a snapshot", () => {
     },
   );
 
-  test("goes on with another snapshot and keeps the pieces that both have", () => {
+  test("a transfer that switches to a newer snapshot keeps the chunks that both share", () => {
     const sender = sendingNode(9);
     const first = offer(sender);
     const receiver = new StoreHarness(new Prng(10));
@@ -207,7 +207,7 @@ describe("a snapshot", () => {
     finish(sender, receiver, installer);
   });
 
-  test("that is on its way to be the state can't be given up, and no other begins", () => {
+  test("an installation in progress cannot be aborted, and no other can begin", () => {
     const sender = sendingNode(15);
     const snapshot = offer(sender);
     const receiver = new StoreHarness(new Prng(16));
@@ -227,7 +227,7 @@ describe("a snapshot", () => {
     expect(installed).toMatchObject({ ok: true });
   });
 
-  test("stays readable while the sender works on, and what it held goes after it was let go", () => {
+  test("a snapshot stays readable while the sender keeps working, and its space is freed after its release", () => {
     const sender = sendingNode(11);
     const snapshot = offer(sender);
     const receiver = new StoreHarness(new Prng(12));
@@ -253,28 +253,28 @@ describe("a snapshot", () => {
     finish(sender, receiver, installer);
   });
 
-  test("is refused by a node whose log has its last entry: acknowledged entries may follow it", () => {
+  test("a node whose log already has the snapshot's last entry rejects it, to keep later acknowledged entries", () => {
     const sender = sendingNode(13);
     const snapshot = offer(sender);
     sender.append(3, { bodyBytesMax: 100, kills: 0 });
     sender.settle();
     const last = sender.store.stats().lastIndex;
     const installer = beginInstall(sender, snapshot.manifest);
-    const bytes = piece(sender, snapshot, 0);
+    const bytes = readChunk(sender, snapshot, 0);
     sender.run(1_000);
-    const taken = sender.call<{ readonly accepted: boolean }>((done) =>
+    const result = sender.call<{ readonly accepted: boolean }>((done) =>
       installer.accept(0, bytes, done),
     );
-    expect(taken.ok, "its checkpoint is past the snapshot").toBe(false);
+    expect(result.ok, "the node's checkpoint is already past the snapshot").toBe(false);
     expect(sender.store.stats().lastIndex).toBe(last);
     sender.checkBodies();
   });
 
-  test("a vote that the log takes while the snapshot becomes the state is answered", () => {
+  test("a vote appended during the installation of a snapshot completes and is durable", () => {
     const sender = sendingNode(16, 2);
     const snapshot = offer(sender);
     // Append the vote after each event of the installation in sequence, until the installation finishes first.
-    for (let events = 0, isOver = false; !isOver; events++) {
+    for (let events = 0, isFinished = false; !isFinished; events++) {
       const receiver = new StoreHarness(new Prng(17));
       receiver.start();
       const installer = beginInstall(receiver, snapshot.manifest);
@@ -286,7 +286,7 @@ describe("a snapshot", () => {
       for (let event = 0; event < events && installed === undefined; event++) {
         if (!receiver.world.step()) receiver.run(10);
       }
-      isOver = installed !== undefined;
+      isFinished = installed !== undefined;
       const hardState = {
         term: term(9_000),
         vote: nodeId(2),
@@ -305,7 +305,7 @@ describe("a snapshot", () => {
     }
   });
 
-  test("a log that dies before the snapshot becomes the state is told, also when nothing waited for it", () => {
+  test("a WAL failure before an installation is reported, even if no append was waiting", () => {
     const sender = sendingNode(18, 2);
     const snapshot = offer(sender);
     const receiver = new StoreHarness(new Prng(19));
@@ -326,9 +326,9 @@ describe("a snapshot", () => {
   });
 
   test.each([
-    ["is mended before it is sent, if another replica has it", true],
-    ["is missing at the receiver too, if no replica has it", false],
-  ])("a damaged body at the sender %s", (_, others) => {
+    ["is repaired before it is sent if a peer has it", true],
+    ["is also missing at the receiver if no peer has it", false],
+  ])("a corrupt body at the sender %s", (_, others) => {
     const sender = sendingNode(14, 60, others);
     for (const { path, bytes } of sender.disk.files()) {
       if (!/bodies-/.test(path)) continue;
@@ -342,7 +342,7 @@ describe("a snapshot", () => {
     if (others) finish(sender, receiver, installer);
     else {
       const installed = receiver.call<CheckpointMeta>((done) => installer.install(done));
-      assert(installed.ok, "the snapshot is installed");
+      assert(installed.ok, "installing the snapshot must succeed");
       receiver.adoptModel(sender, installed.value.index);
       receiver.restore();
       const refs = receiver.machine.refs();
@@ -356,7 +356,7 @@ describe("a snapshot", () => {
     expect([sender.failure, receiver.failure]).toEqual([undefined, undefined]);
   });
 
-  test("a body that is damaged while its snapshot is sent ends the transfer, not the sender", () => {
+  test("a body corrupted during a transfer aborts the transfer but not the sender", () => {
     const sender = sendingNode(14, 60, true);
     const snapshot = offer(sender);
     for (const { path, bytes } of sender.disk.files()) {
@@ -368,7 +368,7 @@ describe("a snapshot", () => {
     expect(sender.failure).toBeUndefined();
   });
 
-  test("a page that is damaged while a snapshot is made of it, or later, reaches nobody", () => {
+  test("a page corrupted during or after the creation of a snapshot is never sent", () => {
     let isMade = false;
     for (let events = 0; !isMade; events += 3) {
       const sender = sendingNode(20, 1);
@@ -390,7 +390,7 @@ describe("a snapshot", () => {
     }
   });
 
-  test("garbage is no manifest", () => {
+  test("random bytes are rejected as a snapshot manifest", () => {
     const receiver = new StoreHarness(new Prng(15));
     receiver.start();
     for (let round = 0; round < 50; round++) {

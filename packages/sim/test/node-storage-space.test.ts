@@ -7,8 +7,8 @@ function usedBytes(harness: StoreHarness): number {
   return harness.disk.files().reduce((sum, file) => sum + file.bytes, 0);
 }
 
-describe("a full disk", () => {
-  test("takes the checkpoint that frees it, from the reserve", () => {
+describe("store on a full disk", () => {
+  test("a store on a full disk uses its reserve for the checkpoint that frees space", () => {
     const harness = new StoreHarness(new Prng(1), { cacheBytesMax: 0 });
     harness.start();
     for (let round = 0; round < 60; round++) {
@@ -34,7 +34,7 @@ describe("a full disk", () => {
     harness.checkBodies();
   });
 
-  test("fails a checkpoint that finds no room at all, and the next one is whole", () => {
+  test("a checkpoint fails when there is no space at all, and succeeds once space is available", () => {
     const harness = new StoreHarness(new Prng(2), { cacheBytesMax: 0 });
     harness.start();
     for (let round = 0; round < 30; round++) {

@@ -13,8 +13,8 @@ function smallNode(seed: number): StoreHarness {
   });
 }
 
-describe("a node's store", () => {
-  test("keeps log, state and bodies through work and crashes", () => {
+describe("store under random operations and crashes", () => {
+  test("the store preserves its log, state and bodies across random operations and crashes", () => {
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 0x7fff_ffff }), (seed) => {
         live(smallNode(seed), 250);
@@ -23,7 +23,7 @@ describe("a node's store", () => {
     );
   });
 
-  test("moves bodies, takes checkpoints and restarts from them in those runs", () => {
+  test("the random runs exercise compaction, reclamation, checkpoints and restarts", () => {
     let moved = 0;
     let checkpoints = 0;
     let restarts = 0;
@@ -42,7 +42,7 @@ describe("a node's store", () => {
     expect(restarts).toBeGreaterThan(30);
   });
 
-  test("gives the space of dead bodies back", () => {
+  test("the store reclaims the space of dead bodies", () => {
     const harness = smallNode(4242);
     live(harness, 400);
     for (let round = 0; round < 40; round++) {

@@ -10,7 +10,7 @@ function isReady(cluster: SimCluster, id: NodeId): boolean {
 }
 
 test.each([2])(
-  "two old copies, put back as a rolling update would, lose nothing (seed %i)",
+  "restoring stale disks on two followers in sequence, waiting for readiness, loses nothing (seed %i)",
   (seed) => {
     const cluster = new SimCluster({ seed, nodes: 3, checkpointEveryBytes: 16 * 1024 });
     const { world } = cluster;
@@ -21,9 +21,9 @@ test.each([2])(
     const images = new Map(cluster.ids.map((id) => [id, cluster.image(id)]));
     stored.sendMany(leader, 150, 10);
     const [one, two] = cluster.ids.filter((id) => id !== leader);
-    for (const id of [must(one, "a follower"), must(two, "another one")]) {
+    for (const id of [must(one, "a follower"), must(two, "a second follower")]) {
       cluster.crash(id, "process");
-      cluster.disk(id).restore(must(images.get(id), "its old state"));
+      cluster.disk(id).restore(must(images.get(id), "its disk image"));
       cluster.start(id);
       expect(world.runUntil(() => isReady(cluster, id), 60_000)).toBe(true);
     }
@@ -33,7 +33,7 @@ test.each([2])(
   },
 );
 
-test("everybody is ready in an idle cluster, soon after each start", () => {
+test("every node of an idle cluster becomes ready soon after it starts", () => {
   const cluster = new SimCluster({ seed: 3, nodes: 3 });
   const { world } = cluster;
   cluster.startAll();
@@ -47,7 +47,7 @@ test("everybody is ready in an idle cluster, soon after each start", () => {
   }
 });
 
-test("a leader whose majority has old disks says what it has forgotten, and who has it", () => {
+test("when a majority has stale disks, the leader logs which acknowledged entries were lost", () => {
   const cluster = new SimCluster({ seed: 5, nodes: 3 });
   const { world } = cluster;
   cluster.startAll();
@@ -58,7 +58,7 @@ test("a leader whose majority has old disks says what it has forgotten, and who 
   stored.sendMany(leader, 50, 10);
   const old = cluster.ids.filter((id) => id !== leader);
   for (const id of old) cluster.crash(id, "process");
-  for (const id of old) cluster.disk(id).restore(must(images.get(id), "its old state"));
+  for (const id of old) cluster.disk(id).restore(must(images.get(id), "its disk image"));
   for (const id of old) cluster.start(id);
   const lines = (): string[] => cluster.trace.filter((line) => line.includes("log.forgotten"));
   expect(world.runUntil(() => lines().length > 0, 30_000)).toBe(true);
@@ -67,23 +67,23 @@ test("a leader whose majority has old disks says what it has forgotten, and who 
   );
 });
 
-test("who is alone with the data says whom it misses", () => {
+test("the only node that still has the data logs which peer is unreachable", () => {
   const cluster = new SimCluster({ seed: 4, nodes: 3 });
   const { world } = cluster;
   cluster.startAll();
   const leader = cluster.awaitLeader(30_000);
-  const [gone, emptied] = cluster.ids.filter((id) => id !== leader);
+  const [gone, wiped] = cluster.ids.filter((id) => id !== leader);
   cluster.crash(must(gone, "a follower"), "power");
-  cluster.crash(must(emptied, "another one"), "power");
-  cluster.wipe(must(emptied, "another one"));
-  cluster.start(must(emptied, "another one"));
+  cluster.crash(must(wiped, "a second follower"), "power");
+  cluster.wipe(must(wiped, "a second follower"));
+  cluster.start(must(wiped, "a second follower"));
   world.runFor(20_000);
   const lines = cluster.trace.filter((line) => line.includes(` ${leader} node.unready`));
   expect(lines.length).toBe(1);
   expect(lines[0]).toContain(`node ${gone} does not answer`);
 });
 
-test("copies that running nodes gave one after the other elect nobody, and the newest says why", () => {
+test("disk images taken from running nodes at different times elect no leader, and the newest node logs why", () => {
   const cluster = new SimCluster({ seed: 6, nodes: 3 });
   const { world, ids } = cluster;
   cluster.startAll();
@@ -94,7 +94,8 @@ test("copies that running nodes gave one after the other elect nobody, and the n
     return cluster.image(id);
   });
   for (const id of ids) cluster.crash(id, "process");
-  for (const [at, id] of ids.entries()) cluster.disk(id).restore(must(images[at], "its copy"));
+  for (const [at, id] of ids.entries())
+    cluster.disk(id).restore(must(images[at], "its disk image"));
   for (const id of ids) cluster.start(id);
   world.runFor(20_000);
   const lines = cluster.trace.filter((line) => line.includes("node.unready"));

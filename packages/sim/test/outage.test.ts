@@ -31,11 +31,11 @@ function delayedUntil(desk: Desk, lastsMs = OUTAGE_MS, meanwhile?: () => void): 
   return world.nowMs - sentAt;
 }
 
-test("a delay that ended during an outage of all nodes is over when they are back", () => {
+test("a delay that expires during an outage of all nodes has elapsed when they restart", () => {
   expect(delayedUntil(new Desk())).toBeLessThan(OUTAGE_MS + 5_000);
 });
 
-test("an outage right after an election counts, although nobody has written down the new leader's time", () => {
+test("an outage right after an election counts, although the new leader's time was not yet persisted", () => {
   const desk = new Desk();
   const { cluster } = desk;
   desk.createQueue();
@@ -57,7 +57,7 @@ test("an outage right after an election counts, although nobody has written down
   expect(cluster.world.nowMs - sentAt).toBeLessThan(OUTAGE_MS + 10_000);
 });
 
-test("a lease lasts until its deadline, across an outage that is shorter, and not longer", () => {
+test("a lease that spans a shorter outage expires at its original deadline", () => {
   const desk = new Desk();
   const { world } = desk.cluster;
   desk.createQueue();
@@ -72,7 +72,7 @@ test("a lease lasts until its deadline, across an outage that is shorter, and no
   expect(leasedFor).toBeLessThan(62_000);
 });
 
-test("clocks that differ by hours from each other are as good as right ones", () => {
+test("wall clocks that are hours apart do not affect a delay across an outage", () => {
   const clocks = [3_600_000, -7_200_000, 500_000].map((wallOffsetMs) => ({
     driftPpm: 0,
     originMs: 0,
@@ -83,7 +83,7 @@ test("clocks that differ by hours from each other are as good as right ones", ()
   expect(tookMs).toBeLessThan(22_000);
 });
 
-test("one clock that is set a year ahead, or back, during the outage changes nothing", () => {
+test("one wall clock stepped by a year during an outage does not affect a delay", () => {
   for (const years of [1, -1]) {
     const desk = new Desk();
     const [wrong = desk.leader] = desk.followers;
@@ -94,7 +94,7 @@ test("one clock that is set a year ahead, or back, during the outage changes not
   }
 });
 
-test("all clocks a year ahead: no more than a day is made up for", () => {
+test("when all wall clocks jump a year ahead during an outage, cluster time advances by at most a day", () => {
   const desk = new Desk();
   desk.createQueue({ retentionMs: 2 * DAY_MS });
   desk.send(desk.leader, "kept");
@@ -105,7 +105,7 @@ test("all clocks a year ahead: no more than a day is made up for", () => {
   expect(desk.receive(desk.leader).count).toBe(1);
 });
 
-test("all clocks set back: time goes on from where it stood", () => {
+test("when all wall clocks jump back during an outage, cluster time does not go back", () => {
   const desk = new Desk();
   const before = Number(desk.cluster.replica(desk.leader)?.machine.now);
   outage(desk, 1_000, () => {
@@ -115,7 +115,7 @@ test("all clocks set back: time goes on from where it stood", () => {
   expect(Number(desk.cluster.replica(desk.leader)?.machine.now)).toBeGreaterThanOrEqual(before);
 });
 
-test("a clock that is set while the nodes run changes nothing, at once or after the next outage", () => {
+test("wall clocks stepped while the nodes run do not affect a delay across a later outage", () => {
   const desk = new Desk();
   desk.cluster.world.runFor(2_000);
   for (const id of desk.cluster.ids) desk.cluster.jumpClock(id, 7_200_000);

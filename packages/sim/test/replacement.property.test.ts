@@ -8,7 +8,7 @@ import type { SimCluster } from "../src/cluster/cluster.ts";
 import { planOf } from "../src/plan.ts";
 import { type Direction, execute } from "../src/run.ts";
 
-const ORDER_EVERY_MS = 50;
+const RETRY_INTERVAL_MS = 50;
 const LIMIT_MS = 60_000;
 
 function isMember(cluster: SimCluster, id: NodeId, role?: string): boolean {
@@ -29,9 +29,9 @@ function lose(cluster: SimCluster, id: NodeId | undefined, forMs: number): void 
 }
 
 /** The faults that may occur during the replacement. */
-const TROUBLES: readonly ((
+const FAULTS: readonly ((
   cluster: SimCluster,
-  who: { readonly old: NodeId; readonly newcomer: NodeId },
+  nodes: { readonly old: NodeId; readonly newcomer: NodeId },
 ) => void)[] = [
   (cluster) => lose(cluster, cluster.leader(), 700),
   (cluster) => {
@@ -57,11 +57,11 @@ function replaceOne(seed: number): Direction {
     const newcomer = cluster.enlist();
     cluster.start(newcomer);
     for (let left = random.between(1, 3); left > 0; left--) {
-      const trouble = random.pick(TROUBLES);
-      world.schedule(random.between(1, 2_500), () => trouble(cluster, { old, newcomer }));
+      const fault = random.pick(FAULTS);
+      world.schedule(random.between(1, 2_500), () => fault(cluster, { old, newcomer }));
     }
     // The operator repeats the membership change until it takes effect.
-    const order = (): void => {
+    const requestChange = (): void => {
       const leader = cluster.leader();
       const raft = leader === undefined ? undefined : cluster.replica(leader)?.raft;
       const isKnown = raft?.membership.membership.members.some(({ id }) => id === newcomer);
@@ -71,14 +71,14 @@ function replaceOne(seed: number): Direction {
           { kind: "add", id: newcomer },
         ]);
       }
-      world.schedule(ORDER_EVERY_MS, order);
+      world.schedule(RETRY_INTERVAL_MS, requestChange);
     };
-    order();
+    requestChange();
     const isReplaced = (): boolean =>
       isMember(cluster, newcomer, "voter") && !isMember(cluster, old);
     if (world.runUntil(isReplaced, LIMIT_MS)) return [];
-    const what = `node ${newcomer} is not in the place of node ${old}`;
-    return [{ checker: "replacement", promise: "a dead node can be replaced", what }];
+    const what = `node ${newcomer} did not replace node ${old}`;
+    return [{ checker: "replacement", promise: "a failed node can be replaced", what }];
   };
 }
 
@@ -88,7 +88,7 @@ const SEEDS = Array.from(
   (_, at) => at + 1,
 );
 
-test.each(SEEDS)("a dead node is replaced, whatever else happens (seed %i)", (seed) => {
+test.each(SEEDS)("a failed node is replaced despite further faults (seed %i)", (seed) => {
   const plan = { ...planOf(seed, { faultyMs: 1_000 }), nodes: 3, strikes: [], lastingMinority: [] };
   const result = execute(plan, replaceOne(seed));
   expect(result.violations).toEqual([]);

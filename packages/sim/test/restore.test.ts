@@ -11,7 +11,7 @@ import { HurtCluster } from "./hurt-cluster.ts";
 
 const PATIENCE_MS = 60_000;
 
-interface Copy {
+interface Backup {
   readonly manifest: Uint8Array;
   readonly pieces: readonly Uint8Array[];
   /** In virtual time. */
@@ -19,49 +19,51 @@ interface Copy {
 }
 
 /** Runs `request` in the engine's next loop iteration and waits for its result. */
-function ask<T>(
+function runInEngine<T>(
   cluster: SimCluster,
   node: NodeId,
-  question: (done: (answer: T) => void) => void,
+  request: (done: (result: T) => void) => void,
 ): T {
-  let answer: T | undefined;
-  must(cluster.process(node), "the node is up").engine.inTurn(() => {
-    question((given) => {
-      answer = given;
+  let result: T | undefined;
+  must(cluster.process(node), "a running node").engine.inTurn(() => {
+    request((given) => {
+      result = given;
     });
   });
   assert(
-    cluster.world.runUntil(() => answer !== undefined, PATIENCE_MS),
-    "an answer in time",
+    cluster.world.runUntil(() => result !== undefined, PATIENCE_MS),
+    "the request did not complete in time",
   );
-  return must(answer, "an answer");
+  return must(result, "a result");
 }
 
-function copyOf(cluster: SimCluster, node: NodeId): Copy {
-  const replica = must(cluster.replica(node), "the node is up");
-  const made = ask<StoreResult<SnapshotSender>>(cluster, node, (done) => replica.snapshot(done));
-  assert(made.ok, "a snapshot");
+function backupOf(cluster: SimCluster, node: NodeId): Backup {
+  const replica = must(cluster.replica(node), "a running node");
+  const made = runInEngine<StoreResult<SnapshotSender>>(cluster, node, (done) =>
+    replica.snapshot(done),
+  );
+  assert(made.ok, "creating the snapshot must succeed");
   const { manifest, chunkCount } = made.value;
   const pieces = Array.from({ length: chunkCount }, (_, number) => {
-    const read = ask<StoreResult<Uint8Array>>(cluster, node, (done) =>
+    const read = runInEngine<StoreResult<Uint8Array>>(cluster, node, (done) =>
       made.value.readChunk(number, done),
     );
-    assert(read.ok, "a piece");
+    assert(read.ok, "reading a chunk must succeed");
     return read.value.slice();
   });
   return { manifest: manifest.slice(), pieces, madeAtMs: cluster.world.nowMs };
 }
 
 /** Restores the backup on a stopped node. Returns "done" or the error message. */
-function restore(cluster: SimCluster, nodeId: NodeId, copy: Copy): string {
+function restore(cluster: SimCluster, nodeId: NodeId, backup: Backup): string {
   const disk = cluster.disk(nodeId);
   const restoration = new Restoration(
     {
       clusterId: new Uint8Array(16).fill(7),
       nodeId,
       members: cluster.ids,
-      manifest: copy.manifest,
-      madeAtMs: new NodeClocks(TRUE_CLOCK).wall(copy.madeAtMs),
+      manifest: backup.manifest,
+      madeAtMs: new NodeClocks(TRUE_CLOCK).wall(backup.madeAtMs),
     },
     { disk: disk.start(), crc32, digest: digest16, random: cluster.random.fork() },
   );
@@ -71,10 +73,10 @@ function restore(cluster: SimCluster, nodeId: NodeId, copy: Copy): string {
       result = failure.message;
       return;
     }
-    let left = copy.pieces.length;
-    copy.pieces.forEach((bytes, number) => {
+    let left = backup.pieces.length;
+    backup.pieces.forEach((bytes, number) => {
       restoration.accept(number, bytes, (taken) => {
-        assert(taken.ok && taken.value.accepted, "a piece is taken");
+        assert(taken.ok && taken.value.accepted, "the chunk must be accepted");
         left -= 1;
         if (left > 0) return;
         cluster.world.schedule(0, () =>
@@ -96,17 +98,17 @@ function restore(cluster: SimCluster, nodeId: NodeId, copy: Copy): string {
   return result;
 }
 
-test("has every message of the copy, and tokens that only grow", () => {
+test("a restored cluster has every message of the backup, and its fencing tokens keep increasing", () => {
   const desk = new Desk();
   desk.createQueue();
   for (const text of ["a", "b", "c"]) desk.send(desk.leader, text);
   const before = desk.receive(desk.leader, { leaseMs: 1_000 });
-  const copy = copyOf(desk.cluster, must(desk.followers[0], "a follower"));
+  const backup = backupOf(desk.cluster, must(desk.followers[0], "a follower"));
   desk.send(desk.leader, "later");
 
   const cluster = new SimCluster({ seed: 9, nodes: 5 });
-  cluster.world.runFor(copy.madeAtMs + 5_000);
-  for (const id of cluster.ids) expect(restore(cluster, id, copy)).toBe("done");
+  cluster.world.runFor(backup.madeAtMs + 5_000);
+  for (const id of cluster.ids) expect(restore(cluster, id, backup)).toBe("done");
   const restored = Desk.at(cluster);
   const tokens = [1, 2, 3].map(() => restored.receive(restored.leader).tokens[0] ?? 0);
   expect(restored.receive(restored.leader).count).toBe(0);
@@ -118,30 +120,30 @@ test("has every message of the copy, and tokens that only grow", () => {
   expect(states).toEqual(states.map(() => undefined));
 });
 
-test("lacks a message that no disk has any more, and none of those that were sent with it", () => {
+test("a backup omits a message that is corrupt on every disk, but keeps the rest of its batch", () => {
   const hurt = new HurtCluster({ nodes: 1 });
   hurt.sendTogether(["a", "lost", "c"]);
   hurt.stopAll();
   const [node] = hurt.cluster.ids;
   hurt.hurt(must(node, "a node"), "lost");
   hurt.cluster.startAll();
-  const copy = copyOf(hurt.cluster, hurt.cluster.awaitLeader(30_000));
+  const backup = backupOf(hurt.cluster, hurt.cluster.awaitLeader(30_000));
 
   const cluster = new SimCluster({ seed: 9, nodes: 1 });
-  cluster.world.runFor(copy.madeAtMs);
-  for (const id of cluster.ids) expect(restore(cluster, id, copy)).toBe("done");
+  cluster.world.runFor(backup.madeAtMs);
+  for (const id of cluster.ids) expect(restore(cluster, id, backup)).toBe("done");
   const restored = Desk.at(cluster);
   const received = [1, 2, 3].flatMap(() => [...restored.receive(restored.leader).sequences]);
   expect(received).toEqual([1, 3]);
 });
 
-test("is put back into an empty directory alone", () => {
+test("restoring into a non-empty directory fails and leaves the node usable", () => {
   const desk = new Desk();
   desk.createQueue();
-  const copy = copyOf(desk.cluster, desk.leader);
+  const backup = backupOf(desk.cluster, desk.leader);
   const node = must(desk.followers[0], "a follower");
   desk.cluster.crash(node, "process");
-  expect(restore(desk.cluster, node, copy)).toContain("not empty");
+  expect(restore(desk.cluster, node, backup)).toContain("not empty");
   desk.cluster.start(node);
   desk.cluster.world.runFor(1_000);
   expect(desk.cluster.isUp(node)).toBe(true);

@@ -7,7 +7,7 @@ import { Workload } from "../src/workload/workload.ts";
 
 const WRITE_MS = 700;
 
-test("a cluster whose disks are all slow keeps its leader, and finds another in two seconds", () => {
+test("a cluster whose disks are all slow keeps its leader and fails over within two seconds", () => {
   const cluster = new SimCluster({ seed: 3, nodes: 3 });
   cluster.startAll();
   cluster.awaitLeader(30_000);

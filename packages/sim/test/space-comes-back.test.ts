@@ -29,7 +29,7 @@ function logSegments({ cluster }: HurtCluster): number[] {
   });
 }
 
-test("after a purge the log goes, though nobody sends", () => {
+test("the WAL is reclaimed after a purge without further sends", () => {
   const hurt = makeCluster();
   expect(Math.min(...logSegments(hurt))).toBeGreaterThan(2 * SEGMENTS_EMPTY);
   hurt.purge();
@@ -37,7 +37,7 @@ test("after a purge the log goes, though nobody sends", () => {
   expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
 
-test("a full disk takes sends again soon after the queue was drained", () => {
+test("a full disk accepts sends again soon after the queue is drained", () => {
   const hurt = makeCluster();
   const { cluster } = hurt;
   for (const id of cluster.ids) {
@@ -53,7 +53,7 @@ test("a full disk takes sends again soon after the queue was drained", () => {
   expect(hurt.drain()).toEqual(["after"]);
 });
 
-test("after a purge the log goes also when a checkpoint had all of it already", () => {
+test("the WAL is reclaimed after a purge even if a checkpoint already covered all of it", () => {
   const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
   hurt.send(NAMES);
   hurt.cluster.world.runFor(10_000);
@@ -64,7 +64,7 @@ test("after a purge the log goes also when a checkpoint had all of it already", 
   expect(Math.max(...logSegments(hurt))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
 });
 
-test("a leader that gave a snapshot keeps its bodies for a minute, in case it is wanted again", () => {
+test("a leader that sent a snapshot keeps its bodies for a minute in case it is requested again", () => {
   const hurt = new HurtCluster({ walSegmentBytes: SEGMENT_BYTES, checkpointEveryBytes: 2_048 });
   const { cluster } = hurt;
   const leader = cluster.awaitLeader(30_000);

@@ -115,7 +115,7 @@ export class StoreHarness {
   }
 
   get store(): GroupStore {
-    return must(this.storage, "the node runs").group(GROUP);
+    return must(this.storage, "a running node").group(GROUP);
   }
 
   get now(): MonotonicMs {
@@ -156,8 +156,8 @@ export class StoreHarness {
         result = opened;
       },
     );
-    this.#wait(() => result !== undefined, "the store opens");
-    const opened = must(result, "the store opened");
+    this.#wait(() => result !== undefined, "the store to open");
+    const opened = must(result, "the result of opening the store");
     if (opened.ok) this.storage = opened.storage;
     return opened;
   }
@@ -165,7 +165,7 @@ export class StoreHarness {
   /** Opens the node's storage and restores the state machine. */
   start(): void {
     const opened = this.open();
-    assert(opened.ok, `the store opens: ${JSON.stringify(opened)}`);
+    assert(opened.ok, `the store must open: ${JSON.stringify(opened)}`);
     assert(this.store.recovered.corruption === undefined, text(this.store.recovered.corruption));
     this.#checkRecovered();
     this.restore();
@@ -181,8 +181,11 @@ export class StoreHarness {
       const loaded = this.call<CheckpointMeta>((done) =>
         store.loadCheckpoint((unit) => machine.loadUnit(unit), done),
       );
-      assert(loaded.ok, `the checkpoint loads: ${text(loaded)}`);
-      assert(machine.appliedIndex === meta.index, "a checkpoint holds the index that it states");
+      assert(loaded.ok, `the checkpoint must load: ${text(loaded)}`);
+      assert(
+        machine.appliedIndex === meta.index,
+        "the checkpoint's state must be at its declared index",
+      );
     }
     this.#checkState(this.machine);
     for (const [entry, offsets] of this.machine.live) store.setLive(logIndex(entry), offsets.size);
@@ -203,7 +206,7 @@ export class StoreHarness {
   adoptModel(other: StoreHarness, index: number): void {
     this.forget();
     for (let at = 1; at <= index; at++) {
-      const entry = must(other.entries.get(at), "an entry of the other's model");
+      const entry = must(other.entries.get(at), "an entry of the other node's model");
       this.entries.set(at, entry);
       this.everAppended.set(`${at}:${entry.term}`, entry);
     }
@@ -282,17 +285,17 @@ export class StoreHarness {
 
   /** Runs until every appended entry is durable and applied. */
   settle(): void {
-    this.#wait(() => this.durable === this.last, "appends become durable");
+    this.#wait(() => this.durable === this.last, "the appends to become durable");
     this.apply(Number.MAX_SAFE_INTEGER);
   }
 
   /** Takes a checkpoint and waits until it has finished. */
   finishCheckpoint(): void {
-    this.#wait(() => !this.store.stats().checkpointRunning, "the checkpoint before ends");
+    this.#wait(() => !this.store.stats().checkpointRunning, "the previous checkpoint to finish");
     const before = this.checkpoints;
-    this.#wait(() => this.checkpoint(), "a checkpoint may begin");
-    this.#wait(() => this.checkpoints > before, "the checkpoint ends");
-    this.#wait(() => !this.store.stats().checkpointRunning, "the checkpoint settles");
+    this.#wait(() => this.checkpoint(), "a checkpoint to start");
+    this.#wait(() => this.checkpoints > before, "the checkpoint to complete");
+    this.#wait(() => !this.store.stats().checkpointRunning, "the checkpoint to clean up");
   }
 
   /** Reads all live bodies, or `limit` random ones, and compares them with the model. */
@@ -302,10 +305,13 @@ export class StoreHarness {
     for (let at = 0; at < refs.length; at += 100) {
       const some = refs.slice(at, at + 100);
       const read = this.call<readonly Uint8Array[]>((done) => this.store.readBodies(some, done));
-      assert(read.ok, `bodies are read: ${text(read)}`);
-      some.forEach((ref, place) => {
-        const body = toyBody(must(read.value[place], "a record for each ref"));
-        assert(equalBytes(body, this.#bodyOf(ref)), `body ${ref.entry}:${ref.offset} is as sent`);
+      assert(read.ok, `reading the bodies must succeed: ${text(read)}`);
+      some.forEach((ref, index) => {
+        const body = toyBody(must(read.value[index], "a record for each ref"));
+        assert(
+          equalBytes(body, this.#bodyOf(ref)),
+          `body ${ref.entry}:${ref.offset} must match the one that was sent`,
+        );
       });
     }
   }
@@ -318,18 +324,21 @@ export class StoreHarness {
     const read = this.call<readonly Entry[] | "compacted">((done) =>
       this.store.readEntries(range, done),
     );
-    assert(read.ok && read.value !== "compacted", `entries are read: ${text(read)}`);
-    assert(read.value.length > 0, "at least one entry is read");
+    assert(
+      read.ok && read.value !== "compacted",
+      `reading the entries must succeed: ${text(read)}`,
+    );
+    assert(read.value.length > 0, "at least one entry must be read");
     for (const entry of read.value) this.#compare(entry);
   }
 
   /** Runs a request to completion. */
   call<T>(request: (done: (result: StoreResult<T>) => void) => void): StoreResult<T> {
     let result: StoreResult<T> | undefined;
-    request((answer) => {
-      result = answer;
+    request((completion) => {
+      result = completion;
     });
-    this.#wait(() => result !== undefined, "a request completes");
+    this.#wait(() => result !== undefined, "a request to complete");
     return must(result, "a result");
   }
 
@@ -344,8 +353,8 @@ export class StoreHarness {
         if (bytes !== undefined && target.kind === "body") {
           bytes = bytes.subarray(0, TOY_FRAMING.recordLength(bytes, 0));
         }
-        const isThere = bytes !== undefined && isValid(bytes);
-        this.world.schedule(1, () => done(isThere ? bytes : undefined));
+        const isAvailable = bytes !== undefined && isValid(bytes);
+        this.world.schedule(1, () => done(isAvailable ? bytes : undefined));
       },
     };
   }
@@ -353,7 +362,7 @@ export class StoreHarness {
   #wait(condition: () => boolean, what: string): void {
     const end = this.world.nowMs + PATIENCE_MS;
     while (!condition()) {
-      assert(this.world.nowMs < end, `never: ${what}; ${text(this.failure)}`);
+      assert(this.world.nowMs < end, `timed out waiting for ${what}; ${text(this.failure)}`);
       this.world.runFor(1);
       this.storage?.tick(this.now);
       if (this.storage !== undefined) this.store.pump(64 * 1024);
@@ -366,8 +375,8 @@ export class StoreHarness {
     const read = this.call<readonly Entry[] | "compacted">((done) =>
       this.store.readEntries(range, done),
     );
-    assert(read.ok, `the log is read: ${text(read)}`);
-    assert(read.value !== "compacted", "the log goes on after the checkpoint");
+    assert(read.ok, `reading the log must succeed: ${text(read)}`);
+    assert(read.value !== "compacted", "the log must continue after the checkpoint");
     for (const entry of read.value) {
       this.#compare(entry);
       this.machine.apply(entry.index, entry.data, this.store);
@@ -376,15 +385,18 @@ export class StoreHarness {
 
   #compare(entry: Entry): void {
     const expected = must(this.entries.get(entry.index), `entry ${entry.index} of the model`);
-    assert(entry.term === expected.term, `entry ${entry.index} has its term`);
-    assert(entry.kind === expected.kind, `entry ${entry.index} has its kind`);
-    assert(equalBytes(entry.data, expected.data), `entry ${entry.index} has its data`);
+    assert(entry.term === expected.term, `entry ${entry.index} must have the model's term`);
+    assert(entry.kind === expected.kind, `entry ${entry.index} must have the model's kind`);
+    assert(
+      equalBytes(entry.data, expected.data),
+      `entry ${entry.index} must have the model's data`,
+    );
   }
 
   /** Checks that every durable entry was recovered. Beyond those, any entry that was ever appended may be present. */
   #checkRecovered(): void {
     const { recovered } = this.store;
-    assert(recovered.last.index >= this.durable, "nothing durable is lost");
+    assert(recovered.last.index >= this.durable, "no durable entry may be lost");
     for (let index = this.durable + 1; index <= this.last; index++) this.entries.delete(index);
     for (const [at, run] of recovered.termRuns.entries()) {
       const next = recovered.termRuns[at + 1]?.from ?? recovered.last.index + 1;
@@ -393,17 +405,20 @@ export class StoreHarness {
     this.last = recovered.last.index;
     this.durable = this.last;
     const meta = recovered.checkpoint;
-    assert(meta === undefined || meta.index <= this.last, "no checkpoint is ahead of the log");
+    assert(
+      meta === undefined || meta.index <= this.last,
+      "the checkpoint must not be ahead of the log",
+    );
     if (this.last > 0) {
-      assert(recovered.hardState !== undefined, "the hard state is there");
+      assert(recovered.hardState !== undefined, "the hard state must be recovered");
     }
   }
 
   #adopt(index: LogIndex, ofTerm: number): void {
     const entry = this.everAppended.get(`${index}:${ofTerm}`);
-    assert(entry !== undefined, "a recovered entry was appended once");
+    assert(entry !== undefined, "a recovered entry must have been appended");
     const known = this.entries.get(index);
-    assert(known === undefined || known.term === ofTerm, "a durable entry keeps its term");
+    assert(known === undefined || known.term === ofTerm, "a durable entry must keep its term");
     this.entries.set(index, entry);
   }
 
@@ -416,14 +431,14 @@ export class StoreHarness {
   /** Checks that the state machine equals the result of applying the model's log up to its index. */
   #checkState(machine: ToyMachine): void {
     const model = new ToyMachine();
-    const nobody = { bodiesBorn: () => undefined, bodiesDied: () => undefined };
+    const noopSink = { bodiesBorn: () => undefined, bodiesDied: () => undefined };
     for (let index = 1; index <= machine.appliedIndex; index++) {
       const entry = must(this.entries.get(index), "an entry of the model");
-      model.apply(logIndex(index), entry.data, nobody);
+      model.apply(logIndex(index), entry.data, noopSink);
     }
     assert(
       JSON.stringify(machine.refs()) === JSON.stringify(model.refs()),
-      "the state is the log's",
+      "the state must match the log",
     );
   }
 

@@ -24,8 +24,8 @@ const QUEUE = queueId(5);
 const ENTRY_HEADER_BYTES = 16;
 
 /** Records the largest number of operations that each node applies in one step. */
-class Turns implements Checker {
-  readonly name = "turns";
+class StepMeter implements Checker {
+  readonly name = "step-meter";
   readonly promise = "a step applies a bounded number of operations";
   readonly violations = [];
   readonly most = new Map<NodeId, number>();
@@ -64,7 +64,7 @@ const about = { requestId: NO_REQUEST_ID, queueId: QUEUE };
 const create = command((writer) =>
   encodeCreateQueue(writer, {
     ...about,
-    name: "turns",
+    name: "orders",
     placement: 1,
     attributes: DEFAULT_ATTRIBUTES,
     extra: new Map(),
@@ -84,7 +84,7 @@ const send = command((writer) =>
 );
 
 /** Submits all requests to the leader at once and runs until all have completed. */
-function ask(cluster: SimCluster, requests: readonly EngineRequest[]): EngineReply[] {
+function submitAll(cluster: SimCluster, requests: readonly EngineRequest[]): EngineReply[] {
   const engine = must(cluster.engine(must(cluster.leader(), "a leader")), "its engine");
   const replies: EngineReply[] = [];
   for (const request of requests) engine.call(GROUP, request, (reply) => replies.push(reply));
@@ -92,45 +92,45 @@ function ask(cluster: SimCluster, requests: readonly EngineRequest[]): EngineRep
   return replies;
 }
 
-function start(): { cluster: SimCluster; turns: Turns } {
-  const turns = new Turns();
+function start(): { cluster: SimCluster; meter: StepMeter } {
+  const meter = new StepMeter();
   const sizes = { checkpointEveryBytes: 1 << 30, walSegmentBytes: 16 << 20 };
-  const cluster = new SimCluster({ seed: 7, nodes: 3, observers: [turns], ...sizes });
+  const cluster = new SimCluster({ seed: 7, nodes: 3, observers: [meter], ...sizes });
   cluster.startAll();
   cluster.awaitLeader(30_000);
-  ask(cluster, [create]);
-  return { cluster, turns };
+  submitAll(cluster, [create]);
+  return { cluster, meter };
 }
 
-test("a leader and its followers apply a bounded number of operations in a step, whatever is asked at once", () => {
-  const { cluster, turns } = start();
-  const sent = ask(cluster, Array<EngineRequest>(40).fill(send));
+test("every node applies a bounded number of operations per step under a burst of requests", () => {
+  const { cluster, meter } = start();
+  const sent = submitAll(cluster, Array<EngineRequest>(40).fill(send));
   expect(sent.every((reply) => reply.kind === "outcome")).toBe(true);
   const writer = new ByteWriter();
   const limits = { limit: COMMAND_OPERATIONS_MAX, maxBytes: 1 << 24 };
   encodeReceive(writer, { ...about, ...limits });
   const receive: EngineRequest = { kind: "receive", command: writer.take(), waitMs: 0 };
-  const granted = ask(cluster, Array<EngineRequest>(40).fill(receive));
+  const granted = submitAll(cluster, Array<EngineRequest>(40).fill(receive));
   const counts = granted.map((reply) => (reply.kind === "granted" ? reply.grant.count : 0));
   expect(counts.reduce((sum, count) => sum + count, 0)).toBe(40 * COMMAND_OPERATIONS_MAX);
-  expect(turns.most.size).toBe(3);
-  for (const most of turns.most.values()) expect(most).toBeLessThanOrEqual(OPERATIONS_MAX);
+  expect(meter.most.size).toBe(3);
+  for (const most of meter.most.values()) expect(most).toBeLessThanOrEqual(OPERATIONS_MAX);
 });
 
-test("a node that comes back applies what it missed in bounded steps", () => {
-  const { cluster, turns } = start();
+test("a restarted node catches up in bounded steps", () => {
+  const { cluster, meter } = start();
   const late = must(
     cluster.ids.find((id) => id !== cluster.leader()),
     "a follower",
   );
   cluster.crash(late, "process");
-  ask(cluster, Array<EngineRequest>(40).fill(send));
-  turns.most.clear();
+  submitAll(cluster, Array<EngineRequest>(40).fill(send));
+  meter.most.clear();
   cluster.start(late);
   const leader = must(cluster.replica(must(cluster.leader(), "a leader")), "its replica");
-  const isThere = (): boolean =>
+  const isCaughtUp = (): boolean =>
     cluster.replica(late)?.machine.appliedIndex === leader.machine.appliedIndex;
-  expect(cluster.world.runUntil(isThere, 60_000)).toBe(true);
-  expect(turns.most.get(late)).toBeGreaterThan(0);
-  expect(turns.most.get(late)).toBeLessThanOrEqual(OPERATIONS_MAX);
+  expect(cluster.world.runUntil(isCaughtUp, 60_000)).toBe(true);
+  expect(meter.most.get(late)).toBeGreaterThan(0);
+  expect(meter.most.get(late)).toBeLessThanOrEqual(OPERATIONS_MAX);
 });

@@ -5,45 +5,54 @@ import { UnevenDisks } from "./uneven-disks.ts";
 
 const SEEDS = [1, 2, 3];
 
-test.each(SEEDS)("a leader whose disk is full lets one lead that has room (seed %i)", (seed) => {
-  const disks = new UnevenDisks(seed);
-  const full = disks.leader;
-  disks.fill([full]);
-  disks.sendMany();
-  expect(disks.leader).not.toBe(full);
-  expect(disks.hurt.drain()).toHaveLength(disks.sent);
-});
+test.each(SEEDS)(
+  "a leader with a full disk transfers leadership to a node with free space (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    const full = disks.leader;
+    disks.fill([full]);
+    disks.sendMany();
+    expect(disks.leader).not.toBe(full);
+    expect(disks.hurt.drain()).toHaveLength(disks.sent);
+  },
+);
 
-test.each(SEEDS)("sends end while a majority can still be drained (seed %i)", (seed) => {
-  const disks = new UnevenDisks(seed);
-  disks.fill(disks.followers);
-  const sent = disks.hurt.sendUntilFull();
-  expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
-  disks.hurt.send(["after"]);
-  expect(disks.hurt.drain()).toEqual(["after"]);
-});
+test.each(SEEDS)(
+  "sends are rejected while a majority still has enough space to drain the queue (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    disks.fill(disks.followers);
+    const sent = disks.hurt.sendUntilFull();
+    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+    disks.hurt.send(["after"]);
+    expect(disks.hurt.drain()).toEqual(["after"]);
+  },
+);
 
-test.each(SEEDS)("the one node that a dead one leaves is not sent to its end (seed %i)", (seed) => {
-  const disks = new UnevenDisks(seed);
-  const [dead, full] = disks.followers;
-  disks.hurt.cluster.crash(dead, "process");
-  disks.hurt.cluster.world.runFor(2_000);
-  disks.fill([full]);
-  const sent = disks.hurt.sendUntilFull();
-  expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
-});
+test.each(SEEDS)(
+  "with one node down, sends are rejected before the remaining follower runs out of space (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed);
+    const [dead, full] = disks.followers;
+    disks.hurt.cluster.crash(dead, "process");
+    disks.hurt.cluster.world.runFor(2_000);
+    disks.fill([full]);
+    const sent = disks.hurt.sendUntilFull();
+    expect(disks.hurt.drain()).toHaveLength(disks.sent + sent);
+  },
+);
 
 const MEANWHILE: Record<string, (disks: UnevenDisks, full: NodeId) => void> = {
   nothing: () => undefined,
-  "it starts anew": ({ hurt: { cluster } }, full) => {
+  "the follower restarts": ({ hurt: { cluster } }, full) => {
     cluster.crash(full, "process");
     cluster.start(full);
   },
-  "all start anew": ({ hurt }) => {
+  "all nodes restart": ({ hurt }) => {
     hurt.stopAll();
     hurt.cluster.startAll();
   },
-  "snapshots that are too large are offered": ({ hurt }) => hurt.cluster.world.runFor(30_000),
+  "oversized snapshots are offered": ({ hurt }) => hurt.cluster.world.runFor(30_000),
 };
 
 const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
@@ -53,7 +62,7 @@ const CASES = Object.entries(MEANWHILE).flatMap(([what, happens]) =>
 );
 
 test.each(CASES)(
-  "a follower without room for the backlog is back once that is drained: $what, $retainedBytesMax bytes kept (seed $seed)",
+  "a full follower recovers once the backlog is drained (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
   ({ happens, retainedBytesMax, seed }) => {
     const disks = new UnevenDisks(seed, { retainedBytesMax });
     const [full] = disks.followers;
@@ -67,7 +76,7 @@ test.each(CASES)(
 );
 
 test.each(CASES)(
-  "a follower fell behind, and then the others are full: all are back after a drain: $what, $retainedBytesMax bytes kept (seed $seed)",
+  "all nodes recover after a drain when one lagged and the others then filled up (meanwhile: $what; $retainedBytesMax bytes retained; seed $seed)",
   ({ happens, retainedBytesMax, seed }) => {
     const disks = new UnevenDisks(seed, { retainedBytesMax });
     const { hurt } = disks;
@@ -82,17 +91,20 @@ test.each(CASES)(
   },
 );
 
-test.each(SEEDS)("a snapshot of what was purged is not offered for ever (seed %i)", (seed) => {
-  const disks = new UnevenDisks(seed, { checkpointEveryBytes: 1_024 });
-  const [full] = disks.followers;
-  disks.fill([full]);
-  disks.sendMany();
-  disks.hurt.cluster.world.runFor(30_000);
-  disks.hurt.purge();
-  expect(disks.comesBack(full)).toBe(true);
-});
+test.each(SEEDS)(
+  "the leader stops offering a snapshot of purged messages, so a full follower recovers (seed %i)",
+  (seed) => {
+    const disks = new UnevenDisks(seed, { checkpointEveryBytes: 1_024 });
+    const [full] = disks.followers;
+    disks.fill([full]);
+    disks.sendMany();
+    disks.hurt.cluster.world.runFor(30_000);
+    disks.hurt.purge();
+    expect(disks.comesBack(full)).toBe(true);
+  },
+);
 
-test("a follower that is given room goes on by the log, which is less than the backlog", () => {
+test("a follower that gets more space catches up from the log, which is smaller than a snapshot", () => {
   const disks = new UnevenDisks(1, { retainedBytesMax: 2 ** 28 });
   const { cluster } = disks.hurt;
   const [full] = disks.followers;

@@ -58,8 +58,8 @@ export class UnevenDisks {
     const engine = cluster.process(id)?.engine;
     if (leader === undefined || engine === undefined) return false;
     const applied = (of: NodeId): number | undefined => cluster.replica(of)?.machine.appliedIndex;
-    const isWell = !engine.isStorageFull && engine.unreadyReason() === undefined;
-    return isWell && applied(id) === applied(leader);
+    const isHealthy = !engine.isStorageFull && engine.unreadyReason() === undefined;
+    return isHealthy && applied(id) === applied(leader);
   }
 
   comesBack(id: NodeId): boolean {

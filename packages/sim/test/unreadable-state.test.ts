@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { SimCluster } from "../src/cluster/cluster.ts";
 import { Stored } from "./stored.ts";
 
-test("a program that can't read a whole checkpoint leaves it as it is", () => {
+test("a node that cannot decode an intact checkpoint exits and leaves it unchanged", () => {
   const cluster = new SimCluster({ seed: 3, nodes: 3, checkpointEveryBytes: 16 * 1024 });
   const { world } = cluster;
   cluster.startAll();

@@ -116,7 +116,7 @@ export class WalHarness {
   }
 
   get wal(): Wal {
-    return must(this.#wal, "the log is open");
+    return must(this.#wal, "an open WAL");
   }
 
   /** Starts opening the WAL as a new process would. `result` is set once enough virtual time has passed. */
@@ -137,8 +137,8 @@ export class WalHarness {
   open(): OpenWalResult {
     const opening = this.startOpening();
     const done = this.world.runUntil(() => opening.result !== undefined, 1_000_000);
-    assert(done, "the log was never opened");
-    const result = must(opening.result, "an answer");
+    assert(done, "opening the WAL timed out");
+    const result = must(opening.result, "the result of opening the WAL");
     this.#wal = result.kind === "open" ? result.wal : undefined;
     return result;
   }
@@ -160,12 +160,12 @@ export class WalHarness {
   check(groups: ReadonlyMap<GroupId, RecoveredGroup>): string | undefined {
     const tried: string[] = [];
     for (;;) {
-      const wrong = this.#difference(groups);
-      if (wrong === undefined) break;
-      tried.push(`after step ${this.#replayed}: ${wrong}`);
+      const mismatch = this.#difference(groups);
+      if (mismatch === undefined) break;
+      tried.push(`after step ${this.#replayed}: ${mismatch}`);
       const next = this.#steps[this.#replayed];
       if (next === undefined)
-        return `no state fits (durable ${this.#durable}):\n${tried.join("\n")}`;
+        return `no permitted state matches (durable ${this.#durable}):\n${tried.join("\n")}`;
       this.#apply(next);
       this.#replayed += 1;
     }
@@ -180,8 +180,8 @@ export class WalHarness {
   /** Runs random actions. Returns a description of the first mismatch, if any. */
   run(actions: number, crashKinds: readonly CrashKind[]): string | undefined {
     for (let i = 0; i < actions; i++) {
-      const wrong = this.act(crashKinds);
-      if (wrong !== undefined) return wrong;
+      const mismatch = this.act(crashKinds);
+      if (mismatch !== undefined) return mismatch;
     }
     return undefined;
   }
@@ -193,11 +193,11 @@ export class WalHarness {
     const { syncError, writeError } = this.medium.faults;
     this.medium.faults.syncError = { of: 0, outOf: 1 };
     this.medium.faults.writeError = { of: 0, outOf: 1 };
-    const wrong = this.reopen();
+    const mismatch = this.reopen();
     this.medium.faults.syncError = syncError;
     this.medium.faults.writeError = writeError;
     this.restarts += 1;
-    return wrong;
+    return mismatch;
   }
 
   act(crashKinds: readonly CrashKind[]): string | undefined {
@@ -234,7 +234,7 @@ export class WalHarness {
       this.tick();
     }
     this.world.runFor(100);
-    assert(this.wal.stats().queuedBytes === 0, "everything was written");
+    assert(this.wal.stats().queuedBytes === 0, "all appends must have been written");
     this.replayDurable();
   }
 
@@ -245,7 +245,7 @@ export class WalHarness {
     const admission = this.wal.append(group, request, (result) => {
       if (result.ok) this.#durable = Math.max(this.#durable, upTo);
     });
-    assert(admission === "accepted", "small appends are accepted");
+    assert(admission === "accepted", "small appends must be accepted");
   }
 
   reclaimSomething(): void {
@@ -373,8 +373,12 @@ export class WalHarness {
       const model = this.#groups.get(group);
       const found = recovered.get(group);
       if (model === undefined && found === undefined) continue;
-      const wrong = compareGroup(model ?? new ModelGroup(), found, this.#covered.get(group) ?? 0);
-      if (wrong !== undefined) return `group ${group}: ${wrong}`;
+      const mismatch = compareGroup(
+        model ?? new ModelGroup(),
+        found,
+        this.#covered.get(group) ?? 0,
+      );
+      if (mismatch !== undefined) return `group ${group}: ${mismatch}`;
     }
     // The model continues from this state. Any later steps were lost in the crash.
     this.#aheadGroups = new Map();
@@ -392,7 +396,7 @@ export class WalHarness {
           const index = from + i;
           const entry = model?.entries.get(index);
           if (entry === undefined || index <= found.compacted.index) continue;
-          if (placements.kind(i) !== entry.kind) return `kind of ${index}`;
+          if (placements.kind(i) !== entry.kind) return `wrong kind of entry ${index}`;
           const bytes = this.#read(
             placements.segment(i),
             placements.position(i),
@@ -400,12 +404,15 @@ export class WalHarness {
           );
           if (lacking.has(index)) {
             // A corrupt entry must keep its original checksum so that peers can repair it, and must really be corrupt.
-            if (crc32(entry.data) !== placements.crc(i)) return `checksum of lacking ${index}`;
-            if (equalBytes(bytes, entry.data)) return `entry ${index} lacks nothing`;
+            if (crc32(entry.data) !== placements.crc(i))
+              return `wrong checksum of corrupt entry ${index}`;
+            if (equalBytes(bytes, entry.data))
+              return `entry ${index} is reported as corrupt but is intact`;
             continue;
           }
-          if (crc32(bytes) !== placements.crc(i)) return `checksum of ${index}`;
-          if (!equalBytes(bytes, entry.data)) return `data of entry ${index} of group ${group}`;
+          if (crc32(bytes) !== placements.crc(i)) return `wrong checksum of entry ${index}`;
+          if (!equalBytes(bytes, entry.data))
+            return `wrong data in entry ${index} of group ${group}`;
         }
       }
     }
@@ -459,7 +466,7 @@ function compareGroup(
   if (!same(found.hardState, model.hardState)) {
     return `hard state ${JSON.stringify(found.hardState)}, expected ${JSON.stringify(model.hardState)}`;
   }
-  if (found.snapshotMarker?.directory !== model.marker?.directory) return "snapshot marker";
+  if (found.snapshotMarker?.directory !== model.marker?.directory) return "wrong snapshot marker";
   if (!same(found.last, model.last)) {
     return `last ${JSON.stringify(found.last)}, expected ${JSON.stringify(model.last)}`;
   }
@@ -479,10 +486,10 @@ function compareEntries(model: ModelGroup, found: RecoveredGroup): string | unde
   }
   for (let index = found.compacted.index + 1; index <= found.last.index; index++) {
     const entry = model.entries.get(index);
-    if (entry === undefined) return `entry ${index} was invented`;
+    if (entry === undefined) return `entry ${index} was never appended`;
     const run = found.termRuns.findLast(({ from }) => from <= index);
-    if (run?.term !== entry.term) return `term of entry ${index}`;
-    if (!placed.has(index)) return `place of entry ${index}`;
+    if (run?.term !== entry.term) return `wrong term of entry ${index}`;
+    if (!placed.has(index)) return `entry ${index} has no location`;
   }
   return undefined;
 }

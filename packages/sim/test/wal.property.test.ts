@@ -30,14 +30,14 @@ function segmentFile(id: number): string {
   return `wal/${String(id).padStart(10, "0")}.seg`;
 }
 
-describe("the log under random appends, truncations, reclaims and crashes", () => {
-  test("recovers everything reported durable and invents nothing", () => {
+describe("WAL under random appends, truncations, reclamation and crashes", () => {
+  test("the WAL recovers everything reported durable and nothing that was never appended", () => {
     for (const seed of seeds(60)) {
       expect(runOnce({ seed, actions: 300 }), `seed ${seed}`).toBeUndefined();
     }
   });
 
-  test("does so when a crash comes in the middle of recovery", () => {
+  test("the WAL recovers correctly after a crash during recovery", () => {
     for (const seed of seeds(25)) {
       const harness = settledLog(seed);
       for (let round = 0; round < 5; round++) {
@@ -53,8 +53,8 @@ describe("the log under random appends, truncations, reclaims and crashes", () =
   });
 });
 
-describe("the log on a disk that fails now and then", () => {
-  test("stops at the first error and loses nothing that it reported", () => {
+describe("WAL on a failing disk", () => {
+  test("the WAL fails at the first disk error and loses nothing that it reported durable", () => {
     let restarts = 0;
     for (const seed of seeds(40)) {
       const harness = new WalHarness({ seed, actions: 0 });
@@ -67,7 +67,7 @@ describe("the log on a disk that fails now and then", () => {
     expect(restarts).toBeGreaterThan(40);
   });
 
-  test("waits while it is full, and goes on by itself", () => {
+  test("the WAL waits while the disk is full and resumes when space is freed", () => {
     let full = 0;
     for (const seed of seeds(20)) {
       const harness = new WalHarness({ seed, actions: 0 });
@@ -83,8 +83,8 @@ describe("the log on a disk that fails now and then", () => {
   });
 });
 
-describe("a disk that lies about syncs is caught by these properties", () => {
-  test("when it acknowledges before anything is durable", () => {
+describe("WalHarness", () => {
+  test("the harness detects a disk that ignores fsyncs", () => {
     let caught = 0;
     for (const seed of seeds(10)) {
       const faults = { ignoreSync: true };
@@ -94,8 +94,8 @@ describe("a disk that lies about syncs is caught by these properties", () => {
   });
 });
 
-describe("damage below what was confirmed", () => {
-  test("a flipped bit anywhere is damage or changes nothing", () => {
+describe("corruption of confirmed WAL data", () => {
+  test("a flipped bit anywhere in the WAL is either detected or harmless", () => {
     let damaged = 0;
     for (const seed of seeds(60)) {
       const harness = settledLog(seed);
@@ -118,7 +118,7 @@ describe("damage below what was confirmed", () => {
     expect(damaged).toBeGreaterThan(20);
   });
 
-  test("a flipped bit in the data of an entry of the log is always noticed, and costs that entry's data alone", () => {
+  test("a flipped bit in an entry's data is always detected and affects only that entry", () => {
     let flips = 0;
     for (const seed of seeds(40)) {
       const harness = settledLog(seed);
@@ -146,7 +146,7 @@ describe("damage below what was confirmed", () => {
     expect(flips).toBeGreaterThan(20);
   });
 
-  test("a shortened or missing segment in use is always damage", () => {
+  test("a truncated or missing WAL segment that is in use is always reported as corruption", () => {
     for (const seed of seeds(40)) {
       const harness = settledLog(seed);
       const segments = harness.wal.segments();
@@ -157,7 +157,9 @@ describe("damage below what was confirmed", () => {
       else harness.medium.cutFile(path, harness.random.between(0, segment.bytes - 1));
       expect(harness.open().kind, `seed ${seed}, ${path}`).toBe("damaged");
       harness.crash("power");
-      expect(harness.open().kind, "nothing was cut at the first try").toBe("damaged");
+      expect(harness.open().kind, "the first open must not have truncated anything").toBe(
+        "damaged",
+      );
     }
   });
 });

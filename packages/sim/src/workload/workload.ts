@@ -47,23 +47,23 @@ export class Workload {
   createQueues(): void {
     const { plan, queues, cluster } = this.#stage;
     const client = this.#newClient();
-    for (const place of [...plan.queues.keys()].reverse()) {
-      const planned = must(plan.queues[place], "a queue of the plan");
+    for (const index of [...plan.queues.keys()].reverse()) {
+      const planned = must(plan.queues[index], "a queue of the plan");
       const { fifo, fair } = planned;
       const attributes = this.#attributesOf(planned);
       let id: QueueId | undefined;
-      let over = false;
+      let isDone = false;
       const deadLetterQueue =
         attributes.deadLetter === undefined ? undefined : queues[planned.deadLetterQueue]?.name;
-      const asked = { name: planned.name, attributes, deadLetterQueue };
-      createQueue(this.#stage, client, asked, (made) => {
-        id = made;
-        over = true;
+      const newQueue = { name: planned.name, attributes, deadLetterQueue };
+      createQueue(this.#stage, client, newQueue, (createdId) => {
+        id = createdId;
+        isDone = true;
       });
-      cluster.world.runUntil(() => over, CREATION_LIMIT_MS);
-      assert(id !== undefined, "a queue was created in time");
+      cluster.world.runUntil(() => isDone, CREATION_LIMIT_MS);
+      assert(id !== undefined, "the queue was not created within the time limit");
       const kind = fifo === undefined ? {} : { fifo };
-      queues[place] = { name: planned.name, id, ...kind, ...(fair === undefined ? {} : { fair }) };
+      queues[index] = { name: planned.name, id, ...kind, ...(fair === undefined ? {} : { fair }) };
     }
   }
 
@@ -80,7 +80,7 @@ export class Workload {
 
   /** The id of the plan's first queue. */
   get queue(): QueueId {
-    return must(this.#stage.queues[0], "the queues were created").id;
+    return must(this.#stage.queues[0], "a created queue").id;
   }
 
   /** Starts all clients. */
@@ -90,9 +90,9 @@ export class Workload {
     stage.isSending = true;
     stage.isCalm = false;
     for (let i = 0; i < senders; i++)
-      this.#senders.push(new Sender(stage, this.#newCountingClient()));
+      this.#senders.push(new Sender(stage, this.#newSessionClient()));
     for (let i = 0; i < workers; i++)
-      this.#workers.push(new Worker(stage, this.#newCountingClient()));
+      this.#workers.push(new Worker(stage, this.#newSessionClient()));
     for (const client of [...this.#senders, ...this.#workers]) client.run();
     for (let i = 0; i < readers; i++) new Reader(stage, this.#newClient()).run();
     for (let i = 0; i < administrators; i++) new Administrator(stage, this.#newClient()).run();
@@ -100,7 +100,7 @@ export class Workload {
   }
 
   /** Creates a client that, with the plan's probability, opens a session and numbers its requests in it. */
-  #newCountingClient(): Client {
+  #newSessionClient(): Client {
     const client = this.#newClient();
     const { plan } = this.#stage;
     if (!client.random.chance(plan.sessions, 10_000)) return client;
@@ -154,7 +154,7 @@ export class Workload {
       const view = machine?.describe(id);
       return `${name}: ${view?.available}/${view?.inFlight}/${view?.delayed}`;
     });
-    return `quiet ${this.quiet}, available/in flight/delayed ${rest.join(", ")}`;
+    return `clients idle: ${this.quiet}, available/in flight/delayed ${rest.join(", ")}`;
   }
 
   /** The number of successful tombstones so far. */

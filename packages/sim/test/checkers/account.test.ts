@@ -58,7 +58,7 @@ function granted(changes: object = {}): Answer {
   return { kind: "granted", messages: [{ ...message, ...changes }] };
 }
 
-describe("answers", () => {
+describe("responses checker", () => {
   const make = (auditor: Auditor): Checker => new Answers(auditor);
   const tombstoned: Operation = {
     kind: "settle",
@@ -67,7 +67,7 @@ describe("answers", () => {
     receipts: [{ ...A, token: 1 }],
   };
 
-  test("lets pass what the log says", () => {
+  test("responses that match the log are accepted", () => {
     const book = grantedA(make).apply(200, tombstone(1, 1, 3));
     const { history } = new HistoryBook()
       .call([0, 10], SEND, { kind: "sent", messageIds: [FIRST] }, keyed(1))
@@ -77,30 +77,52 @@ describe("answers", () => {
   });
 
   test.each([
-    ["another body", granted({ body: "b" }), `told b (${FIRST}) for a (${FIRST})`],
-    ["a token that was not given", granted({ token: 2 }), "a was granted under 2, not in the log"],
-    ["another count", granted({ receiveCount: 2 }), "a was received 1 times, told 2"],
-    ["another deadline", granted({ deadline: 1_200 }), "a is leased until 1100, told 1200"],
-    ["another time of the grant", granted({ grantedAt: 99 }), "a was granted at 100, told 99"],
-  ])("finds a grant with %s", (_, answer, what) => {
+    [
+      "a different body",
+      granted({ body: "b" }),
+      `the response has b (${FIRST}) instead of a (${FIRST})`,
+    ],
+    [
+      "a token that was never issued",
+      granted({ token: 2 }),
+      "a was granted with token 2, which is not in the log",
+    ],
+    [
+      "a different receive count",
+      granted({ receiveCount: 2 }),
+      "a has receive count 1, but the response says 2",
+    ],
+    [
+      "a different deadline",
+      granted({ deadline: 1_200 }),
+      "a is leased until 1100, but the response says 1200",
+    ],
+    [
+      "a different grant time",
+      granted({ grantedAt: 99 }),
+      "a was granted at 100, but the response says 99",
+    ],
+  ])("a response whose grant has %s is reported", (_, answer, what) => {
     const { history } = new HistoryBook().call([20, 30], RECEIVE, answer, keyed(2));
     expect(grantedA(make).end(history)).toEqual([`call 1: ${what}`]);
   });
 
-  test("finds a stale receipt that was reported to have worked", () => {
+  test("a stale receipt whose response says ok is reported", () => {
     const book = grantedA(make)
       .apply(2_000, receive())
       .apply(2_100, tombstone(1, 1, 3));
     const answer: Answer = { kind: "settled", results: ["ok"] };
     const { history } = new HistoryBook().call([40, 50], tombstoned, answer, keyed(3));
-    expect(book.end(history)).toEqual(["call 1: told settled ok, the log says at 4 settled stale"]);
+    expect(book.end(history)).toEqual([
+      "call 1: the response was settled ok, but the log has settled stale at index 4",
+    ]);
   });
 
-  test("finds an acknowledgement of what is not in the log", () => {
+  test("an acknowledged send that is not in the log is reported", () => {
     const answer: Answer = { kind: "sent", messageIds: [FIRST] };
     const { history } = new HistoryBook().call([0, 10], SEND, answer, keyed(9));
     expect(grantedA(make).end(history)).toEqual([
-      `call 1: told sent as ${FIRST}, the log says nothing of it`,
+      `call 1: the response was sent as ${FIRST}, but the log has no such request`,
     ]);
   });
 });
@@ -108,15 +130,15 @@ describe("answers", () => {
 describe("counters", () => {
   const make = (auditor: Auditor): Checker => new Counters(auditor);
 
-  test("lets pass a machine that counts right", () => {
+  test("a replica with correct counters is accepted", () => {
     expect(grantedA(make).apply(1_100).end(new History())).toEqual([]);
   });
 
-  test("finds one that counts otherwise, at the index where it begins", () => {
+  test("wrong counters are reported at the first index where they differ", () => {
     const book = bookFor(make).apply(0, ...creation(1, "orders"));
     book.applyAt(1, entryAt(2, 10, [send("a"), send("b")]), entryAt(2, 10, [send("a")]));
     expect(book.end(new History())[0]).toBe(
-      "at index 2 node 1 has 2 available, 0 in flight, 0 delayed in queue 1; it should have 1, 0, 0",
+      "at index 2 node 1 has 2 available, 0 in flight, 0 delayed in queue 1; expected 1, 0, 0",
     );
   });
 });
@@ -124,16 +146,16 @@ describe("counters", () => {
 describe("state-equality", () => {
   const create = entryAt(1, 0, creation(1, "orders"));
 
-  test("lets pass replicas that applied the same", () => {
+  test("replicas that applied the same entries are accepted", () => {
     const book = new LogBook([new StateEquality()]).applyAt(1, create).applyAt(2, create);
     expect(book.end(new History())).toEqual([]);
   });
 
-  test("finds one that is in another state", () => {
+  test("a replica whose state has diverged is reported", () => {
     const book = new LogBook([new StateEquality()]).applyAt(1, create).applyAt(2, create);
     book.applyAt(1, entryAt(2, 10, [send("a")])).applyAt(2, entryAt(2, 10, [send("b"), send("c")]));
     const [first, second] = book.end(new History());
-    expect(first).toMatch(/^at index 2 node 2 is at [0-9a-f]+, node 1 at [0-9a-f]+$/);
+    expect(first).toMatch(/^at index 2 node 2 has hash [0-9a-f]+, but node 1 has [0-9a-f]+$/);
     expect(second).toBe("at index 2 the states of nodes 2 and 1 differ");
   });
 });
@@ -143,26 +165,26 @@ describe("fate", () => {
   const sent = (id = FIRST): History =>
     new HistoryBook().call([0, 10], SEND, { kind: "sent", messageIds: [id] }).history;
 
-  test("lets pass a message that is somewhere, and one that was tombstoned", () => {
+  test("acknowledged messages that are in flight or tombstoned are accepted", () => {
     expect(grantedA(make).end(sent())).toEqual([]);
     expect(grantedA(make).apply(200, tombstone(1, 1)).end(sent())).toEqual([]);
   });
 
-  test("finds an acknowledged message that is nowhere", () => {
+  test("an acknowledged message that is not in the log is reported", () => {
     expect(grantedA(make).end(sent(messageIdOf(1, 2)))).toEqual([
-      "a: acknowledged at 10, not in the log",
+      "a: acknowledged at 10, but not in the log",
     ]);
   });
 
-  test("finds one that was acknowledged for another", () => {
+  test("a message acknowledged with another message's id is reported", () => {
     const book = bookFor(make).apply(0, ...creation(1, "orders"), send("b"));
-    expect(book.end(sent())).toEqual(["a: acknowledged as b"]);
+    expect(book.end(sent())).toEqual(["a: acknowledged with the id of b"]);
   });
 
-  test("finds a machine that keeps bodies that are gone", () => {
+  test("a replica that keeps the body of a removed message is reported", () => {
     const book = grantedA(make);
     book.applyAt(1, entryAt(3, 200, []), entryAt(3, 200, [tombstone(1, 1)]));
-    expect(book.end(sent())).toEqual(["node 1 keeps 1 bodies too many of entry 1"]);
+    expect(book.end(sent())).toEqual(["node 1 has 1 more live bodies in entry 1 than the model"]);
   });
 });
 
@@ -171,35 +193,37 @@ describe("one-lease-at-a-time", () => {
   const second = { ...A, token: 2, receiveCount: 2, grantedAt: 1_100, deadline: 2_100 };
   const first = { ...A, token: 1, grantedAt: 100, deadline: 1_100 };
 
-  test("lets pass leases that follow each other", () => {
+  test("consecutive leases are accepted", () => {
     const book = grantedA(make).apply(1_100, receive());
     const { history } = new HistoryBook().receive([20, 30], [first]).receive([40, 50], [second]);
     expect(book.end(history)).toEqual([]);
   });
 
-  test("finds leases that overlap", () => {
+  test("overlapping leases are reported", () => {
     const book = grantedA(make).apply(1_100, receive());
     const early = { ...second, grantedAt: 1_000 };
     const { history } = new HistoryBook().receive([20, 30], [first]).receive([40, 50], [early]);
-    expect(book.end(history)).toEqual(["a: leased under 1 until 1100, under 2 from 1000"]);
+    expect(book.end(history)).toEqual([
+      "a: leased with token 1 until 1100, and with token 2 from 1000",
+    ]);
   });
 });
 
 describe("lease-ends", () => {
   const make = (auditor: Auditor): Checker => new LeaseEnds(auditor);
 
-  test("lets pass a lease whose end was noticed soon", () => {
+  test("a lease that is requeued soon after its deadline is accepted", () => {
     expect(grantedA(make).apply(1_000).apply(1_150).end(new History())).toEqual([]);
   });
 
-  test("lets pass one whose end nobody could notice because leaders changed", () => {
+  test("a late requeue is accepted if the leader changed in between", () => {
     const book = grantedA(make)
       .apply(1_000)
       .applyAt(1, entryAt(4, 9_000, [], 2));
     expect(book.end(new History())).toEqual([]);
   });
 
-  test("lets pass one whose end fell before the first entry of a new leader, which tells no time", () => {
+  test("a late requeue is accepted if the deadline precedes a new leader's first entry, which has no timestamp", () => {
     const noop: Entry = {
       index: logIndex(3),
       term: term(2),
@@ -212,9 +236,9 @@ describe("lease-ends", () => {
     expect(book.end(new History())).toEqual([]);
   });
 
-  test("finds one that its leader forgot", () => {
+  test("a late requeue under a stable leader is reported", () => {
     expect(grantedA(make).apply(1_000).apply(9_000).end(new History())).toEqual([
-      "a under 1: the lease ended at 1100, noticed at 9000",
+      "a with token 1: the lease expired at 1100, but the message was requeued at 9000",
     ]);
   });
 });
@@ -226,15 +250,15 @@ describe("audited-delays", () => {
       .apply(0, ...creation(1, "orders"), send("a", { delayMs: 500 }))
       .apply(500, receive());
 
-  test("lets pass a grant after the delay", () => {
+  test("a grant after the delay is accepted", () => {
     const grant = { ...A, token: 1, grantedAt: 500, deadline: 1_500 };
     expect(book().end(new HistoryBook().receive([20, 30], [grant]).history)).toEqual([]);
   });
 
-  test("finds a grant before its end", () => {
+  test("a grant before the delay expires is reported", () => {
     const grant = { ...A, token: 1, grantedAt: 400, deadline: 1_400 };
     expect(book().end(new HistoryBook().receive([20, 30], [grant]).history)).toEqual([
-      "a: delayed until 500, out at 400",
+      "a: delayed until 500, but granted at 400",
     ]);
   });
 });
@@ -253,18 +277,20 @@ describe("audited-dead-letters", () => {
       .apply(1_200, receive({ queue: 2 }));
   const first = { ...A, messageId: FIRST, token: 1 };
 
-  test("lets pass a message that moved", () => {
+  test("a delivery from the dead-letter queue after the move is accepted", () => {
     const { history } = new HistoryBook()
       .receive([20, 30], [first])
       .receive([40, 50], [{ ...first, receiveCount: 2 }], { queue: "dead" });
     expect(book().end(history)).toEqual([]);
   });
 
-  test("finds a grant from where it had left", () => {
+  test("a delivery from the source queue after the move is reported", () => {
     // The log grants another message with token 2, but the client receives the first message instead.
     const late = book().apply(1_300, send("b")).apply(1_400, receive());
     const { history } = new HistoryBook().receive([60, 70], [{ ...first, token: 2 }]);
-    expect(late.end(history)).toEqual(["a: left orders at 3, granted at 6"]);
+    expect(late.end(history)).toEqual([
+      "a: left orders at index 3, but was granted from it at index 6",
+    ]);
   });
 });
 
@@ -287,21 +313,21 @@ describe("current-reads", () => {
       .step(1, 200);
 
   test.each([
-    ["before", 120, 150, 1],
-    ["either side", 50, 150, 0],
-    ["either side", 50, 150, 1],
-    ["after", 201, 210, 2],
-  ])("lets pass what was so %s of the call", (_, from, to, available) => {
+    ["throughout the call", 120, 150, 1],
+    ["at the start of the call", 50, 150, 0],
+    ["at the end of the call", 50, 150, 1],
+    ["since the last entry", 201, 210, 2],
+  ])("a read of the state that held %s is accepted", (_, from, to, available) => {
     expect(book().end(read(from, to, available))).toEqual([]);
   });
 
-  test("finds what was so no longer when the call was made", () => {
+  test("a read of a state that was overwritten before the call is reported", () => {
     expect(book().end(read(210, 220, 1))).toEqual([
-      "call 1 on orders: told 1 available, 0 in flight, 0 delayed, which it was never between indexes 3 and 3",
+      "call 1 on orders returned 1 available, 0 in flight, 0 delayed, which was never true between indexes 3 and 3",
     ]);
   });
 
-  test("finds what was not so yet when the answer came", () => {
-    expect(book().end(read(120, 150, 2))[0]).toContain("never between indexes 2 and 2");
+  test("a read of a state that arose only after the response is reported", () => {
+    expect(book().end(read(120, 150, 2))[0]).toContain("never true between indexes 2 and 2");
   });
 });

@@ -28,7 +28,7 @@ function bookFor(make: (auditor: Auditor) => Checker): LogBook {
 }
 
 /** Builds a message as a client received it. Message a has sequence number 1, b has 2 and c has 3. */
-function told(body: "a" | "b" | "c", token: number, grantedAt: number): GrantedMessage {
+function delivered(body: "a" | "b" | "c", token: number, grantedAt: number): GrantedMessage {
   const messageId = messageIdOf(1, 1 + "abc".indexOf(body));
   return { body, messageId, token, receiveCount: 1, grantedAt, deadline: grantedAt + 1_000 };
 }
@@ -36,26 +36,26 @@ function told(body: "a" | "b" | "c", token: number, grantedAt: number): GrantedM
 describe("fifo-order", () => {
   const book = (): LogBook => bookFor((auditor) => new FifoOrder(auditor));
 
-  test("lets pass what comes in order, in one answer or after what was before it", () => {
+  test("messages delivered in order are accepted, in one response or across several", () => {
     const run = book()
       .apply(100, receive({ limit: 2 }))
       .apply(200, tombstone(1, 1), tombstone(2, 2))
       .apply(300, receive());
     const { history } = new HistoryBook()
-      .receive([100, 110], [told("a", 1, 100), told("b", 2, 100)])
-      .receive([300, 310], [told("c", 3, 300)]);
+      .receive([100, 110], [delivered("a", 1, 100), delivered("b", 2, 100)])
+      .receive([300, 310], [delivered("c", 3, 300)]);
     expect(run.end(history)).toEqual([]);
   });
 
-  test("finds a message that came while one before it was there", () => {
-    const { history } = new HistoryBook().receive([100, 110], [told("b", 1, 100)]);
+  test("a message delivered while an earlier one is still in the queue is reported", () => {
+    const { history } = new HistoryBook().receive([100, 110], [delivered("b", 1, 100)]);
     expect(book().end(history)).toEqual([
-      "call 1: b was handed out from orders at 100, a before it was there until Infinity",
+      "call 1: b was delivered from orders at 100, but the earlier a was in the queue until Infinity",
     ]);
   });
 
-  test("finds an answer that is out of order", () => {
-    const grants = [told("b", 1, 100), told("a", 2, 100)];
+  test("a response with messages out of order is reported", () => {
+    const grants = [delivered("b", 1, 100), delivered("a", 2, 100)];
     const { history } = new HistoryBook().receive([100, 110], grants);
     expect(book().end(history)).toHaveLength(1);
   });
@@ -65,19 +65,19 @@ describe("group-lock", () => {
   const book = (): LogBook =>
     bookFor((auditor) => new GroupLock(auditor)).apply(100, receive({ limit: 2 }));
 
-  test("lets pass a first message that came back while the second one is in flight", () => {
+  test("redelivery of the first message while the second is in flight is accepted", () => {
     const { history } = new HistoryBook()
-      .receive([100, 110], [told("a", 1, 100), told("b", 2, 100)])
-      .receive([300, 310], [{ ...told("a", 3, 300), receiveCount: 2 }]);
+      .receive([100, 110], [delivered("a", 1, 100), delivered("b", 2, 100)])
+      .receive([300, 310], [{ ...delivered("a", 3, 300), receiveCount: 2 }]);
     expect(book().end(history)).toEqual([]);
   });
 
-  test("finds a message that was handed out while one before it was leased to another receive", () => {
+  test("a message delivered while an earlier one is leased to another receive is reported", () => {
     const { history } = new HistoryBook()
-      .receive([100, 110], [told("a", 1, 100)])
-      .receive([300, 310], [told("c", 3, 300)]);
+      .receive([100, 110], [delivered("a", 1, 100)])
+      .receive([300, 310], [delivered("c", 3, 300)]);
     expect(book().end(history)).toEqual([
-      "c was handed out under 3 at 300, a was leased under 1 until 1100",
+      "c was delivered with token 3 at 300, while a was leased with token 1 until 1100",
     ]);
   });
 });
@@ -91,7 +91,7 @@ describe("deduplication", () => {
     messageIds: [sequence],
   });
 
-  test("lets pass a repetition that is told of the first, and one long after", () => {
+  test("a duplicate that returns the original id is accepted, as is a new message after the window", () => {
     const { history } = new HistoryBook()
       .send([0, 10], [message], as(7))
       .send([200, 210], [again], as(7))
@@ -99,7 +99,7 @@ describe("deduplication", () => {
     expect(book().end(history)).toEqual([]);
   });
 
-  test("lets pass one after a purge", () => {
+  test("reuse of a deduplication id after a purge is accepted", () => {
     const { history } = new HistoryBook()
       .send([0, 10], [message], as(7))
       .call([20, 30], { kind: "purge", queue: "orders" }, { kind: "done", changed: true })
@@ -107,7 +107,7 @@ describe("deduplication", () => {
     expect(book().end(history)).toEqual([]);
   });
 
-  test("lets pass one that was asked for before the other, and stored after a purge that followed it", () => {
+  test("a send invoked before its duplicate but stored after a later purge is accepted", () => {
     const { history } = new HistoryBook()
       .send([0, 900], [message], as(8))
       .send([40, 50], [again], as(7))
@@ -115,7 +115,7 @@ describe("deduplication", () => {
     expect(book().end(history)).toEqual([]);
   });
 
-  test("finds two messages under one id", () => {
+  test("two messages stored under one deduplication id are reported", () => {
     const { history } = new HistoryBook()
       .send([0, 10], [message], as(7))
       .send([200, 210], [again], as(8));
@@ -140,7 +140,7 @@ describe("attempts", () => {
         book.call(
           [100 + i, 110 + i],
           RECEIVE,
-          { kind: "granted", messages: [told("a", token, 100)] },
+          { kind: "granted", messages: [delivered("a", token, 100)] },
           keyed(i + 1),
         ),
       new HistoryBook(),
@@ -152,14 +152,14 @@ describe("attempts", () => {
     );
   const again = receive({ limit: 1, attempt: "x", request: 2 });
 
-  test("lets pass the same receipts, and others once a lease is over", () => {
+  test("a retried attempt may return the same receipts, or new ones after the lease has expired", () => {
     expect(book().apply(200, again).end(tried(1, 1).history)).toEqual([]);
     expect(book().apply(1_100, again).end(tried(1, 2).history)).toEqual([]);
   });
 
-  test("finds another receipt while the first one's lease lasts", () => {
+  test("a retried attempt that returns a new receipt during the first lease is reported", () => {
     expect(book().apply(200, again).end(tried(1, 2).history)).toEqual([
-      "orders x: call 1 was granted a under 1, call 2 was told a under 2",
+      "orders x: call 1 was granted a with token 1, but call 2 returned a with token 2",
     ]);
   });
 });

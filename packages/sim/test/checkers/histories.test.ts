@@ -40,40 +40,44 @@ interface Case {
 }
 
 const CASES: readonly Case[] = [
-  { judge: nothingInvented, about: "sent, then delivered", book: deliveredA() },
   {
     judge: nothingInvented,
-    about: "a send without an answer may be there",
+    about: "a message that was sent and then delivered",
+    book: deliveredA(),
+  },
+  {
+    judge: nothingInvented,
+    about: "a delivery of a send whose outcome is unknown",
     book: new HistoryBook().send([0, "never"], [A]).receive([20, 30], [{ ...A, token: 1 }]),
   },
   {
     judge: nothingInvented,
-    about: "nobody sent it",
+    about: "a delivery of a message that was never sent",
     book: new HistoryBook().receive([20, 30], [{ ...A, token: 1 }]),
-    finds: "a: delivered from orders, never sent",
+    finds: "a: delivered from orders, but never sent",
   },
   {
     judge: nothingInvented,
-    about: "its send was refused",
+    about: "a delivery of a rejected send",
     book: new HistoryBook()
       .send([0, 10], [A], { kind: "refused", reason: "STORAGE_FULL" })
       .receive([20, 30], [{ ...A, token: 1 }]),
-    finds: "a: delivered from orders, never sent",
+    finds: "a: delivered from orders, but never sent",
   },
   {
     judge: sentAtMostOnce,
-    about: "a second answer names the same message",
+    about: "a retried send that returns the same message id",
     book: new HistoryBook().send([0, 10], [A]).send([20, 30], [A]),
   },
   {
     judge: sentAtMostOnce,
-    about: "delivered under another identity than it was acknowledged",
+    about: "a delivery with a different id than the acknowledgement",
     book: sentA().receive([20, 30], [{ ...A, token: 1, messageId: 2 }]),
     finds: "a: stored as 2, 1",
   },
   {
     judge: noEarlyRedelivery,
-    about: "again after the deadline",
+    about: "a redelivery after the deadline",
     book: deliveredA().receive(
       [1_000, 1_100],
       [{ ...A, token: 2, grantedAt: 2_025, deadline: 3_025, receiveCount: 2 }],
@@ -81,16 +85,16 @@ const CASES: readonly Case[] = [
   },
   {
     judge: noEarlyRedelivery,
-    about: "again before it, though nobody gave it back",
+    about: "a redelivery before the deadline without a release",
     book: deliveredA().receive(
       [900, 950],
       [{ ...A, token: 2, grantedAt: 1_950, deadline: 2_950, receiveCount: 2 }],
     ),
-    finds: "a: leased under 1 until 2025, under 2 at 1950",
+    finds: "a: leased with token 1 until 2025, but granted with token 2 at 1950",
   },
   {
     judge: noEarlyRedelivery,
-    about: "a release without an answer may have ended it",
+    about: "an early redelivery after a release whose outcome is unknown",
     book: deliveredA()
       .call(
         [40, "never"],
@@ -101,60 +105,60 @@ const CASES: readonly Case[] = [
   },
   {
     judge: noEarlyRedelivery,
-    about: "a stale receipt ends nothing",
+    about: "an early redelivery after a release with a stale receipt",
     book: deliveredA()
       .settle([40, 50], "release", { ...A, token: 1 }, "stale")
       .receive([900, 950], [{ ...A, token: 2, grantedAt: 1_950, deadline: 2_950 }]),
-    finds: "a: leased under 1 until 2025, under 2 at 1950",
+    finds: "a: leased with token 1 until 2025, but granted with token 2 at 1950",
   },
   {
     judge: noEarlyRedelivery,
-    about: "without cluster time: what was left when it was answered is kept",
+    about: "a redelivery after the remaining lease time, by the clients' clock",
     book: sentA()
       .receive([20, 30], [{ ...A, token: 1, remainingMs: 1_000 }])
       .receive([980, 1_020], [{ ...A, token: 2, remainingMs: 1_000 }]),
   },
   {
     judge: noEarlyRedelivery,
-    about: "without cluster time: it is not",
+    about: "a redelivery within the remaining lease time, by the clients' clock",
     book: sentA()
       .receive([20, 30], [{ ...A, token: 1, remainingMs: 1_000 }])
       .receive([900, 914], [{ ...A, token: 2, remainingMs: 1_000 }]),
-    finds: "a: token 2 came 100 ms before token 1 ended",
+    finds: "a: token 2 was delivered 100 ms before token 1 expired",
   },
   {
     judge: tombstoneFinal,
-    about: "delivered before its tombstone, answered after",
+    about: "a receive that was invoked before the tombstone and completed after it",
     book: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 })
       .receive([35, 70], [{ ...A, token: 1 }]),
   },
   {
     judge: tombstoneFinal,
-    about: "a tombstone that was reported stale ends nothing",
+    about: "a redelivery after a tombstone that was stale",
     book: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 }, "stale")
       .receive([3_000, 3_010], [{ ...A, token: 2 }]),
   },
   {
     judge: tombstoneFinal,
-    about: "granted again under a later token, whatever was seen first",
+    about: "a grant with a later token than a successful tombstone, even if observed first",
     book: deliveredA()
       .receive([35, 70], [{ ...A, token: 2 }])
       .settle([40, 60], "tombstone", { ...A, token: 1 }),
-    finds: "a: tombstoned under 1, granted again as 2",
+    finds: "a: tombstoned with token 1, but granted again with token 2",
   },
   {
     judge: tombstoneFinal,
-    about: "handed out after its end under the token that it had",
+    about: "a delivery with the old token after a successful tombstone",
     book: deliveredA()
       .settle([40, 60], "tombstone", { ...A, token: 1 })
       .receive([100, 110], [{ ...A, token: 1 }]),
-    finds: "a: tombstoned by 60, delivered to a receive of 100",
+    finds: "a: tombstoned by 60, but delivered to a receive invoked at 100",
   },
   {
     judge: staleReceipt,
-    about: "the newest receipt works, an old one is told so",
+    about: "a valid newest receipt and an old one that is rejected as stale",
     book: deliveredA()
       .receive([2_000, 2_010], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "tombstone", { ...A, token: 1 }, "stale")
@@ -162,22 +166,22 @@ const CASES: readonly Case[] = [
   },
   {
     judge: staleReceipt,
-    about: "an old one that was under way when the new one came out",
+    about: "an old receipt that succeeds concurrently with the next grant",
     book: deliveredA()
       .receive([2_000, 2_050], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "release", { ...A, token: 1 }),
   },
   {
     judge: staleReceipt,
-    about: "an old one works",
+    about: "an old receipt that succeeds after the next grant",
     book: deliveredA()
       .receive([2_000, 2_010], [{ ...A, token: 2 }])
       .settle([2_020, 2_030], "tombstone", { ...A, token: 1 }),
-    finds: "a: tombstone worked under 1 though 2 was out",
+    finds: "a: tombstone succeeded with token 1 after token 2 was delivered",
   },
   {
     judge: staleReceipt,
-    about: "an answer to a repeated request is that of its first execution",
+    about: "a repeated request that returns the result of its first execution",
     book: deliveredA()
       .settle([40, 50], "release", { ...A, token: 1 })
       .receive([60, 70], [{ ...A, token: 2 }])
@@ -190,13 +194,13 @@ const CASES: readonly Case[] = [
   },
   {
     judge: staleReceipt,
-    about: "an invented one works",
+    about: "a forged receipt that succeeds",
     book: new HistoryBook().settle([0, 10], "extend", { body: "", token: 99, ms: 5 }),
-    finds: ": extend worked with an invented receipt",
+    finds: ": extend succeeded with a forged receipt",
   },
   {
     judge: staleReceipt,
-    about: "tokens that shrink",
+    about: "tokens that decrease",
     book: sentA()
       .receive([20, 30], [{ ...A, token: 7 }])
       .receive([2_000, 2_010], [{ ...A, token: 6 }]),
@@ -204,53 +208,53 @@ const CASES: readonly Case[] = [
   },
   {
     judge: receiveCount,
-    about: "one more for each grant, unseen ones too",
+    about: "a receive count that includes grants that no client observed",
     book: deliveredA().receive([2_000, 2_010], [{ ...A, token: 5, receiveCount: 3 }]),
   },
   {
     judge: receiveCount,
-    about: "a grant that its taker gave back as undelivered does not count",
+    about: "a receive count that excludes a grant returned as undelivered",
     book: deliveredA()
       .settle([40, 50], "undelivered", { ...A, token: 1 })
       .receive([2_000, 2_010], [{ ...A, token: 2, receiveCount: 1 }]),
   },
   {
     judge: receiveCount,
-    about: "a later grant that counts no more than the one before",
+    about: "a later grant whose receive count has not increased",
     book: deliveredA().receive([2_000, 2_010], [{ ...A, token: 2, receiveCount: 1 }]),
-    finds: "a: the grant under 2 is number 1, after number 1",
+    finds: "a: the grant with token 2 has receive count 1, after count 1",
   },
   {
     judge: delays,
-    about: "after its delay, but for a clock's drift",
+    about: "a delivery that is early only by clock drift",
     book: new HistoryBook()
       .send([0, 10], [{ ...A, delayMs: 1_000 }])
       .receive([980, 998], [{ ...A, token: 1 }]),
   },
   {
     judge: delays,
-    about: "before its delay",
+    about: "a delivery before the delay has elapsed",
     book: new HistoryBook()
       .send([0, 10], [{ ...A, delayMs: 1_000 }])
       .receive([20, 900], [{ ...A, token: 1 }]),
-    finds: "a: sent at 0 with 1000 ms, came at 900",
+    finds: "a: sent at 0 with a delay of 1000 ms, but delivered at 900",
   },
   {
     judge: deadLetterOnce,
-    about: "from its queue, then from the one of dead letters",
+    about: "a delivery from the source queue and then from the dead-letter queue",
     book: deliveredA().receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" }),
   },
   {
     judge: deadLetterOnce,
-    about: "from its queue again after that",
+    about: "a delivery from the source queue after one from the dead-letter queue",
     book: deliveredA()
       .receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" })
       .receive([3_020, 3_030], [{ ...A, token: 2 }]),
-    finds: "a: delivered from orders after it was in dead",
+    finds: "a: delivered from orders after it was delivered from dead",
   },
   {
     judge: deadLetterOnce,
-    about: "from a third queue",
+    about: "a delivery from a third queue",
     book: deliveredA()
       .receive([3_000, 3_010], [{ ...A, token: 1 }], { queue: "dead" })
       .receive([3_020, 3_030], [{ ...A, token: 1 }], { queue: "other" }),
@@ -258,17 +262,17 @@ const CASES: readonly Case[] = [
   },
   {
     judge: noAcknowledgedSendLost,
-    about: "acknowledged and delivered; unknown and never seen",
+    about: "a delivered acknowledged send and an undelivered send with an unknown outcome",
     book: deliveredA().send([40, "never"], [{ body: "b" }]),
   },
   {
     judge: noAcknowledgedSendLost,
-    about: "a purge may have taken it",
+    about: "an undelivered message in a queue that was purged",
     book: sentA().purge([20, 30]),
   },
   {
     judge: noAcknowledgedSendLost,
-    about: "a purge of its dead letters may have taken it",
+    about: "an undelivered message whose dead-letter queue was purged",
     book: sentA()
       .call(
         [11, 12],
@@ -279,28 +283,28 @@ const CASES: readonly Case[] = [
   },
   {
     judge: noAcknowledgedSendLost,
-    about: "acknowledged and never seen again",
+    about: "an acknowledged message that is never delivered",
     book: sentA(),
-    finds: "a: acknowledged at 10, never seen again",
+    finds: "a: acknowledged at 10, but never delivered",
   },
   {
     judge: liveLease,
-    about: "handed out in time",
+    about: "a delivery before its lease expires",
     book: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
       clusterTimeMs: 1_990,
     }),
   },
   {
     judge: liveLease,
-    about: "handed out long after it ran out",
+    about: "a delivery long after its lease expired",
     book: sentA().receive([20, 30], [{ ...A, token: 1, deadline: 2_000 }], {
       clusterTimeMs: 9_000,
     }),
-    finds: "a: node undefined handed out token 1 at 9000, its lease ended at 2000",
+    finds: "a: node undefined delivered token 1 at 9000, but its lease expired at 2000",
   },
   {
     judge: attributeLinearizability,
-    about: "reads that overlap a write may see either value",
+    about: "reads concurrent with a write that return the old and then the new value",
     book: new HistoryBook()
       .set([0, 10], { mark: 1 })
       .set([20, 100], { mark: 2 })
@@ -309,7 +313,7 @@ const CASES: readonly Case[] = [
   },
   {
     judge: attributeLinearizability,
-    about: "a write without an answer may come late or never",
+    about: "a write with an unknown outcome that takes effect late",
     book: new HistoryBook()
       .set([0, 10], { mark: 1 })
       .set([20, "never"], { mark: 2 })
@@ -318,51 +322,51 @@ const CASES: readonly Case[] = [
   },
   {
     judge: attributeLinearizability,
-    about: "a new value and then the old one again",
+    about: "a read of the new value followed by a read of the old value",
     book: new HistoryBook()
       .set([0, 10], { mark: 1 })
       .set([20, 100], { mark: 2 })
       .read([30, 40], { mark: 2 })
       .read([50, 60], { mark: 1 }),
-    finds: "orders.mark: 2 was written and overwritten while 1 was the value",
+    finds: "orders.mark: 2 was written and overwritten while the value was 1",
   },
   {
     judge: attributeLinearizability,
-    about: "two values by turns",
+    about: "reads of both values after both writes have completed",
     book: new HistoryBook()
       .set([0, 10], { mark: 1 })
       .set([12, 14], { mark: 2 })
       .read([30, 31], { mark: 1 })
       .read([50, 51], { mark: 2 }),
-    finds: "orders.mark: 1 was the value until 30, 2 from 14",
+    finds: "orders.mark: the value was 1 until 30, but also 2 from 14",
   },
   {
     judge: attributeLinearizability,
-    about: "an overwritten value",
+    about: "a read of an overwritten value",
     book: new HistoryBook()
       .set([0, 10], { mark: 1 })
       .set([20, 30], { mark: 2 })
       .read([40, 50], { mark: 1 }),
-    finds: "orders.mark: 2 was written and overwritten while 1 was the value",
+    finds: "orders.mark: 2 was written and overwritten while the value was 1",
   },
   {
     judge: attributeLinearizability,
-    about: "a value that nobody wrote",
+    about: "a read of a value that was never written",
     book: new HistoryBook().set([0, 10], { mark: 1 }).read([20, 30], { mark: 3 }),
-    finds: "orders.mark: 3 was read at 20, never written",
+    finds: "orders.mark: 3 was read at 20 but never written",
   },
 ];
 
-describe.each(CASES)("$judge.name", ({ judge, about, book, finds }) => {
-  test(`${finds === undefined ? "lets pass" : "finds"}: ${about}`, () => {
+describe.each(CASES)("$check.name", ({ judge, about, book, finds }) => {
+  test(`the check ${finds === undefined ? "accepts" : "reports"} ${about}`, () => {
     const found: string[] = [];
     judge.judge(book.history, (what) => found.push(what));
     expect(found).toEqual(finds === undefined ? [] : [finds]);
   });
 });
 
-describe("a recorded history", () => {
-  test("is judged the same after it was written down and read again", () => {
+describe("judgeHistory", () => {
+  test("a history survives a JSON round trip, and an undelivered message counts as lost only after a drain", () => {
     const { history } = sentA();
     const events: unknown = JSON.parse(JSON.stringify(history.events));
     expect(events).toEqual(history.events);

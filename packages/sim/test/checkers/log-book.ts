@@ -65,11 +65,11 @@ export function creation(
   changes: Partial<QueueAttributes> = {},
 ): Uint8Array[] {
   const attributes = { ...DEFAULT_ATTRIBUTES, visibilityTimeoutMs: 1_000, ...changes };
-  const about = { name, attributes, extra: new Map(), tags: new Map() };
+  const fields = { name, attributes, extra: new Map(), tags: new Map() };
   const on = { requestId: NO_REQUEST_ID, queueId: queueId(id) };
   return [
-    encode((to) => encodeReserveQueue(to, { requestId: NO_REQUEST_ID, group: GROUP, ...about })),
-    encode((to) => encodeCreateQueue(to, { ...on, placement: 1, ...about })),
+    encode((to) => encodeReserveQueue(to, { requestId: NO_REQUEST_ID, group: GROUP, ...fields })),
+    encode((to) => encodeCreateQueue(to, { ...on, placement: 1, ...fields })),
     encode((to) => encodeConfirmQueue(to, on)),
   ];
 }
@@ -150,8 +150,8 @@ export function tombstone(at: number, token: number, request?: number): Uint8Arr
 /** Builds an extension that ends the lease `ms` from now, even if it has already expired. */
 export function extend(at: number, token: number, ms: number): Uint8Array {
   const leases = [{ sequence: sequence(at), token: fencingToken(token), ms }];
-  const about = { requestId: NO_REQUEST_ID, queueId: queueId(1) };
-  return encode((to) => encodeExtend(to, { ...about, leases, revives: true }));
+  const fields = { requestId: NO_REQUEST_ID, queueId: queueId(1) };
+  return encode((to) => encodeExtend(to, { ...fields, leases, revives: true }));
 }
 
 /** Builds the start of a move task, to queue `to` or back to each message's source queue. */
@@ -160,10 +160,10 @@ export function startMove(
   options: { to?: number; perSecond?: number; task?: number } = {},
 ): Uint8Array {
   const { to, perSecond, task = 1 } = options;
-  const about = { requestId: NO_REQUEST_ID, queueId: queueId(from) };
+  const fields = { requestId: NO_REQUEST_ID, queueId: queueId(from) };
   const destination = to === undefined ? undefined : queueId(to);
   const taskId = new Uint8Array(TASK_ID_BYTES).fill(task);
-  return encode((writer) => encodeStartMove(writer, { ...about, taskId, destination, perSecond }));
+  return encode((writer) => encodeStartMove(writer, { ...fields, taskId, destination, perSecond }));
 }
 
 export function entryAt(
@@ -237,11 +237,11 @@ export class LogBook {
   }
 
   /** Applies `entry` on a node and reports `reported` to the checkers. */
-  applyAt(id: number, entry: Entry, told: Entry = entry): this {
+  applyAt(id: number, entry: Entry, reported: Entry = entry): this {
     const node = nodeId(id);
     const machine = this.machine(id);
     machine.apply(entry.index, entry.data, undefined);
-    for (const checker of this.#checkers) checker.applied?.({ id: node }, told, machine);
+    for (const checker of this.#checkers) checker.applied?.({ id: node }, reported, machine);
     return this;
   }
 

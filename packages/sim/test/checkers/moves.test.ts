@@ -27,12 +27,12 @@ function started(perSecond = 2): LogBook {
 }
 
 describe("audited-moves", () => {
-  test("lets pass a task that keeps to its rate, is paused, and ends", () => {
+  test("a task that keeps its rate across a pause and completes is accepted", () => {
     const run = started().apply(600).apply(650).apply(4_000).apply(4_500).apply(5_000);
     expect(run.end(new History())).toEqual([]);
   });
 
-  test("lets pass dead letters that go back and become dead letters again", () => {
+  test("dead letters that are redriven and dead-lettered again are accepted", () => {
     const deadLetter = { queueId: 2, group: 0, maximumReceives: 1 };
     const attributes = { deadLetter, visibilityTimeoutMs: 100 } as never;
     const run = book()
@@ -46,17 +46,17 @@ describe("audited-moves", () => {
     expect(run.end(new History())).toEqual([]);
   });
 
-  test("finds a machine that moved more than the rate allows", () => {
+  test("a replica that moves messages faster than the rate is reported", () => {
     const run = started();
     run.applyAt(1, entryAt(3, 600, []), entryAt(3, 500, []));
     expect(run.end(new History())[0]).toBe(
-      "at index 3 node 1 says of a task of queue 1: running, moved 1 of 3; it should be running, 0 of 3",
+      "at index 3 node 1 reports a task of queue 1 as running, moved 1 of 3; expected running, 0 of 3",
     );
   });
 
-  test("finds a task that nobody lets go on", () => {
+  test("a task whose next step is long overdue is reported", () => {
     expect(started().apply(20_000).end(new History())).toEqual([
-      "a step of orders was due at 600, taken at 20000",
+      "a move step of orders was due at 600, but ran at 20000",
     ]);
   });
 });

@@ -9,11 +9,11 @@ function read(path: string): string {
   return readFileSync(new URL(path, ROOT), "utf8");
 }
 
-describe("the page of checkers", () => {
+describe("checker documentation", () => {
   const page = read("docs/internals/checkers.md");
   const names = allCheckers({ keepsTime: true }).map((checker) => checker.name);
 
-  test.each(names)("has a promise for the checker %s, which has a file of its name", (name) => {
+  test.each(names)("the checker %s is documented and has a file of the same name", (name) => {
     expect(page).toContain(`\`${name}\``);
     expect(read(`packages/sim/src/checkers/${name}.ts`)).toContain(`"${name}"`);
   });

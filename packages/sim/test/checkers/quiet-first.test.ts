@@ -22,52 +22,52 @@ function book(): LogBook {
     .apply(100, receive({ limit: 2 }));
 }
 
-function told(body: string, token: number, grantedAt: number): GrantedMessage {
+function delivered(body: string, token: number, grantedAt: number): GrantedMessage {
   const messageId = messageIdOf(1, 1 + "abcdef".indexOf(body));
   return { body, messageId, token, receiveCount: 1, grantedAt, deadline: grantedAt + 1_000 };
 }
 
 describe("quiet-first", () => {
-  test("lets pass what comes in order, the noisy group last", () => {
+  test("deliveries in order, with the noisy group last, are accepted", () => {
     const run = book()
       .apply(200, receive({ limit: 3 }))
       .apply(300, receive());
     const { history } = new HistoryBook()
-      .receive([100, 110], [told("a", 1, 100), told("b", 2, 100)])
-      .receive([200, 210], [told("e", 3, 200), told("f", 4, 200), told("c", 5, 200)])
-      .receive([300, 310], [told("d", 6, 300)]);
+      .receive([100, 110], [delivered("a", 1, 100), delivered("b", 2, 100)])
+      .receive([200, 210], [delivered("e", 3, 200), delivered("f", 4, 200), delivered("c", 5, 200)])
+      .receive([300, 310], [delivered("d", 6, 300)]);
     expect(run.end(history)).toEqual([]);
   });
 
-  test("finds a message of a noisy group before that of a quiet one", () => {
+  test("a message of a noisy group delivered before one of a quiet group is reported", () => {
     const run = book().apply(200, receive({ limit: 2 }));
-    const { history } = new HistoryBook().receive([200, 210], [told("c", 3, 200)]);
+    const { history } = new HistoryBook().receive([200, 210], [delivered("c", 3, 200)]);
     expect(run.end(history)).toEqual([
-      "call 1: c, of a noisy group, was handed out before f, which was to come first",
+      "call 1: c, of a noisy group, was delivered before f, which should have come first",
     ]);
   });
 
-  test("finds an answer that is out of order", () => {
+  test("a response with quiet messages out of order is reported", () => {
     const run = book().apply(200, receive({ limit: 2 }));
-    const grants = [told("f", 3, 200), told("e", 4, 200)];
+    const grants = [delivered("f", 3, 200), delivered("e", 4, 200)];
     const { history } = new HistoryBook().receive([200, 210], grants);
     expect(run.end(history)).toEqual([
-      "call 1: e, of a quiet group, was handed out before f, which was to come first",
+      "call 1: e, of a quiet group, was delivered before f, which should have come first",
     ]);
   });
 
-  test("finds what was not there to be handed out", () => {
+  test("a delivery of a message that was not ready is reported", () => {
     const run = book().apply(200, receive({ limit: 2 }));
-    const { history } = new HistoryBook().receive([200, 210], [told("a", 3, 200)]);
-    expect(run.end(history)).toEqual(["call 1: a was handed out and was not ready"]);
+    const { history } = new HistoryBook().receive([200, 210], [delivered("a", 3, 200)]);
+    expect(run.end(history)).toEqual(["call 1: a was delivered but was not ready"]);
   });
 
-  test("finds a replica that counts otherwise", () => {
-    const heard = entryAt(3, 200, [receive({ limit: 2 })]);
-    const run = book().applyAt(1, entryAt(3, 200, [receive({ limit: 4 })]), heard);
-    const account = "it should have 0, 2";
+  test("a replica with wrong fairness counters is reported", () => {
+    const reported = entryAt(3, 200, [receive({ limit: 2 })]);
+    const run = book().applyAt(1, entryAt(3, 200, [receive({ limit: 4 })]), reported);
+    const expected = "expected 0, 2";
     expect(run.end(new HistoryBook().history)[0]).toBe(
-      `at index 3 node 1 has 1 noisy groups in queue 1, 0 available of others; ${account}`,
+      `at index 3 node 1 has 1 noisy groups in queue 1 and 0 available in quiet groups; ${expected}`,
     );
   });
 });

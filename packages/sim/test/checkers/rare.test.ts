@@ -16,27 +16,27 @@ function book(): LogBook {
   return new LogBook(checkers).apply(0, ...creation(1, "orders"), send("a"), send("b"));
 }
 
-describe("a lease that begins anew", () => {
-  const over = (): LogBook => book().apply(100, receive({ limit: 1 }));
+describe("revived leases", () => {
+  const leased = (): LogBook => book().apply(100, receive({ limit: 1 }));
 
-  test("is one more in flight", () => {
+  test("the model counts a revived lease as in flight, like the state machine", () => {
     expect(
-      over()
+      leased()
         .apply(1_200, extend(1, 1, 500))
         .end(NO_HISTORY),
     ).toEqual([]);
   });
 
-  test("is found where it did not", () => {
-    const heard = entryAt(3, 1_200, [extend(1, 1, 500)]);
-    const run = over().applyAt(1, entryAt(3, 1_200, [extend(1, 9, 500)]), heard);
+  test("a replica that fails to revive a lease is reported", () => {
+    const reported = entryAt(3, 1_200, [extend(1, 1, 500)]);
+    const run = leased().applyAt(1, entryAt(3, 1_200, [extend(1, 9, 500)]), reported);
     expect(run.end(NO_HISTORY)[0]).toBe(
-      "at index 3 node 1 has 2 available, 0 in flight, 0 delayed in queue 1; it should have 1, 1, 0",
+      "at index 3 node 1 has 2 available, 0 in flight, 0 delayed in queue 1; expected 1, 1, 0",
     );
   });
 });
 
-describe("a receive with a bound on what is in flight", () => {
+describe("receives with an in-flight limit", () => {
   const bounded = receive({ inFlightMax: 1, request: 1 });
   const full = { kind: "refused", reason: "in-flight-limit" } as const;
   const { history } = new HistoryBook().call(
@@ -46,7 +46,7 @@ describe("a receive with a bound on what is in flight", () => {
     { requestKey: requestId(1).key },
   );
 
-  test("is given no more, or refused", () => {
+  test("a receive that is rejected at its in-flight limit is accepted", () => {
     expect(
       book()
         .apply(50, receive({ limit: 1 }))
@@ -55,9 +55,9 @@ describe("a receive with a bound on what is in flight", () => {
     ).toEqual([]);
   });
 
-  test("is found when it was refused with room for a message", () => {
+  test("a receive that is rejected below its in-flight limit is reported", () => {
     expect(book().apply(100, bounded).end(history)).toEqual([
-      "call 1: told refused: in-flight-limit, the log says at 2 granted",
+      "call 1: the response was rejected: in-flight-limit, but the log has granted at index 2",
     ]);
   });
 });
