@@ -1,35 +1,36 @@
 /**
- * A planted bug: real source text and the wrong text in its place. Nothing of it is in what ships; the
- * wrong behaviour exists only in a bundle that is built for the hunt and thrown away.
+ * The definition of a planted bug: a text substitution in the product's source. The bug exists only in a temporary
+ * bundle that is built to test the checkers, never in the shipped code.
  */
 import type { Plan } from "../src/plan.ts";
 import type { ScenarioName } from "./scenario-name.ts";
 
-/** One change of one file: `find` must stand in it exactly once. */
+/** One substitution in one file. `find` must occur exactly once. */
 export interface Patch {
-  /** Below `packages/`. */
+  /** The path relative to `packages/`. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
 }
 
+/** A deliberate bug, the run that exposes it and the checkers that must catch it. */
 export interface PlantedBug {
-  /** In kebab case, what the code does wrong. */
+  /** What the code does wrong, in kebab case. */
   readonly name: string;
-  /** The promise that it breaks, in words. */
+  /** The property that the bug violates. */
   readonly promise: string;
   readonly patches: readonly Patch[];
   /**
-   * Checkers of which one must see it, the most telling first: names of `src/checkers`, or `run`, `nemesis` and
-   * `scenario` for what these judge themselves.
+   * The checkers of which at least one must catch the bug, most specific first. Each is a name from `src/checkers`, or
+   * `run`, `nemesis` or `scenario` for the checks that those perform themselves.
    */
   readonly caughtBy: readonly string[];
-  /** Within so many seeds it must be caught: about three times what was measured. */
+  /** The bug must be caught within this many seeds, which is about three times the measured number. */
   readonly seedsMax: number;
-  /** In the gate's short list. */
+  /** Whether the bug is on the short list that runs with the regular tests. */
   readonly gate?: boolean;
-  /** What the run must have for the bug to matter; the plan of the seed as it is by default. */
+  /** Adjusts the seed's plan so that the bug is triggered. By default the plan is unchanged. */
   readonly plan?: (plan: Plan) => Plan;
-  /** Leads the cluster into the corner where the bug matters, in place of strikes. */
+  /** A scripted scenario that triggers the bug and replaces the fault phase. */
   readonly scenario?: ScenarioName;
 }

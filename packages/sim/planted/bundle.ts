@@ -1,4 +1,4 @@
-/** Builds the simulator as one file, with a planted bug in it or without. */
+/** Bundles the simulator into one file, with or without a planted bug. */
 import { readFile } from "node:fs/promises";
 import { join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,7 +9,7 @@ import { applyPatches, StalePatch } from "./patch.ts";
 const HERE = fileURLToPath(new URL(".", import.meta.url));
 const PACKAGES = join(HERE, "..", "..");
 
-/** Writes the bundle to `outfile`. Throws `StalePatch` when a patch does not fit. */
+/** Writes the bundle to `outfile`. Throws `StalePatch` if a patch does not apply. */
 export async function bundle(patches: readonly Patch[], outfile: string): Promise<void> {
   const applied = new Set<string>();
   await build({
@@ -47,7 +47,7 @@ function patching(patches: readonly Patch[], applied: Set<string>): Plugin {
   };
 }
 
-/** What the plugin threw, out of what the bundler made of it. */
+/** Extracts the plugin's `StalePatch` from the bundler's aggregate error. */
 function staleIn(error: unknown): StalePatch | undefined {
   if (typeof error !== "object" || error === null || !("errors" in error)) return undefined;
   const { errors } = error;
@@ -58,7 +58,7 @@ function staleIn(error: unknown): StalePatch | undefined {
   return undefined;
 }
 
-/** The source of a file below `packages/`. */
+/** Reads a source file, given its path relative to `packages/`. */
 export function sourceOf(file: string): Promise<string> {
   return readFile(join(PACKAGES, file), "utf8");
 }

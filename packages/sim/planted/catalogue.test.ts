@@ -1,3 +1,6 @@
+/**
+ * Verifies that every planted bug is unique, documented and still applies to the source, and tests patch application.
+ */
 import { readFile } from "node:fs/promises";
 import { describe, expect, test } from "vitest";
 import { sourceOf } from "./bundle.ts";

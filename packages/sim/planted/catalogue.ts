@@ -1,4 +1,4 @@
-/** Every planted bug. */
+/** The catalogue of planted bugs, assembled from one file per subject. */
 import type { PlantedBug } from "./bug.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DAMAGE_BUGS } from "./catalogue/damage.ts";

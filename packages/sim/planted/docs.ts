@@ -1,4 +1,4 @@
-/** The table of planted bugs in the docs, from what a hunt measured. */
+/** Generates the table of planted bugs in docs/internals/simulation.md from measured results. */
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import type { Catch } from "./hunt.ts";
@@ -7,7 +7,7 @@ const PAGE = fileURLToPath(new URL("../../../docs/internals/simulation.md", impo
 const BEGIN = "<!-- planted bugs: written by `npm run sim:planted -- --write-docs` -->";
 const END = "<!-- end of planted bugs -->";
 
-/** Puts the table in its place on the page; every bug must have been caught. */
+/** Replaces the table on the page. Every bug must have been caught. */
 export async function writeTable(caught: readonly Catch[]): Promise<void> {
   const page = await readFile(PAGE, "utf8");
   const [before, rest] = split(page, BEGIN);

@@ -1,3 +1,4 @@
+/** Runs the short list of planted bugs as part of the regular tests. */
 import { expect, test } from "vitest";
 import { PLANTED_BUGS } from "./catalogue.ts";
 import { hunt } from "./hunt.ts";

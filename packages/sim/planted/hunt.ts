@@ -1,6 +1,6 @@
 /**
- * Hunts planted bugs: builds a bundle with the bug in it and runs seeds until a checker sees it, then runs
- * the same plans on the code as it ships, which must pass them all.
+ * Searches for planted bugs. For each bug it builds a bundle and runs seeds until a checker catches it. It then runs
+ * the same plans on the unmodified code, which must pass all of them.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,37 +13,40 @@ import { StalePatch } from "./patch.ts";
 import { TrialThread } from "./trial.ts";
 import type { Trial } from "./verdict.ts";
 
-/** Virtual ms of load with faults, unless the bug's plan says otherwise. */
+/** The length of the fault phase in virtual ms, unless the bug's plan overrides it. */
 const FAULTY_MS = 8_000;
 
+/** The result of the search for one bug. */
 export type Outcome =
-  /** A checker that was expected saw it. */
+  /** One of the expected checkers caught the bug. */
   | { readonly kind: "caught"; readonly by: string; readonly seed: number; readonly what: string }
-  /** It was seen, but by none of the checkers that should see it first. */
+  /** The bug was caught, but by none of the expected checkers. */
   | { readonly kind: "surprise"; readonly by: string; readonly seed: number; readonly what: string }
   | { readonly kind: "missed" }
-  /** The code as it ships breaks a promise under the same plan. */
+  /** The unmodified code has a violation under the same plan. */
   | { readonly kind: "unsound"; readonly by: string; readonly seed: number; readonly what: string }
   | { readonly kind: "stale"; readonly what: string };
 
+/** A bug with its outcome and the duration of the search. */
 export interface Catch {
   readonly bug: PlantedBug;
   readonly outcome: Outcome;
   readonly seconds: number;
 }
 
+/** The settings of a search. */
 export interface HuntOptions {
-  /** Bugs hunted at a time, each in a thread. */
+  /** The number of bugs searched in parallel, each on its own thread. */
   readonly threads: number;
-  /** Seeds are 1, 2, … from here. */
+  /** The first of the consecutive seeds to run. */
   readonly firstSeed: number;
-  /** In place of each bug's own number. */
+  /** Overrides each bug's own limit. */
   readonly seedsMax: number | undefined;
-  /** Called as each is done. */
+  /** Called with the result of each bug as soon as it is known. */
   readonly done: (caught: Catch) => void;
 }
 
-/** Hunts all of them; the results are in the order of `bugs`. */
+/** Searches for all bugs and returns the results in the same order. */
 export async function hunt(bugs: readonly PlantedBug[], options: HuntOptions): Promise<Catch[]> {
   const folder = await mkdtemp(join(tmpdir(), "planted-bugs-"));
   try {
@@ -62,9 +65,11 @@ class Hunt {
   readonly #folder: string;
   readonly #options: HuntOptions;
   readonly #soundBundle: Promise<string>;
-  /** Threads with it that nobody uses now. They are kept: a thread is slow until it knows the code. */
+  /**
+   * Idle threads with the unmodified bundle. They are reused because a thread is slow until V8 has compiled the code.
+   */
   readonly #sound: TrialThread[] = [];
-  /** Trials that the code as it ships has passed. */
+  /** The trials that the unmodified code has already passed. */
   readonly #passed = new Set<string>();
 
   constructor(folder: string, options: HuntOptions) {
@@ -122,7 +127,7 @@ class Hunt {
     });
   }
 
-  /** Makes the trials on the code without the bug; tells what it broke, if anything. */
+  /** Runs the trials on the unmodified code and returns an outcome if any of them has a violation. */
   async #checkSound(trials: readonly Trial[]): Promise<Outcome | undefined> {
     const fresh = trials.filter((trial) => !this.#passed.has(JSON.stringify(trial)));
     const thread = this.#sound.pop() ?? new TrialThread(await this.#soundBundle);
@@ -142,7 +147,7 @@ function isExpected(bug: PlantedBug, violations: readonly Violation[]): boolean 
   return violations.some(({ checker }) => bug.caughtBy.includes(checker));
 }
 
-/** The checkers that should see the bug come before others that see its consequences. */
+/** Attributes the catch to an expected checker in preference to those that only saw its consequences. */
 function judge(bug: PlantedBug, seen: Seen): Outcome {
   const seed = seen.at + 1;
   for (const name of bug.caughtBy) {
@@ -152,7 +157,7 @@ function judge(bug: PlantedBug, seen: Seen): Outcome {
   return { kind: "surprise", seed, ...told(seen.violations) };
 }
 
-/** The checkers' names, and what the first of them saw. */
+/** Returns the names of the checkers and the first violation. */
 function told(violations: readonly Violation[]): { readonly by: string; readonly what: string } {
   const by = violations.map(({ checker }) => checker).join(", ");
   const [first] = violations;
@@ -160,12 +165,12 @@ function told(violations: readonly Violation[]): { readonly by: string; readonly
 }
 
 interface Seen {
-  /** Place among the trials, from 0. */
+  /** The index of the trial. */
   readonly at: number;
   readonly violations: readonly Violation[];
 }
 
-/** Makes the trials in turn until one breaks promises that are enough; gives all that broke any. */
+/** Runs trials in order until one satisfies `isEnough`. Returns all trials that had violations. */
 async function runTrials(
   thread: TrialThread,
   trials: readonly Trial[],

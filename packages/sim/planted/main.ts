@@ -1,4 +1,7 @@
-/** `npm run sim:planted`: builds the simulator with one planted bug at a time and shows that a checker catches it. */
+/**
+ * Entry point of `npm run sim:planted`, which builds the simulator with one planted bug at a time and verifies that a
+ * checker catches it.
+ */
 import { availableParallelism } from "node:os";
 import { exitWithUsageError, integerFlag, readFlags } from "../../../scripts/flags.ts";
 import type { PlantedBug } from "./bug.ts";

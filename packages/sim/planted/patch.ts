@@ -1,12 +1,12 @@
-/** Putting wrong text in the place of right text. */
+/** Applies the text substitutions of a planted bug to source code. */
 import type { Patch } from "./bug.ts";
 
-/** A patch that does not fit the source any more: the planted bug is stale and must be written anew. */
+/** A patch that no longer applies to the source. The planted bug must be updated. */
 export class StalePatch extends Error {
   override readonly name = "StalePatch";
 }
 
-/** The source with every patch applied. Throws `StalePatch` unless each is found exactly once. */
+/** Returns the source with every patch applied. Throws `StalePatch` unless each text occurs exactly once. */
 export function applyPatches(source: string, patches: readonly Patch[]): string {
   let text = source;
   for (const { file, find, replace } of patches) {

@@ -1,4 +1,8 @@
-/** The directed scenarios, by name: bugs refer to them, and only the bundle has their code. */
+/**
+ * The names of the scripted scenarios. They are separate from the scenarios because only the bundle contains that code.
+ */
+
+/** The name by which a planted bug refers to a scenario. */
 export type ScenarioName =
   | "two-candidates"
   | "figure-8"

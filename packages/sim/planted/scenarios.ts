@@ -1,4 +1,6 @@
-/** The directed scenarios: each leads a cluster into the one corner where some wrong behaviour matters. */
+/**
+ * The registry of scripted scenarios. Each drives a cluster into the specific state in which some bug has an effect.
+ */
 import type { Direction } from "../src/run.ts";
 import type { ScenarioName } from "./scenario-name.ts";
 import { damagedMiddle } from "./scenarios/damaged-middle.ts";

@@ -1,6 +1,6 @@
 /**
- * What the bundle runs in a thread of its own: trials come in, verdicts go out. Everything that it imports
- * is inside the bundle, with the planted bug or without.
+ * Entry point of the bundle's worker thread, which receives trials and posts their results. Everything that it imports
+ * is inside the bundle, with or without the planted bug.
  */
 import { parentPort } from "node:worker_threads";
 import type { Violation } from "../src/checkers/checker.ts";
@@ -14,14 +14,14 @@ function judge({ plan, scenario }: Trial): Verdict {
     const { violations, faults, acknowledged } = execute(plan, direction);
     return { faults, acknowledged, violations: oneEach(violations) };
   } catch (error) {
-    // An assertion of the product: a real process stops there.
+    // An assertion in the product failed, which would stop a real process.
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const promise = "the code's own assertions hold";
     return { faults: 0, acknowledged: 0, violations: [{ checker: "assertion", promise, what }] };
   }
 }
 
-/** The first finding of each checker. */
+/** Keeps the first violation of each checker. */
 function oneEach(violations: readonly Violation[]): Violation[] {
   const seen = new Set<string>();
   return violations.filter(({ checker }) => seen.size < seen.add(checker).size);

@@ -1,20 +1,21 @@
-/** A thread that runs one bundle's plans. A plan that does not end is ended, and told like a broken promise. */
+/** Runs the trials of one bundle on a worker thread. A run that hangs is reported as a violation. */
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { Trial, Verdict } from "./verdict.ts";
 
-/** Real ms after which a run that has not ended never will: a sound one takes a second, a minute on a busy machine. */
+/** The real time after which a run is considered hung. A normal run takes a second, or a minute on a busy machine. */
 const RUN_LIMIT_MS = 300_000;
 const HEAP_MB_MAX = 1_024;
 
+/** A worker thread that runs one trial at a time. */
 export class TrialThread {
-  /** A run did not end: no other can be made. */
+  /** True once a run has hung or crashed. The thread cannot run further trials. */
   isStuck = false;
   readonly #worker: Worker;
 
   constructor(bundlePath: string) {
     this.#worker = new Worker(pathToFileURL(bundlePath), {
-      // The bundle needs no help to be loaded, whatever this process has.
+      // The bundle needs no loader, so do not inherit this process's flags.
       execArgv: [],
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MB_MAX },
       stdout: true,

@@ -1,6 +1,6 @@
 /**
- * Changes of a seed's plan that make a planted bug matter soon: a small plain load on a quiet cluster, and one
- * kind of strike at a steady pace. Options of the plan alone; the code without the bug runs the same plans.
+ * Adjustments that make a seed's plan trigger a planted bug quickly, typically a small workload on a healthy cluster
+ * with one kind of fault at a steady pace. They change only the plan, so the unmodified code runs the same trials.
  */
 import { TRUE_CLOCK } from "../src/cluster/clocks.ts";
 import type { Strike } from "../src/nemesis/fault.ts";
@@ -16,7 +16,7 @@ import {
 const KIB = 1024;
 const VISIBILITY_TIMEOUT_MS = 600;
 
-/** A quiet cluster of so many nodes under a plain load, with room for large entries. */
+/** Returns a fault-free plan with a simple workload and WAL segments that fit large entries. */
 export function quiet(plan: Plan, nodes = 3): Plan {
   return {
     ...plan,
@@ -36,15 +36,15 @@ export function quiet(plan: Plan, nodes = 3): Plan {
   };
 }
 
-/** One strike after another, with time to recover. */
+/** A fault interval that leaves the cluster time to recover. */
 export const PACE = { everyMs: 900, faultyMs: 5_500 } as const;
 
-/** The plan with disks that take their time, so that much is under way when the power goes. */
+/** Slows all fsyncs, so that many writes are in flight at a power loss. */
 export function slowDisks(plan: Plan): Plan {
   return { ...plan, disk: { ...plan.disk, syncLatencyMs: { from: 50, to: 120 } } };
 }
 
-/** The plan with a queue whose messages go to another after two receives. */
+/** Uses a queue that dead-letters its messages after two receives. */
 export function fragile(plan: Plan): Plan {
   const [orders] = plainWorkload(VISIBILITY_TIMEOUT_MS).queues;
   if (orders === undefined) return plan;
@@ -52,14 +52,14 @@ export function fragile(plan: Plan): Plan {
   return withLoad(plan, { queues: [fragileOrders, { ...orders, name: "dead" }] });
 }
 
-/** The plan with FIFO queues in the place of its queues. */
+/** Turns all queues into FIFO queues. */
 export function inOrder(plan: Plan, fifo: Partial<FifoPlan> = {}): Plan {
   const usual = { deduplicationScope: "queue", groups: 3, repeatedIds: 0, attempts: 0 } as const;
   const queues = plan.workload.queues.map((queue) => ({ ...queue, fifo: { ...usual, ...fifo } }));
   return withLoad(plan, { queues });
 }
 
-/** The plan with message groups in its queues, some of which are noisy before long. */
+/** Adds message groups to all queues, with thresholds that soon make some of them noisy. */
 export function withGroups(plan: Plan, fair: Partial<FairPlan> = {}): Plan {
   const fairness = { inFlightMin: 2, inFlightPercent: 25 };
   const usual = { groups: 6, loud: 6_000, ungrouped: 1_000, fairness };
@@ -67,35 +67,35 @@ export function withGroups(plan: Plan, fair: Partial<FairPlan> = {}): Plan {
   return withLoad(plan, { queues });
 }
 
-/** The plan with clients that ask for what few do. */
+/** Enables rarely used features. */
 export function withRare(plan: Plan, rare: Partial<RarePlan>): Plan {
   const none = { bounded: 0, inFlightMax: 1, revive: 0, otherKinds: 0, conditions: 0 };
   return withLoad(plan, { rare: { ...none, ...rare } });
 }
 
-/** The plan with leases that are over before a short pause is. */
+/** Uses leases that expire during a short pause. */
 export function shortLeases(plan: Plan): Plan {
   const queues = plan.workload.queues.map((queue) => ({ ...queue, visibilityTimeoutMs: 250 }));
   return withLoad(plan, { queues });
 }
 
-/** The plan with a queue that keeps its messages for a second. */
+/** Uses a retention period of one second. */
 export function fleeting(plan: Plan): Plan {
   const queues = plan.workload.queues.map((queue) => ({ ...queue, retentionMs: 1_000 }));
   return withLoad(plan, { queues });
 }
 
-/** The plan with other clients. */
+/** Overrides fields of the workload. */
 export function withLoad(plan: Plan, load: Partial<WorkloadPlan>): Plan {
   return { ...plan, workload: { ...plan.workload, ...load } };
 }
 
-/** The plan with other chances of mischief by its clients. */
+/** Overrides the probabilities of client behaviours. */
 export function withRates(plan: Plan, rates: Partial<WorkloadPlan["rates"]>): Plan {
   return withLoad(plan, { rates: { ...plan.workload.rates, ...rates } });
 }
 
-/** The plan with small files and caches, so that checkpoints, snapshots and compaction come soon. */
+/** Uses small files and caches, so that checkpoints, snapshots and compaction happen early. */
 export function withSmallFiles(plan: Plan): Plan {
   const sizes = {
     walSegmentBytes: 128 * KIB,
@@ -106,7 +106,7 @@ export function withSmallFiles(plan: Plan): Plan {
   return { ...plan, sizes };
 }
 
-/** The plan with these strikes, again and again for `faultyMs`. */
+/** Repeats the given faults every `everyMs` for `faultyMs`. */
 export function withStrikes(
   plan: Plan,
   pace: { readonly everyMs: number; readonly faultyMs: number },

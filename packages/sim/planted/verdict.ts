@@ -1,17 +1,19 @@
-/** What crosses threads: a trial on its way in, what it came to on its way out. */
+/** The messages exchanged with the worker thread: a trial and its result. */
 import type { Violation } from "../src/checkers/checker.ts";
 import type { Plan } from "../src/plan.ts";
 import type { ScenarioName } from "./scenario-name.ts";
 
+/** A plan to run, with an optional scripted scenario. */
 export interface Trial {
   readonly plan: Plan;
   readonly scenario: ScenarioName | undefined;
 }
 
+/** The violations and statistics of a trial. */
 export interface Verdict {
-  /** Strikes that were carried out. */
+  /** The number of faults that were injected. */
   readonly faults: number;
   readonly acknowledged: number;
-  /** Promises found broken, one for each checker that found any; empty when all held. */
+  /** The first violation of each checker. Empty if the trial passed. */
   readonly violations: readonly Violation[];
 }

@@ -1,9 +1,10 @@
-/** Wrong behaviours in who decides: votes, quorums, commits. */
+/** Planted bugs in Raft: votes, quorums and commits. */
 import type { PlantedBug } from "../bug.ts";
 import { PACE, quiet, slowDisks, withLoad, withStrikes } from "../tuning.ts";
 
 const MIB = 1_048_576;
 
+/** The planted bugs in consensus. */
 export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledge-before-sync",
@@ -190,7 +191,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     scenario: "removed-unheard",
     plan: (plan) => {
       const calm = quiet(plan, 5);
-      // The log still says who the members were.
+      // Avoid log truncation, so that the log still holds the original membership.
       const sizes = { ...calm.sizes, checkpointEveryBytes: MIB, retainedBytesMax: MIB };
       return { ...calm, faultyMs: 1_000, sizes };
     },

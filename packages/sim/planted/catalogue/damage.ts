@@ -1,7 +1,8 @@
-/** Wrong behaviours with disks that are damaged, full, or another cluster's. */
+/** Planted bugs in the handling of corrupt, full and stale disks, and of data from another cluster. */
 import type { PlantedBug } from "../bug.ts";
 import { quiet } from "../tuning.ts";
 
+/** The planted bugs in the handling of disk faults. */
 export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-damaged-body-is-passed-on",

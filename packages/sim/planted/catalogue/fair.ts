@@ -1,4 +1,4 @@
-/** Wrong behaviours of standard queues with message groups: who is noisy, who is served first. */
+/** Planted bugs in the fairness of standard queues: which groups are noisy, and which are served first. */
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
@@ -12,19 +12,20 @@ import {
   withStrikes,
 } from "../tuning.ts";
 
-/** Few workers, who take a few messages of many and now and then forget them or give them back. */
+/** Builds a backlog: few workers take small batches and occasionally abandon or release them. */
 function behind(plan: Plan): Plan {
   const load = withLoad(quiet(plan), { sendMax: 12, receiveMax: 4, workers: 2 });
   return withGroups(withRates(load, { abandon: 1_500, release: 1_500 }));
 }
 
-/** All nodes lose power again and again, with small checkpoints. */
+/** Adds small checkpoints and repeated power cuts on all nodes. */
 function restarting(plan: Plan): Plan {
   return withStrikes(withSmallFiles(plan), PACE, (atMs) => [
     { kind: "power-cut", atMs, lastsMs: 100 },
   ]);
 }
 
+/** The planted bugs in fair queues. */
 export const FAIR_BUGS: readonly PlantedBug[] = [
   {
     name: "noisy-groups-are-served-in-turn",
@@ -111,7 +112,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/snapshot/snapshot.ts",
         find: "  holdForTenant(fair, page, slot);",
-        // The last message of a group keeps it: a group without messages would be noticed when it is loaded.
+        // The last message keeps its group, because loading would detect a group without messages.
         replace: `  if (page.place(slot) === PLACE.leased && fair.tenants.held(group) > 0) {
     page.setGroup(slot, 0);
     return true;
@@ -134,7 +135,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
         replace: "  if (page.place(slot) === PLACE.outbox) fair.changeInFlight(group, 1);",
       },
     ],
-    // The machine checks what it loads, and refuses it.
+    // The state machine validates the checkpoint on loading and rejects it.
     caughtBy: ["quiet-first", "run"],
     plan: (plan) => restarting(behind(plan)),
     seedsMax: 5,

@@ -1,4 +1,4 @@
-/** Wrong behaviours of FIFO queues: order, locks, deduplication, attempts. */
+/** Planted bugs in FIFO queues: order, group locks, deduplication and receive attempts. */
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
@@ -12,26 +12,27 @@ import {
   withStrikes,
 } from "../tuning.ts";
 
-/** Workers that take a few messages and now and then forget them or give them back. */
+/** Uses workers that take small batches and occasionally abandon or release them. */
 function careless(plan: Plan): Plan {
   const load = withLoad(quiet(plan), { receiveMax: 3 });
   return inOrder(withRates(load, { abandon: 2_000, release: 3_000 }));
 }
 
-/** All nodes lose power again and again, with small checkpoints. */
+/** Adds small checkpoints and repeated power cuts on all nodes. */
 function restarting(plan: Plan): Plan {
   return withStrikes(withSmallFiles(plan), PACE, (atMs) => [
     { kind: "power-cut", atMs, lastsMs: 100 },
   ]);
 }
 
-/** Long enough for deduplication ids to be forgotten, with little to do. */
+/** Uses a light load and a run that is long enough for deduplication ids to expire. */
 function long(plan: Plan): Plan {
   const load = { senders: 1, workers: 1, sendMax: 1, pauseMs: 12_000, waitMsMax: 20_000 };
   const calm = withRates(withLoad(quiet(plan), load), { release: 0, late: 0 });
   return { ...inOrder(calm, { repeatedIds: 5_000 }), faultyMs: 660_000 };
 }
 
+/** The planted bugs in FIFO queues. */
 export const FIFO_BUGS: readonly PlantedBug[] = [
   {
     name: "ignore-the-group-lock",

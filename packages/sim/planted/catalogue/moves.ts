@@ -1,4 +1,4 @@
-/** Wrong behaviours of move tasks. */
+/** Planted bugs in move tasks. */
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
@@ -11,25 +11,26 @@ import {
   withStrikes,
 } from "../tuning.ts";
 
-/** Many dead letters, and clients that move messages about. */
+/** Produces many dead letters and adds clients that start move tasks. */
 function moving(plan: Plan): Plan {
   const busy = fragile(withRates(quiet(plan), { abandon: 4_000 }));
   return withLoad(busy, { movers: 2, otherPauseMs: 200 });
 }
 
-/** The same with nodes that begin again from small checkpoints. */
+/** Like `moving`, with followers that repeatedly restart from small checkpoints. */
 function restarting(plan: Plan): Plan {
   return withStrikes(withSmallFiles(moving(plan)), PACE, (atMs) => [
     { kind: "crash", atMs, victim: "follower", power: false, effect: 0, lastsMs: 50 },
   ]);
 }
 
-/** Much to move, and long times in which nobody asks for anything. */
+/** Produces many messages to move, with long periods without any request. */
 function idle(plan: Plan): Plan {
   const load = { senders: 2, workers: 0, sendMax: 12, pauseMs: 15_000, otherPauseMs: 15_000 };
   return { ...withLoad(moving(plan), load), faultyMs: 40_000 };
 }
 
+/** The planted bugs in move tasks. */
 export const MOVE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-moved-message-stays-behind-too",

@@ -1,4 +1,4 @@
-/** Wrong behaviours in what a queue is: grants, leases, counts, moves, and what a snapshot holds of them. */
+/** Planted bugs in the queue state machine: grants, leases, counters, dead letters and their snapshots. */
 import type { PlantedBug } from "../bug.ts";
 import {
   fleeting,
@@ -11,6 +11,7 @@ import {
   withStrikes,
 } from "../tuning.ts";
 
+/** The planted bugs in standard queues. */
 export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "lose-the-tail-of-a-batch",

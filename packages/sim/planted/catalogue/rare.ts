@@ -1,7 +1,8 @@
-/** Wrong behaviours in what few clients ask for: bounds on what is in flight, leases that begin anew. */
+/** Planted bugs in rarely used features: in-flight limits, revived leases, reused names and preconditions. */
 import type { PlantedBug } from "../bug.ts";
 import { inOrder, quiet, withLoad, withRare, withRates } from "../tuning.ts";
 
+/** The planted bugs in rarely used features. */
 export const RARE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-bounded-receive-takes-more",

@@ -1,4 +1,4 @@
-/** Wrong behaviours that only repeated failures show. */
+/** Planted bugs that appear only after many repeated failures. */
 import type { PlantedBug } from "../bug.ts";
 import { quiet } from "../tuning.ts";
 

@@ -1,7 +1,10 @@
-/** Wrong behaviours in the engine between log and queue: time, reads, applying, leases on their way out. */
+/**
+ * Planted bugs in the replica layer between Raft and the queue: cluster time, applying entries and delivering leases.
+ */
 import type { PlantedBug } from "../bug.ts";
 import { PACE, quiet, shortLeases, withLoad, withSmallFiles, withStrikes } from "../tuning.ts";
 
+/** The planted bugs in the replica layer. */
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: "wall-clock-for-deadlines",

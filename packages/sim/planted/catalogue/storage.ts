@@ -1,7 +1,8 @@
-/** Wrong behaviours in what is kept: the log, checkpoints, bodies, snapshots. */
+/** Planted bugs in storage: the WAL, checkpoints, bodies and snapshots. */
 import type { PlantedBug } from "../bug.ts";
 import { PACE, quiet, slowDisks, withRates, withSmallFiles, withStrikes } from "../tuning.ts";
 
+/** The planted bugs in the storage engine. */
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "write-the-log-without-sync",

@@ -1,7 +1,8 @@
-/** Wrong behaviours about time and retries: whose a lease is, what an outage does, how long calls are one. */
+/** Planted bugs in time and retries: ownership of grants, cluster time across outages, and request deduplication. */
 import type { PlantedBug } from "../bug.ts";
 import { quiet, withLoad, withRates, withStrikes } from "../tuning.ts";
 
+/** The planted bugs in time and retries. */
 export const TIME_BUGS: readonly PlantedBug[] = [
   {
     name: "a-lease-is-given-back-by-who-lost-its-client",
@@ -14,7 +15,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["no-early-redelivery", "one-lease-at-a-time"],
-    // Nodes stand still for longer than their clients wait, and for less than a lease, which is seldom ended.
+    // Nodes stall for longer than the client timeout but less than a lease, and most leases run to their deadline.
     plan: (plan) => {
       const calm = withRates(quiet(plan), { abandon: 6_000 });
       const orders = calm.workload.queues.map((queue) => ({

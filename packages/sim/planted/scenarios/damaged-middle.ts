@@ -1,4 +1,6 @@
-/** While a follower is down, a bit in the middle of its log turns over: it must say so when it starts. */
+/**
+ * Scenario: a bit flips in the middle of a stopped follower's WAL. The node must report the corruption when it starts.
+ */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
@@ -7,6 +9,7 @@ import { followersOf, NOTHING_SEEN, statusOf } from "./stage.ts";
 
 const BLOCK_BYTES = 4_096;
 
+/** Reports a node that silently truncates its WAL at the corruption. */
 export const damagedMiddle: Direction = (cluster) => {
   const { world } = cluster;
   const leader = cluster.awaitLeader(10_000);
@@ -17,12 +20,12 @@ export const damagedMiddle: Direction = (cluster) => {
   if (!damage(cluster, victim)) return NOTHING_SEEN;
   cluster.start(victim);
   world.runUntil(() => statusOf(cluster, victim) !== undefined, 3_000);
-  // Whether the others would notice later is another promise.
+  // Whether the other nodes would notice later is a separate property.
   const isTold = statusOf(cluster, victim)?.probation !== false;
   return isTold ? NOTHING_SEEN : [cutSilently(victim)];
 };
 
-/** Turns over a bit of a group in the middle of the newest segment. */
+/** Flips a bit in a write group in the middle of the newest segment. */
 function damage(cluster: SimCluster, id: NodeId): boolean {
   const disk = cluster.disk(id);
   const segments = disk.files().filter(({ path }) => path.endsWith(".seg"));

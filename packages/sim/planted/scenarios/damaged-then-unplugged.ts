@@ -1,4 +1,4 @@
-/** A follower's checkpoint decays while it is down, and the power goes once more while it starts. */
+/** Scenario: a stopped follower's checkpoint is corrupted, and the node then loses power during its startup. */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
@@ -6,9 +6,10 @@ import type { DiskImage } from "../../src/disk/disk.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, NOTHING_SEEN, statusOf } from "./stage.ts";
 
-/** The power goes before each of so many effects of the start in turn. */
+/** The scenario tries a power loss before each of this many effects of the startup. */
 const EFFECTS = 90;
 
+/** Reports a node that loses entries without entering probation. */
 export const damagedThenUnplugged: Direction = (cluster) => {
   const [victim] = followersOf(cluster, cluster.awaitLeader(10_000));
   if (victim === undefined) return NOTHING_SEEN;
@@ -23,7 +24,7 @@ export const damagedThenUnplugged: Direction = (cluster) => {
   cluster.crash(victim, "process");
   for (const path of manifests()) disk.overwrite(path, 16, new Uint8Array(64));
   const image = disk.image();
-  // It is alone: what it becomes is its own doing.
+  // Isolate the node so that its peers cannot influence its recovery.
   const mend = cluster.network.isolate(victim, cluster.ids);
   let seen: readonly Violation[] = NOTHING_SEEN;
   for (let effect = 1; effect <= EFFECTS && seen.length === 0; effect++) {
@@ -48,7 +49,7 @@ function startTwice(
   cluster.start(id);
   cluster.crashAtEffect(id, effect, "power");
   cluster.world.runUntil(() => !cluster.isUp(id), 200);
-  // A start with fewer effects is over by now.
+  // A startup with fewer effects has finished by now.
   cluster.crash(id, "power");
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 1_000);

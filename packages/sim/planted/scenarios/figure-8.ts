@@ -1,13 +1,14 @@
 /**
- * The paper's figure 8: entries of an old term reach a majority under a later leader, before that leader's own
- * entry does; a node with a newer term in its log can still win and replace them.
+ * Scenario: figure 8 of the Raft paper. Entries of an old term reach a majority under a later leader before that
+ * leader's own entry does. A node with a newer term in its log can still win an election and overwrite them.
  */
 import type { Direction } from "../../src/run.ts";
 import { followersOf, leads, NOTHING_SEEN, part, proposeBallast, statusOf } from "./stage.ts";
 
-/** More than a frame all together, so that they travel apart from the next leader's first entry. */
+/** Together these exceed one frame, so they are replicated separately from the next leader's first entry. */
 const BALLAST = { entries: 4, bytes: 100_000 } as const;
 
+/** Sets up the partitions and elections of figure 8. It needs five nodes. */
 export const figure8: Direction = (cluster) => {
   const { world } = cluster;
   const first = cluster.awaitLeader(10_000);
@@ -28,7 +29,7 @@ export const figure8: Direction = (cluster) => {
   const mendSecond = part(cluster, [second], others);
   mendPair();
   part(cluster, pair, [second]);
-  // The ballast counts as committed although the later leader's own entry is not.
+  // With the bug, the old entries count as committed although the later leader's own entry is not.
   const isCounted = (): boolean =>
     pair.some((id) => {
       const status = statusOf(cluster, id);

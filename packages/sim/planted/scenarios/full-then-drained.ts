@@ -1,4 +1,7 @@
-/** All disks are full. Then the queue is drained: there must be room again, though nobody could write. */
+/**
+ * Scenario: all disks fill up and the queue is then drained. Space must be reclaimed although no sends could be
+ * written.
+ */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { HurtCluster } from "../../test/hurt-cluster.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
@@ -8,11 +11,12 @@ const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);
 
 const PROMISE = "a full disk takes work again once there is room";
 
+/** Reports a cluster that stays full after a drain. */
 export function fullThenDrained(): readonly Violation[] {
   const hurt = new HurtCluster({
     cacheBytesMax: 0,
     walSegmentBytes: SEGMENT_BYTES,
-    // None comes by the amount of log alone.
+    // So high that log volume alone never triggers a checkpoint.
     checkpointEveryBytes: 64 * 1024 * 1024,
   });
   const { cluster } = hurt;
@@ -24,7 +28,7 @@ export function fullThenDrained(): readonly Violation[] {
   }
   hurt.sendUntilFull();
   try {
-    // It takes more log than there is room for.
+    // Draining needs more log space than is free.
     hurt.drain();
     cluster.world.runFor(5_000);
     if (hurt.sendUntilFull() > 0) return NOTHING_SEEN;

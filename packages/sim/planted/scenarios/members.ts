@@ -1,12 +1,12 @@
-/** Corners of membership change. */
+/** Scenarios for the edge cases of membership changes. Each needs five nodes. */
 import type { NodeId } from "@kqueuey/base";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
 import type { Direction } from "../../src/run.ts";
 import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./stage.ts";
 
 /**
- * Two of five are learners. The leader and they are cut off from the other two voters: a majority of the
- * nodes, but not of those that vote. Then the two voters elect one of their own.
+ * Two of five nodes are learners. The leader and the learners are partitioned from the other two voters, so they are a
+ * majority of the nodes but not of the voters. The two voters then elect their own leader.
  */
 export const learnersOnly: Direction = (cluster) => {
   const { world } = cluster;
@@ -25,8 +25,8 @@ export const learnersOnly: Direction = (cluster) => {
 };
 
 /**
- * Two of five lose their vote at once. The leader and one more, a majority of those that stay, are cut off
- * from the other three, a majority of those that were.
+ * Two of five nodes are demoted in one joint change. The leader and one follower, a majority of the new voters, are
+ * partitioned from the other three, a majority of the old voters.
  */
 export const halfOfAJointChange: Direction = (cluster) => {
   const { world } = cluster;
@@ -43,8 +43,8 @@ export const halfOfAJointChange: Direction = (cluster) => {
 };
 
 /**
- * Three of five have the newest entries. One of them dies, another loses its disk: the two that lag and the
- * one that forgot are a majority, and must not elect.
+ * Three of five nodes have the newest entries. One of them crashes and another loses its disk. The wiped node and the
+ * two lagging nodes form a majority, but must not elect a leader.
  */
 export const forgottenMajority: Direction = (cluster) => {
   const { world, network } = cluster;
@@ -63,8 +63,8 @@ export const forgottenMajority: Direction = (cluster) => {
 };
 
 /**
- * Two of five are removed and never hear of it. Then one of those that stay meets them alone: a majority of the members
- * that were, but not of those that are.
+ * Two of five nodes are removed without learning of it. One remaining node is then partitioned together with them,
+ * which is a majority of the old membership but not of the new one.
  */
 export const removedUnheard: Direction = (cluster) => {
   const { world } = cluster;

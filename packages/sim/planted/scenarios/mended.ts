@@ -1,4 +1,4 @@
-/** Damaged messages on their way between nodes: in clusters of their own, whose disks are damaged in known places. */
+/** Scenarios in which corrupt messages travel between nodes. Each creates its own cluster with targeted corruption. */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { HurtCluster } from "../../test/hurt-cluster.ts";
@@ -7,7 +7,7 @@ import { broken, followersOf, NOTHING_SEEN } from "./stage.ts";
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
 const PROMISE = "nothing is delivered that nobody sent";
 
-/** A leader whose disk lost a message sends its entry to a follower that has none, and hands over to it. */
+/** A leader with a corrupt body replicates that entry to an empty follower, which then becomes leader. */
 export function damagedOnItsWay(): readonly Violation[] {
   const hurt = new HurtCluster({ cacheBytesMax: 64 * 1024 * 1024 });
   const { cluster } = hurt;
@@ -32,13 +32,15 @@ export function damagedOnItsWay(): readonly Violation[] {
   return broken(PROMISE, `node ${next} gave out a damaged message: ${strange.join(", ")}`);
 }
 
-/** The lender opens a file in two requests, before the second question comes, and reads in a third, after it. */
+/**
+ * Timed so that the peer opens its file (two disk requests) before the second repair request and reads it afterwards.
+ */
 const SLOW_READ_MS = 400;
 const LEASE_MS = 500;
 
 /**
- * A node asks another for a message that it lost, and starts anew before the answer comes. Then it asks for another
- * message.
+ * A node requests the repair of one message and restarts before the response arrives. It then requests another message,
+ * and must not accept the late response for it.
  */
 export function lateAnswer(): readonly Violation[] {
   const hurt = new HurtCluster({
@@ -62,7 +64,7 @@ export function lateAnswer(): readonly Violation[] {
   hurt.beginReceive(asker, LEASE_MS);
   world.runFor(300);
   cluster.crash(asker, "process");
-  // The same bit is turned back.
+  // Flipping the same bit again restores the first message.
   hurt.hurt(asker, before, /bodies-/);
   hurt.hurt(asker, after, /bodies-/);
   cluster.start(asker);

@@ -1,4 +1,4 @@
-/** All nodes are off for a while, and one of their clocks is set wrong meanwhile. How much time has passed after it? */
+/** Scenario: all nodes are down for a while, and one wall clock is set wrong in the meantime. */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { GROUP, type SimCluster } from "../../src/cluster/cluster.ts";
@@ -6,11 +6,12 @@ import { followersOf, NOTHING_SEEN } from "./stage.ts";
 
 const OFF_MS = 30_000;
 const HOUR_MS = 3_600_000;
-/** A leader is elected and heard. */
+/** Enough time for a leader to be elected and to contact its followers. */
 const SETTLING_MS = 1_500;
-/** For the way of messages, and the drift of clocks. */
+/** Allows for message delays and clock drift. */
 const TOLERANCE_MS = 500;
 
+/** Reports cluster time that does not account for the true length of the outage. */
 export function night(cluster: SimCluster): readonly Violation[] {
   const { world } = cluster;
   world.runFor(2_000);

@@ -1,4 +1,4 @@
-/** The leader's memory lies: its state is not that of the others any more. It must notice, and stop. */
+/** Scenario: the leader's in-memory state diverges from that of its followers. It must detect this and exit. */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
@@ -6,9 +6,10 @@ import { plainWorkload } from "../../src/workload/plan.ts";
 import { Workload } from "../../src/workload/workload.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 
-/** Replicas compare their states every so many entries, which take a few seconds under this load. */
+/** Replicas compare state hashes at a fixed interval of entries, which takes a few seconds under this load. */
 const PATIENCE_MS = 20_000;
 
+/** Reports a run in which the diverged leader is not the only node that exits. */
 export function oddLeader(): readonly Violation[] {
   const cluster = new SimCluster({ seed: 3, nodes: 3 });
   cluster.startAll();

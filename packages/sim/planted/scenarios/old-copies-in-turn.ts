@@ -1,4 +1,4 @@
-/** Directories of a while ago are put back on one follower after the other, the next once the last one is ready. */
+/** Scenario: each follower in sequence restarts on a stale disk image, as soon as the previous one reports ready. */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 import { Stored } from "../../test/stored.ts";
@@ -6,6 +6,7 @@ import { broken, followersOf, NOTHING_SEEN } from "./stage.ts";
 
 const PATIENCE_MS = 60_000;
 
+/** Reports acknowledged messages that the rollbacks lose. */
 export function oldCopiesInTurn(on: SimCluster): readonly Violation[] {
   const seed = on.random.nextU32();
   const cluster = new SimCluster({ seed, nodes: 3, checkpointEveryBytes: 16 * 1024 });

@@ -1,4 +1,7 @@
-/** Some nodes have an older program and are updated one after the other, while an operator asks for the next level. */
+/**
+ * Scenario: a rolling upgrade of nodes that run an older version, while an operator keeps requesting the next feature
+ * level.
+ */
 import { ByteWriter, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import type { Violation } from "../../src/checkers/checker.ts";
@@ -8,13 +11,13 @@ import { broken } from "./stage.ts";
 
 const LIMIT_MS = 60_000;
 
-/** Whoever begins with an older program: at least one of the three. */
+/** Chooses the nodes that start as the older version: at least one of the three. */
 export function olderOf(seed: number): readonly NodeId[] {
   const random = new Prng(seed);
   return [1, 2, 3].map(nodeId).filter((id) => id === (seed % 3) + 1 || random.chance(1, 2));
 }
 
-/** In a cluster of its own: one that begins with new nodes alone has the newest level at once. */
+/** Runs the upgrade in a separate cluster, because one that starts with only new nodes has the newest level at once. */
 export function olderNodes(on: SimCluster): readonly Violation[] {
   const seed = on.random.nextU32();
   const cluster = new SimCluster({ seed, nodes: 3, checkpointEveryBytes: 16 * 1024 });
@@ -24,6 +27,7 @@ export function olderNodes(on: SimCluster): readonly Violation[] {
   return updateInTurn(seed, older)(cluster);
 }
 
+/** Upgrades the older nodes in sequence and reports a feature level that rises too early or never. */
 export function updateInTurn(seed: number, older: readonly NodeId[]): Direction {
   const random = new Prng(seed);
   return (cluster) => {
@@ -50,7 +54,7 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
   };
 }
 
-/** The operator asks whoever leads, all the time. */
+/** Repeatedly requests feature level 2 from the current leader. */
 function askForLevel(cluster: SimCluster): void {
   const leader = cluster.leader();
   if (leader !== undefined && levelOf(cluster) < 2) {

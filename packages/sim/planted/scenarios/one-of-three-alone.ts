@@ -1,13 +1,17 @@
-/** One of three nodes is started as if it were the only one: it must not begin a cluster of its own with their data. */
+/**
+ * Scenario: one of three nodes is started as a single-node cluster. It must not form a second cluster from the shared
+ * data.
+ */
 import { must } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import { SimCluster } from "../../src/cluster/cluster.ts";
 import { HurtCluster } from "../../test/hurt-cluster.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 
-/** An election takes less. */
+/** Longer than any election. */
 const PATIENCE_MS = 10_000;
 
+/** Reports a node that becomes leader on its own. */
 export function oneOfThreeAlone(): readonly Violation[] {
   const hurt = new HurtCluster({ namesMembers: true });
   hurt.send(["message"]);

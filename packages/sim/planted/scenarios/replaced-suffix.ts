@@ -1,6 +1,6 @@
 /**
- * A leader is cut off with entries that nobody else gets. Once it hears the others again, theirs take the place of
- * its own, and it loses power in the middle of that: it must not take for committed what it had.
+ * Scenario: a partitioned leader appends entries that no other node receives. After the partition heals, it loses power
+ * while the new leader's entries overwrite its own. It must not treat its old entries as committed.
  */
 import type { Direction } from "../../src/run.ts";
 import { followersOf, leads, NOTHING_SEEN, part, proposeBallast } from "./stage.ts";
@@ -8,6 +8,7 @@ import { followersOf, leads, NOTHING_SEEN, part, proposeBallast } from "./stage.
 const ROUNDS = 12;
 const EFFECTS_MAX = 16;
 
+/** Repeats the partition with the power loss at random points. */
 export const replacedSuffix: Direction = (cluster) => {
   const { world, random } = cluster;
   for (let round = 0; round < ROUNDS && cluster.deaths.length === 0; round++) {

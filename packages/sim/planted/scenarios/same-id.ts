@@ -1,11 +1,15 @@
-/** Copies of a process draw the same request ids. What each of them sends is stored, at once and minutes later. */
+/**
+ * Scenario: cloned client processes generate the same request id for different sends. Each send must be stored, whether
+ * it comes immediately or minutes later.
+ */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { Desk, idOf } from "../../test/desk.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 
-/** By then only those remember the first call who answer late retries. */
+/** After this time, only the store for late retries still remembers the first request. */
 const LATE_MS = 240_000;
 
+/** Reports a send that is mistaken for a retry of a different one. */
 export function sameId(): readonly Violation[] {
   const desk = new Desk();
   desk.createQueue();

@@ -1,4 +1,4 @@
-/** Nothing ever damages a disk here, so nobody may find damage on one, however a node ends. */
+/** Scenarios without disk corruption. However a node crashes, it must not report corruption when it restarts. */
 import type { NodeId } from "@kqueuey/base";
 import type { Violation } from "../../src/checkers/checker.ts";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
@@ -9,14 +9,14 @@ const SLOW_ROUNDS = 8;
 const KILLED_ROUNDS = 30;
 
 /**
- * The leader's disk is slow now and then, and it loses power again and again: a checkpoint that ran ahead of
- * the log would look like damage.
+ * The leader's disk is occasionally slow, and the leader repeatedly loses power. A checkpoint that got ahead of the WAL
+ * would look like corruption.
  */
 export const slowThenUnplugged: Direction = (cluster) => {
   for (let round = 0; round < SLOW_ROUNDS; round++) {
     const leader = cluster.awaitLeader(10_000);
     const { faults } = cluster.disk(leader);
-    // Mostly quick, so that a checkpoint's few syncs overtake a write of the log.
+    // Most fsyncs are fast, so that the few fsyncs of a checkpoint can overtake a WAL write.
     faults.slowSync = { of: 3, outOf: 10 };
     faults.slowSyncMs = 500;
     cluster.world.runFor(cluster.random.between(600, 1_200));
@@ -30,8 +30,8 @@ export const slowThenUnplugged: Direction = (cluster) => {
 };
 
 /**
- * A follower's process is killed, starts on what the host's cache had of its last write, and then the power
- * goes: what it read at its start must have been made durable.
+ * A follower is killed, recovers its last write from the page cache, and then loses power. Recovery must have made the
+ * data that it read durable.
  */
 export const killedThenUnplugged: Direction = (cluster) => {
   for (let round = 0; round < KILLED_ROUNDS; round++) {
@@ -48,7 +48,7 @@ export const killedThenUnplugged: Direction = (cluster) => {
   return NOTHING_SEEN;
 };
 
-/** Starts the node and looks whether it believes what it has. */
+/** Starts the node and reports a violation if it enters probation. */
 function startAndAsk(cluster: SimCluster, id: NodeId): Violation[] {
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 3_000);

@@ -1,4 +1,4 @@
-/** What every directed scenario needs: who is who, and waiting until something is so. */
+/** The operations that scripted scenarios share: querying roles, partitioning the network and reporting violations. */
 import { ByteWriter, type NodeId, wallTime } from "@kqueuey/base";
 import { encodeSend, type QueueId } from "@kqueuey/queue";
 import type { RaftStatus } from "@kqueuey/raft";
@@ -8,24 +8,27 @@ import { crc32, digest16 } from "../../src/digests.ts";
 
 export const NOTHING_SEEN: readonly never[] = [];
 
-/** What a scenario saw that no checker can see. */
+/** Builds the result of a scenario that observed a violation that no checker can see. */
 export function broken(promise: string, what: string): readonly Violation[] {
   return [{ checker: "scenario", promise, what }];
 }
 
+/** Returns all nodes except `leader`. */
 export function followersOf(cluster: SimCluster, leader: NodeId): NodeId[] {
   return cluster.ids.filter((id) => id !== leader);
 }
 
+/** Returns the node's Raft status, or undefined if it is down or still starting. */
 export function statusOf(cluster: SimCluster, id: NodeId): RaftStatus | undefined {
   return cluster.replica(id)?.raft.status();
 }
 
+/** Whether the node considers itself the leader. */
 export function leads(cluster: SimCluster, id: NodeId): boolean {
   return statusOf(cluster, id)?.role === "leader";
 }
 
-/** Cuts both ways between everybody on one side and everybody on the other; the result mends it. */
+/** Partitions two sets of nodes from each other. The returned function heals the partition. */
 export function part(
   cluster: SimCluster,
   one: readonly NodeId[],
@@ -37,7 +40,7 @@ export function part(
   };
 }
 
-/** An entry of about `bytes` in the node's log, if it leads: a send to a queue that is not there. */
+/** Appends an entry of about `bytes` if the node is leader, by sending to a queue that does not exist. */
 export function proposeBallast(cluster: SimCluster, id: NodeId, bytes: number): void {
   const body = new Uint8Array(bytes);
   const message = {

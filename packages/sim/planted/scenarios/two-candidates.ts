@@ -1,6 +1,6 @@
 /**
- * Two nodes campaign in one term. The third votes for the first, restarts, and is asked by the second, whose
- * disk took its time with its own vote.
+ * Scenario: two nodes campaign in the same term. The third votes for the first, restarts, and then receives the vote
+ * request of the second, which a slow disk had delayed.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { SimCluster } from "../../src/cluster/cluster.ts";
@@ -9,9 +9,10 @@ import { followersOf, leads, NOTHING_SEEN, part, statusOf } from "./stage.ts";
 
 /** Shorter than any election timeout. */
 const SLOW_SYNC_MS = 500;
-/** The two begin at random times: it takes some elections until they race. */
+/** Election timeouts are random, so it takes several elections before two candidates race. */
 const ELECTIONS_MAX = 12;
 
+/** Forces elections until two candidates race in one term. */
 export const twoCandidates: Direction = (cluster) => {
   for (let election = 0; election < ELECTIONS_MAX; election++) {
     const voter = cluster.awaitLeader(10_000);
@@ -29,7 +30,7 @@ interface Racers {
   readonly slow: NodeId;
 }
 
-/** False when one of the two came too late to campaign in the same term. */
+/** Returns false if the two nodes did not campaign in the same term. */
 function race(cluster: SimCluster, { voter, fast, slow }: Racers): boolean {
   const { world } = cluster;
   const { faults } = cluster.disk(slow);
@@ -40,7 +41,7 @@ function race(cluster: SimCluster, { voter, fast, slow }: Racers): boolean {
   world.runUntil(() => leads(cluster, fast) || leads(cluster, slow), 5_000);
   const isRace = leads(cluster, fast) && statusOf(cluster, slow)?.role === "candidate";
   if (isRace) {
-    // The voter hears no more of the first: its vote is all that it could remember.
+    // Cut the voter off from the first candidate, so that only its persisted vote can stop a second vote.
     part(cluster, [fast], [voter]);
     restart(cluster, voter);
     world.runFor(2_000);

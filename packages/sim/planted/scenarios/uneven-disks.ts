@@ -1,10 +1,14 @@
-/** The disks of two followers are full, later that of a leader alone. Nobody frees anything: the queue is drained. */
+/**
+ * Scenario: the disks of both followers fill up, and in a second cluster only the leader's. Draining the queue must be
+ * enough to recover.
+ */
 import type { Violation } from "../../src/checkers/checker.ts";
 import { UnevenDisks } from "../../test/uneven-disks.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 
 const PROMISE = "a full disk takes work again once there is room";
 
+/** Reports a cluster that does not recover from its full disks. */
 export function unevenDisks(): readonly Violation[] {
   try {
     const most = new UnevenDisks(1);
