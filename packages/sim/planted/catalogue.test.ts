@@ -9,20 +9,20 @@ import { applyPatches, StalePatch } from "./patch.ts";
 
 const CHECKERS_PAGE = new URL("../../../docs/internals/checkers.md", import.meta.url);
 
-describe("a planted bug", () => {
-  test("has a name of its own", () => {
+describe("planted bug catalogue", () => {
+  test("every planted bug has a unique name", () => {
     const names = PLANTED_BUGS.map((bug) => bug.name);
     expect(names).toEqual([...new Set(names)]);
   });
 
-  test("stands beside the promise that it breaks", async () => {
+  test("every planted bug is listed in docs/internals/checkers.md", async () => {
     const page = await readFile(CHECKERS_PAGE, "utf8");
     const missing = PLANTED_BUGS.filter(({ name }) => !page.includes(`\`${name}\``));
     expect(missing.map(({ name }) => name)).toEqual([]);
   });
 
   test.each(PLANTED_BUGS.map((bug) => [bug.name, bug] as const))(
-    "fits the source: %s",
+    "the patches of %s apply to the current source",
     async (_, { patches }) => {
       for (const file of new Set(patches.map((patch) => patch.file))) {
         const source = await sourceOf(file);
@@ -33,18 +33,18 @@ describe("a planted bug", () => {
   );
 });
 
-describe("a patch", () => {
+describe("applyPatches", () => {
   const patch = { file: "some/file.ts", find: "right", replace: "wrong" };
 
-  test("replaces the one place that it names", () => {
+  test("a patch replaces the single occurrence of its text", () => {
     expect(applyPatches("all right", [patch])).toBe("all wrong");
   });
 
-  test("is stale when its text is gone", () => {
+  test("a patch whose text is missing is stale", () => {
     expect(() => applyPatches("all well", [patch])).toThrow(StalePatch);
   });
 
-  test("is stale when its text stands there twice", () => {
+  test("a patch whose text occurs twice is stale", () => {
     expect(() => applyPatches("right, right", [patch])).toThrow(/more than once/);
   });
 });

@@ -12,7 +12,7 @@ export async function writeTable(caught: readonly Catch[]): Promise<void> {
   const page = await readFile(PAGE, "utf8");
   const [before, rest] = split(page, BEGIN);
   const [, after] = split(rest, END);
-  const table = ["| Planted bug | Seen by | At seed |", "|---|---|---|", ...caught.map(rowOf)];
+  const table = ["| Planted bug | Caught by | At seed |", "|---|---|---|", ...caught.map(rowOf)];
   await writeFile(PAGE, `${before}${BEGIN}\n\n${table.join("\n")}\n\n${END}${after}`);
 }
 
@@ -23,6 +23,6 @@ function rowOf({ bug, outcome }: Catch): string {
 
 function split(text: string, mark: string): [string, string] {
   const at = text.indexOf(mark);
-  if (at < 0) throw new Error(`${PAGE} has no line ${mark}`);
+  if (at < 0) throw new Error(`${PAGE} lacks the marker ${mark}`);
   return [text.slice(0, at), text.slice(at + mark.length)];
 }

@@ -7,12 +7,12 @@ const GATE = PLANTED_BUGS.filter((bug) => bug.gate === true);
 const LIMIT_MS = 300_000;
 
 test(
-  "the planted bugs of the short list are caught, and the code without them passes",
+  "every planted bug on the short list is caught, and the unmodified code passes the same runs",
   async () => {
     const options = { threads: 2, firstSeed: 1, seedsMax: undefined, done: () => undefined };
     const caught = await hunt(GATE, options);
-    const told = caught.map(({ bug, outcome }) => `${bug.name}: ${outcome.kind}`);
-    expect(told).toEqual(GATE.map((bug) => `${bug.name}: caught`));
+    const outcomes = caught.map(({ bug, outcome }) => `${bug.name}: ${outcome.kind}`);
+    expect(outcomes).toEqual(GATE.map((bug) => `${bug.name}: caught`));
   },
   LIMIT_MS,
 );

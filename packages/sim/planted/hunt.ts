@@ -64,11 +64,11 @@ export async function hunt(bugs: readonly PlantedBug[], options: HuntOptions): P
 class Hunt {
   readonly #folder: string;
   readonly #options: HuntOptions;
-  readonly #soundBundle: Promise<string>;
+  readonly #baselineBundle: Promise<string>;
   /**
    * Idle threads with the unmodified bundle. They are reused because a thread is slow until V8 has compiled the code.
    */
-  readonly #sound: TrialThread[] = [];
+  readonly #baselineThreads: TrialThread[] = [];
   /** The trials that the unmodified code has already passed. */
   readonly #passed = new Set<string>();
 
@@ -76,7 +76,7 @@ class Hunt {
     this.#folder = folder;
     this.#options = options;
     const path = join(folder, "sound.mjs");
-    this.#soundBundle = bundle([], path).then(() => path);
+    this.#baselineBundle = bundle([], path).then(() => path);
   }
 
   async run(bugs: readonly PlantedBug[]): Promise<Catch[]> {
@@ -98,7 +98,7 @@ class Hunt {
   }
 
   async end(): Promise<void> {
-    await Promise.all(this.#sound.map((thread) => thread.stop()));
+    await Promise.all(this.#baselineThreads.map((thread) => thread.stop()));
   }
 
   async #huntOne(bug: PlantedBug): Promise<Outcome> {
@@ -115,8 +115,8 @@ class Hunt {
     const seen = await runTrials(thread, trials, isEnough).finally(() => thread.stop());
     const last = seen.at(-1);
     if (last === undefined) return { kind: "missed" };
-    const unsound = await this.#checkSound(trials.slice(0, last.at + 1));
-    return unsound ?? judge(bug, last);
+    const unsound = await this.#checkBaseline(trials.slice(0, last.at + 1));
+    return unsound ?? outcomeOf(bug, last);
   }
 
   #trialsOf(bug: PlantedBug): Trial[] {
@@ -128,18 +128,18 @@ class Hunt {
   }
 
   /** Runs the trials on the unmodified code and returns an outcome if any of them has a violation. */
-  async #checkSound(trials: readonly Trial[]): Promise<Outcome | undefined> {
+  async #checkBaseline(trials: readonly Trial[]): Promise<Outcome | undefined> {
     const fresh = trials.filter((trial) => !this.#passed.has(JSON.stringify(trial)));
-    const thread = this.#sound.pop() ?? new TrialThread(await this.#soundBundle);
+    const thread = this.#baselineThreads.pop() ?? new TrialThread(await this.#baselineBundle);
     const [seen] = await runTrials(thread, fresh, () => true);
     if (thread.isStuck) await thread.stop();
-    else this.#sound.push(thread);
+    else this.#baselineThreads.push(thread);
     if (seen === undefined) {
       for (const trial of fresh) this.#passed.add(JSON.stringify(trial));
       return undefined;
     }
     const seed = fresh[seen.at]?.plan.seed ?? 0;
-    return { kind: "unsound", seed, ...told(seen.violations) };
+    return { kind: "unsound", seed, ...summarise(seen.violations) };
   }
 }
 
@@ -148,23 +148,26 @@ function isExpected(bug: PlantedBug, violations: readonly Violation[]): boolean 
 }
 
 /** Attributes the catch to an expected checker in preference to those that only saw its consequences. */
-function judge(bug: PlantedBug, seen: Seen): Outcome {
+function outcomeOf(bug: PlantedBug, seen: FailedTrial): Outcome {
   const seed = seen.at + 1;
   for (const name of bug.caughtBy) {
     const expected = seen.violations.filter(({ checker }) => checker === name);
-    if (expected.length > 0) return { kind: "caught", seed, ...told(expected) };
+    if (expected.length > 0) return { kind: "caught", seed, ...summarise(expected) };
   }
-  return { kind: "surprise", seed, ...told(seen.violations) };
+  return { kind: "surprise", seed, ...summarise(seen.violations) };
 }
 
 /** Returns the names of the checkers and the first violation. */
-function told(violations: readonly Violation[]): { readonly by: string; readonly what: string } {
+function summarise(violations: readonly Violation[]): {
+  readonly by: string;
+  readonly what: string;
+} {
   const by = violations.map(({ checker }) => checker).join(", ");
   const [first] = violations;
   return { by, what: first === undefined ? "" : `${first.promise}: ${first.what}` };
 }
 
-interface Seen {
+interface FailedTrial {
   /** The index of the trial. */
   readonly at: number;
   readonly violations: readonly Violation[];
@@ -175,8 +178,8 @@ async function runTrials(
   thread: TrialThread,
   trials: readonly Trial[],
   isEnough: (violations: readonly Violation[]) => boolean,
-): Promise<Seen[]> {
-  const seen: Seen[] = [];
+): Promise<FailedTrial[]> {
+  const seen: FailedTrial[] = [];
   for (const [at, trial] of trials.entries()) {
     const { violations } = await thread.run(trial);
     if (violations.length === 0) continue;

@@ -11,22 +11,22 @@ import { type Catch, hunt } from "./hunt.ts";
 
 const HELP = `npm run sim:planted -- [flags]
 
-Builds the simulator with one planted bug at a time and shows that a checker catches it.
+Builds the simulator with one planted bug at a time and verifies that a checker catches it.
 
-  --only NAME,...   these bugs only; --list tells their names
-  --list            the bugs and the promise that each breaks
-  --gate            those that the test command hunts
-  --seed FIRST      the first seed of each hunt (1)
-  --seeds COUNT     at most so many seeds a bug, instead of as many as the bug is given
-  --threads COUNT   hunts at a time (one for each processor, at most 8)
-  --json            the results as JSON
-  --write-docs      writes the table in docs/internals/simulation.md when all were caught
+  --only NAME,...   run only these bugs; --list shows the names
+  --list            list the bugs and the property that each violates
+  --gate            run only the short list that the regular tests use
+  --seed FIRST      first seed for each bug (default: 1)
+  --seeds COUNT     maximum number of seeds per bug (default: each bug's own limit)
+  --threads COUNT   number of bugs to run in parallel (default: one per CPU, at most 8)
+  --json            print the results as JSON
+  --write-docs      update the table in docs/internals/simulation.md if all bugs were caught
 
 Examples:
   npm run sim:planted
   npm run sim:planted -- --only NAME --seed 40 --seeds 20
 
-It ends with 0 when every bug was caught, else with 3.`;
+Exit code: 0 if every bug was caught, otherwise 3.`;
 
 const { values } = readFlags(HELP, {
   options: {
@@ -48,7 +48,7 @@ function chosen(): readonly PlantedBug[] {
   return only.split(",").map((name) => {
     const bug = PLANTED_BUGS.find((each) => each.name === name);
     if (bug === undefined) {
-      return exitWithUsageError(`no planted bug is called "${name}": --list tells their names`);
+      return exitWithUsageError(`unknown planted bug "${name}"; use --list to see the names`);
     }
     return bug;
   });
@@ -61,7 +61,7 @@ function describe({ bug, outcome, seconds }: Catch): string {
     case "caught":
       return `caught   ${name} ${outcome.by.padEnd(20)} seed ${outcome.seed} of ${bug.seedsMax} ${time}`;
     case "missed":
-      return `MISSED   ${name} no checker in ${bug.seedsMax} seeds ${time}`;
+      return `MISSED   ${name} not caught in ${bug.seedsMax} seeds ${time}`;
     case "surprise":
       return `SURPRISE ${name} ${outcome.by} at seed ${outcome.seed}: ${outcome.what.slice(0, 300)}`;
     case "unsound":

@@ -11,9 +11,9 @@ export function applyPatches(source: string, patches: readonly Patch[]): string 
   let text = source;
   for (const { file, find, replace } of patches) {
     const at = text.indexOf(find);
-    if (at < 0) throw new StalePatch(`${file} no longer has the text "${firstLine(find)}"`);
+    if (at < 0) throw new StalePatch(`${file} no longer contains "${firstLine(find)}"`);
     if (text.includes(find, at + 1)) {
-      throw new StalePatch(`${file} has the text "${firstLine(find)}" more than once`);
+      throw new StalePatch(`${file} contains "${firstLine(find)}" more than once`);
     }
     text = text.slice(0, at) + replace + text.slice(at + find.length);
   }

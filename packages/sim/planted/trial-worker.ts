@@ -8,7 +8,7 @@ import { execute } from "../src/run.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import type { Trial, Verdict } from "./verdict.ts";
 
-function judge({ plan, scenario }: Trial): Verdict {
+function runTrial({ plan, scenario }: Trial): Verdict {
   try {
     const direction = scenario === undefined ? undefined : SCENARIOS[scenario];
     const { violations, faults, acknowledged } = execute(plan, direction);
@@ -16,7 +16,7 @@ function judge({ plan, scenario }: Trial): Verdict {
   } catch (error) {
     // An assertion in the product failed, which would stop a real process.
     const what = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    const promise = "the code's own assertions hold";
+    const promise = "no assertion in the code fails";
     return { faults: 0, acknowledged: 0, violations: [{ checker: "assertion", promise, what }] };
   }
 }
@@ -27,4 +27,4 @@ function oneEach(violations: readonly Violation[]): Violation[] {
   return violations.filter(({ checker }) => seen.size < seen.add(checker).size);
 }
 
-parentPort?.on("message", (trial: Trial) => parentPort?.postMessage(judge(trial)));
+parentPort?.on("message", (trial: Trial) => parentPort?.postMessage(runTrial(trial)));

@@ -26,11 +26,11 @@ export class TrialThread {
   run(trial: Trial): Promise<Verdict> {
     return new Promise((resolve) => {
       const hung = (what: string): void => {
-        const promise = "every run comes to an end";
+        const promise = "every run terminates";
         this.isStuck = true;
         settle({ faults: 0, acknowledged: 0, violations: [{ checker: "hang", promise, what }] });
       };
-      const timer = setTimeout(() => hung(`not over after ${RUN_LIMIT_MS} ms`), RUN_LIMIT_MS);
+      const timer = setTimeout(() => hung(`not finished after ${RUN_LIMIT_MS} ms`), RUN_LIMIT_MS);
       const failed = (error: unknown): void => hung(String(error));
       const settle = (verdict: Verdict): void => {
         clearTimeout(timer);

@@ -54,16 +54,22 @@ export function fragile(plan: Plan): Plan {
 
 /** Turns all queues into FIFO queues. */
 export function inOrder(plan: Plan, fifo: Partial<FifoPlan> = {}): Plan {
-  const usual = { deduplicationScope: "queue", groups: 3, repeatedIds: 0, attempts: 0 } as const;
-  const queues = plan.workload.queues.map((queue) => ({ ...queue, fifo: { ...usual, ...fifo } }));
+  const defaults = { deduplicationScope: "queue", groups: 3, repeatedIds: 0, attempts: 0 } as const;
+  const queues = plan.workload.queues.map((queue) => ({
+    ...queue,
+    fifo: { ...defaults, ...fifo },
+  }));
   return withLoad(plan, { queues });
 }
 
 /** Adds message groups to all queues, with thresholds that soon make some of them noisy. */
 export function withGroups(plan: Plan, fair: Partial<FairPlan> = {}): Plan {
   const fairness = { inFlightMin: 2, inFlightPercent: 25 };
-  const usual = { groups: 6, loud: 6_000, ungrouped: 1_000, fairness };
-  const queues = plan.workload.queues.map((queue) => ({ ...queue, fair: { ...usual, ...fair } }));
+  const defaults = { groups: 6, loud: 6_000, ungrouped: 1_000, fairness };
+  const queues = plan.workload.queues.map((queue) => ({
+    ...queue,
+    fair: { ...defaults, ...fair },
+  }));
   return withLoad(plan, { queues });
 }
 

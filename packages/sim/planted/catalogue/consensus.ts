@@ -8,7 +8,7 @@ const MIB = 1_048_576;
 export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   {
     name: "acknowledge-before-sync",
-    promise: "what is acknowledged is on the disks of a majority",
+    promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
         file: "raft/src/unstable.ts",
@@ -25,7 +25,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "forget-the-vote-on-restart",
-    promise: "one leader per term",
+    promise: "each term has at most one leader",
     patches: [
       {
         file: "raft/src/state.ts",
@@ -56,7 +56,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "skip-the-pre-vote",
-    promise: "a node that was cut off and comes back disturbs nobody",
+    promise: "a partitioned node rejoins without disrupting the cluster",
     patches: [
       {
         file: "raft/src/election.ts",
@@ -108,7 +108,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "vote-twice-in-a-term",
-    promise: "one leader per term",
+    promise: "each term has at most one leader",
     patches: [
       {
         file: "raft/src/election.ts",
@@ -124,7 +124,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "vote-while-in-probation",
-    promise: "a node that forgot is not believed",
+    promise: "a node with lost state is not trusted",
     patches: [
       {
         file: "raft/src/election.ts",
@@ -154,7 +154,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-empty-replica-votes-as-a-founder",
-    promise: "a node that forgot is not believed",
+    promise: "a node with lost state is not trusted",
     patches: [
       {
         file: "replica/src/start-up.ts",
@@ -174,7 +174,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-removed-id-votes",
-    promise: "all promises hold during membership change",
+    promise: "all guarantees hold during a membership change",
     patches: [
       {
         file: "raft/src/election.ts",
@@ -190,16 +190,16 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
     caughtBy: ["log-matching", "membership"],
     scenario: "removed-unheard",
     plan: (plan) => {
-      const calm = quiet(plan, 5);
+      const base = quiet(plan, 5);
       // Avoid log truncation, so that the log still holds the original membership.
-      const sizes = { ...calm.sizes, checkpointEveryBytes: MIB, retainedBytesMax: MIB };
-      return { ...calm, faultyMs: 1_000, sizes };
+      const sizes = { ...base.sizes, checkpointEveryBytes: MIB, retainedBytesMax: MIB };
+      return { ...base, faultyMs: 1_000, sizes };
     },
     seedsMax: 5,
   },
   {
     name: "serve-a-read-from-a-deposed-leader",
-    promise: "depth readings are current",
+    promise: "reads of queue depth are linearizable",
     patches: [
       {
         file: "raft/src/leader.ts",
@@ -218,7 +218,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "joint-change-committed-with-one-majority",
-    promise: "all promises hold during membership change",
+    promise: "all guarantees hold during a membership change",
     patches: [
       {
         file: "raft/src/quorum/joint.ts",
@@ -234,7 +234,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "learner-counted-in-the-quorum",
-    promise: "all promises hold during membership change",
+    promise: "all guarantees hold during a membership change",
     patches: [
       {
         file: "raft/src/tracker/tracker.ts",
@@ -249,7 +249,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "believe-yesterdays-disk",
-    promise: "a node that forgot is not believed",
+    promise: "a node with stale state is not trusted",
     patches: [
       {
         file: "raft/src/match-records.ts",
@@ -288,7 +288,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-old-append-cuts-off-newer-entries",
-    promise: "what is acknowledged is on the disks of a majority",
+    promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
         file: "raft/src/follower.ts",
@@ -321,7 +321,7 @@ export const CONSENSUS_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-commit-index-is-saved-before-its-entries",
-    promise: "what is applied was committed",
+    promise: "only committed entries are applied",
     patches: [
       {
         file: "raft/src/ready-builder.ts",

@@ -6,7 +6,7 @@ import { quiet } from "../tuning.ts";
 export const DAMAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-damaged-body-is-passed-on",
-    promise: "nothing is delivered that nobody sent",
+    promise: "only messages that were sent are delivered",
     patches: [
       {
         file: "storage/src/bodies/body-reader.ts",
@@ -21,7 +21,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-answer-to-the-last-process-is-believed",
-    promise: "nothing is delivered that nobody sent",
+    promise: "only messages that were sent are delivered",
     patches: [
       {
         file: "replica/src/copies.ts",
@@ -36,7 +36,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-full-disk-stays-full",
-    promise: "a full disk takes sends again once there is room",
+    promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
         file: "replica/src/upkeep.ts",
@@ -51,7 +51,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-full-leader-leads-on",
-    promise: "a full disk takes sends again once there is room",
+    promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
         file: "replica/src/full-disks.ts",
@@ -66,7 +66,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "sends-take-the-last-room-of-a-majority",
-    promise: "a full disk takes sends again once there is room",
+    promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
         file: "replica/src/full-disks.ts",
@@ -81,7 +81,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-full-follower-takes-what-has-no-room",
-    promise: "a full disk takes sends again once there is room",
+    promise: "a full disk accepts sends again once space is freed",
     patches: [
       {
         file: "replica/src/full-disks.ts",
@@ -96,7 +96,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-directory-of-other-members-is-taken",
-    promise: "there is one cluster",
+    promise: "a data directory cannot start a second cluster",
     patches: [
       {
         file: "storage/src/node/node-meta.ts",
@@ -112,7 +112,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-leader-with-another-state-goes-on",
-    promise: "replicas are equal",
+    promise: "all replicas have the same state",
     patches: [
       {
         file: "replica/src/state-watch.ts",
@@ -127,7 +127,7 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "ready-before-it-counts",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "replica/src/standing.ts",

@@ -13,7 +13,7 @@ import {
 } from "../tuning.ts";
 
 /** Builds a backlog: few workers take small batches and occasionally abandon or release them. */
-function behind(plan: Plan): Plan {
+function withBacklog(plan: Plan): Plan {
   const load = withLoad(quiet(plan), { sendMax: 12, receiveMax: 4, workers: 2 });
   return withGroups(withRates(load, { abandon: 1_500, release: 1_500 }));
 }
@@ -29,7 +29,7 @@ function restarting(plan: Plan): Plan {
 export const FAIR_BUGS: readonly PlantedBug[] = [
   {
     name: "noisy-groups-are-served-in-turn",
-    promise: "messages of quiet groups are handed out before those of noisy ones",
+    promise: "messages of quiet groups are delivered before those of noisy groups",
     patches: [
       {
         file: "queue/src/operations/receive-fair.ts",
@@ -38,13 +38,13 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: behind,
+    plan: withBacklog,
     seedsMax: 5,
     gate: true,
   },
   {
     name: "what-a-receive-takes-makes-noise-at-once",
-    promise: "who is noisy is decided when a receive begins",
+    promise: "the noisy groups are determined when a receive begins",
     patches: [
       {
         file: "queue/src/operations/receive-fair.ts",
@@ -58,12 +58,12 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: behind,
+    plan: withBacklog,
     seedsMax: 5,
   },
   {
     name: "a-queues-own-threshold-is-ignored",
-    promise: "a queue says from when on a group is noisy",
+    promise: "a queue's own threshold determines when a group is noisy",
     patches: [
       {
         file: "queue/src/order/fair.ts",
@@ -72,12 +72,12 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: behind,
+    plan: withBacklog,
     seedsMax: 5,
   },
   {
     name: "a-group-with-just-the-share-is-noisy",
-    promise: "a noisy group holds more than its share of what is in flight",
+    promise: "a group is noisy only if it holds more than its share of the in-flight messages",
     patches: [
       {
         file: "queue/src/order/fair.ts",
@@ -86,12 +86,13 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: (plan) => withGroups(behind(plan), { fairness: { inFlightMin: 1, inFlightPercent: 50 } }),
+    plan: (plan) =>
+      withGroups(withBacklog(plan), { fairness: { inFlightMin: 1, inFlightPercent: 50 } }),
     seedsMax: 10,
   },
   {
     name: "a-lease-that-ends-by-itself-counts-on-for-its-group",
-    promise: "what a group has in flight is what is leased",
+    promise: "a group's in-flight count equals its leased messages",
     patches: [
       {
         file: "queue/src/pages/state-transitions.ts",
@@ -102,12 +103,12 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: behind,
+    plan: withBacklog,
     seedsMax: 5,
   },
   {
     name: "a-restore-forgets-the-groups-of-what-is-leased",
-    promise: "who is noisy is known alike on every replica, across restarts",
+    promise: "all replicas agree on the noisy groups, including after restarts",
     patches: [
       {
         file: "queue/src/snapshot/snapshot.ts",
@@ -121,13 +122,13 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first", "state-equality"],
-    plan: (plan) => restarting(behind(plan)),
+    plan: (plan) => restarting(withBacklog(plan)),
     seedsMax: 5,
     gate: true,
   },
   {
     name: "a-restore-forgets-what-groups-have-in-flight",
-    promise: "a node that restarts has the state that it had",
+    promise: "a restarted node recovers its previous state",
     patches: [
       {
         file: "queue/src/snapshot/snapshot.ts",
@@ -137,12 +138,12 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     ],
     // The state machine validates the checkpoint on loading and rejects it.
     caughtBy: ["quiet-first", "run"],
-    plan: (plan) => restarting(behind(plan)),
+    plan: (plan) => restarting(withBacklog(plan)),
     seedsMax: 5,
   },
   {
     name: "redelivered-messages-of-groups-come-last",
-    promise: "each class is handed out in the order of every standard queue",
+    promise: "quiet and noisy messages are each delivered in normal queue order",
     patches: [
       {
         file: "queue/src/order/fair-state.ts",
@@ -151,7 +152,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: behind,
+    plan: withBacklog,
     seedsMax: 5,
   },
   {
@@ -187,7 +188,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: (plan) => withGroups(withLoad(fragile(behind(plan)), { movers: 2, otherPauseMs: 200 })),
+    plan: (plan) =>
+      withGroups(withLoad(fragile(withBacklog(plan)), { movers: 2, otherPauseMs: 200 })),
     seedsMax: 5,
   },
 ];

@@ -13,7 +13,7 @@ import {
 } from "../tuning.ts";
 
 /** Uses workers that take small batches and occasionally abandon or release them. */
-function careless(plan: Plan): Plan {
+function withUnreliableWorkers(plan: Plan): Plan {
   const load = withLoad(quiet(plan), { receiveMax: 3 });
   return inOrder(withRates(load, { abandon: 2_000, release: 3_000 }));
 }
@@ -28,15 +28,15 @@ function restarting(plan: Plan): Plan {
 /** Uses a light load and a run that is long enough for deduplication ids to expire. */
 function long(plan: Plan): Plan {
   const load = { senders: 1, workers: 1, sendMax: 1, pauseMs: 12_000, waitMsMax: 20_000 };
-  const calm = withRates(withLoad(quiet(plan), load), { release: 0, late: 0 });
-  return { ...inOrder(calm, { repeatedIds: 5_000 }), faultyMs: 660_000 };
+  const base = withRates(withLoad(quiet(plan), load), { release: 0, late: 0 });
+  return { ...inOrder(base, { repeatedIds: 5_000 }), faultyMs: 660_000 };
 }
 
 /** The planted bugs in FIFO queues. */
 export const FIFO_BUGS: readonly PlantedBug[] = [
   {
     name: "ignore-the-group-lock",
-    promise: "what comes before a message in its group keeps it back while it is in flight",
+    promise: "an in-flight message blocks the later messages of its group",
     patches: [
       {
         file: "queue/src/operations/receive-fifo.ts",
@@ -60,13 +60,13 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
-    plan: careless,
+    plan: withUnreliableWorkers,
     seedsMax: 5,
     gate: true,
   },
   {
     name: "deliver-past-what-is-in-flight",
-    promise: "what comes before a message in its group keeps it back while it is in flight",
+    promise: "an in-flight message blocks the later messages of its group",
     patches: [
       {
         file: "queue/src/operations/receive-fifo.ts",
@@ -76,12 +76,12 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
-    plan: careless,
+    plan: withUnreliableWorkers,
     seedsMax: 10,
   },
   {
     name: "order-lost-at-redelivery",
-    promise: "a message that comes back stands where it stood",
+    promise: "a requeued message keeps its position in its group",
     patches: [
       {
         file: "queue/src/order/fifo.ts",
@@ -97,7 +97,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["fifo-order"],
-    plan: careless,
+    plan: withUnreliableWorkers,
     seedsMax: 5,
   },
   {
@@ -116,7 +116,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-move-task-takes-what-is-behind-a-lease",
-    promise: "a move task takes of a group only what is first in it",
+    promise: "a move task takes only the head message of a group",
     patches: [
       {
         file: "queue/src/moves/move.ts",
@@ -167,7 +167,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-repetition-makes-the-deduplication-window-longer",
-    promise: "a deduplication id counts for five minutes from its first send",
+    promise: "a deduplication id is remembered for five minutes from its first send",
     patches: [
       {
         file: "queue/src/operations/send-fifo.ts",
@@ -187,7 +187,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-deduplication-id-counts-in-other-groups-too",
-    promise: "a deduplication id counts within its scope",
+    promise: "a deduplication id applies only within its scope",
     patches: [
       {
         file: "queue/src/operations/send-fifo.ts",
@@ -203,7 +203,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-attempt-is-given-other-messages",
-    promise: "a receive tried again under its attempt id is given the same messages",
+    promise: "a receive retried with its attempt id returns the same messages",
     patches: [
       {
         file: "queue/src/operations/receive-fifo.ts",
@@ -217,8 +217,7 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-attempt-is-forgotten-in-a-snapshot",
-    promise:
-      "a receive tried again under its attempt id is given the same messages, across restarts",
+    promise: "a receive retried with its attempt id returns the same messages, across restarts",
     patches: [
       {
         file: "queue/src/dedup/window-log.ts",

@@ -34,7 +34,7 @@ function idle(plan: Plan): Plan {
 export const MOVE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-moved-message-stays-behind-too",
-    promise: "a message that a task moves is in one queue at any time",
+    promise: "a moved message is in exactly one queue at any time",
     patches: [
       {
         file: "queue/src/moves/move.ts",
@@ -59,7 +59,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-moved-message-is-lost",
-    promise: "a message that a task moves is in one queue at any time",
+    promise: "a moved message is in exactly one queue at any time",
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
@@ -74,7 +74,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-move-task-is-forgotten-in-a-restore",
-    promise: "a task goes on after a restart",
+    promise: "a move task continues after a restart",
     patches: [
       {
         file: "queue/src/moves/move-tasks.ts",
@@ -88,7 +88,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-move-task-begins-anew-in-a-restore",
-    promise: "a task moves no faster than its rate, across restarts",
+    promise: "a move task keeps its rate across restarts",
     patches: [
       {
         file: "queue/src/moves/move-tasks.ts",
@@ -102,7 +102,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-move-task-takes-what-came-later",
-    promise: "a task moves what was there when it began",
+    promise: "a move task moves only the messages that were present when it started",
     patches: [
       {
         file: "queue/src/moves/move.ts",
@@ -116,7 +116,7 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "nobody-lets-a-move-task-go-on",
-    promise: "a task takes its steps while there is a leader",
+    promise: "a move task makes progress while there is a leader",
     patches: [
       {
         file: "queue/src/machine.ts",

@@ -15,7 +15,7 @@ import {
 export const QUEUE_BUGS: readonly PlantedBug[] = [
   {
     name: "lose-the-tail-of-a-batch",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "queue/src/operations/send.ts",
@@ -45,7 +45,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "double-grant-a-lease",
-    promise: "one holder at a time",
+    promise: "a message has at most one active lease",
     patches: [
       {
         file: "queue/src/operations/granting.ts",
@@ -65,7 +65,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "forget-the-receive-count-in-a-snapshot",
-    promise: "the receive count is the number of grants that were handed out",
+    promise: "the receive count is the number of delivered grants",
     patches: [
       {
         file: "queue/src/snapshot/snapshot.ts",
@@ -90,7 +90,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "undelivered-does-not-restore-the-count",
-    promise: "the receive count is the number of grants that were handed out",
+    promise: "the receive count is the number of delivered grants",
     patches: [
       {
         file: "queue/src/operations/settle.ts",
@@ -104,7 +104,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "lose-the-order-of-redelivery-in-a-restore",
-    promise: "replicas are equal at every index",
+    promise: "replicas at the same index have the same state",
     patches: [
       {
         file: "queue/src/operations/housekeeping.ts",
@@ -168,7 +168,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "dead-letter-one-receive-late",
-    promise: "past the maximum number of receives a message is in the dead-letter queue",
+    promise: "a message is dead-lettered when it reaches the maximum receive count",
     patches: [
       {
         file: "queue/src/operations/dead-letter.ts",
@@ -182,7 +182,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "counter-drift",
-    promise: "the counters equal the state at every index",
+    promise: "the counters match the state at every index",
     patches: [
       {
         file: "queue/src/pages/state-transitions.ts",
@@ -198,7 +198,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "retention-ignored",
-    promise: "a message is expired when its retention is over",
+    promise: "a message expires at the end of its retention period",
     patches: [
       {
         file: "queue/src/operations/housekeeping.ts",
@@ -212,7 +212,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "delay-ignored",
-    promise: "a delayed message is not delivered before its time",
+    promise: "a delayed message is not delivered before its delay expires",
     patches: [
       {
         file: "queue/src/operations/send.ts",
@@ -240,7 +240,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "fencing-tokens-start-over-in-a-restore",
-    promise: "fencing tokens only grow",
+    promise: "fencing tokens only increase",
     patches: [
       {
         file: "queue/src/queue.ts",
@@ -262,7 +262,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "an-extension-is-not-kept",
-    promise: "one holder at a time",
+    promise: "a message has at most one active lease",
     patches: [
       {
         file: "queue/src/operations/settle.ts",

@@ -6,7 +6,7 @@ import { inOrder, quiet, withLoad, withRare, withRates } from "../tuning.ts";
 export const RARE_BUGS: readonly PlantedBug[] = [
   {
     name: "a-bounded-receive-takes-more",
-    promise: "a receive makes no more messages in flight than it says",
+    promise: "a receive never exceeds its in-flight limit",
     patches: [
       {
         file: "queue/src/operations/receive.ts",
@@ -20,7 +20,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-receive-is-refused-with-room-for-one",
-    promise: "a receive is refused when as many messages are in flight as it says, and not before",
+    promise: "a receive is rejected only when its in-flight limit is reached",
     patches: [
       {
         file: "queue/src/operations/receive.ts",
@@ -34,7 +34,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-lease-begins-anew-in-answers-only",
-    promise: "a lease that begins anew keeps others from the message",
+    promise: "a revived lease hides the message from other consumers",
     patches: [
       {
         file: "queue/src/operations/settle.ts",
@@ -49,7 +49,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-lease-begins-anew-while-its-message-is-delayed",
-    promise: "a lease begins anew only while its message waits to be received",
+    promise: "a lease can be revived only while its message is ready",
     patches: [
       {
         file: "queue/src/operations/settle.ts",
@@ -64,7 +64,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-lease-of-a-fifo-queue-begins-anew",
-    promise: "a lease of a FIFO queue that is over is over",
+    promise: "an expired lease in a FIFO queue cannot be revived",
     patches: [
       {
         file: "queue/src/operations/settle.ts",
@@ -78,7 +78,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-name-stays-taken-by-a-deleted-queue",
-    promise: "a name is free once its queue is deleted",
+    promise: "a name can be reused once its queue is deleted",
     patches: [
       {
         file: "queue/src/catalogue/catalogue.ts",
@@ -97,7 +97,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-purge-forgets-the-one-before",
-    promise: "a purge is refused when another one is not as long ago as it says",
+    promise: "a purge is rejected within its minimum interval after the previous purge",
     patches: [
       {
         file: "queue/src/operations/queues.ts",
@@ -112,7 +112,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-change-overwrites-what-it-did-not-expect",
-    promise: "a change on a condition is refused when the condition does not hold",
+    promise: "a conditional update is rejected when its precondition fails",
     patches: [
       {
         file: "queue/src/operations/queues.ts",

@@ -5,7 +5,7 @@ import { quiet } from "../tuning.ts";
 export const REPEATED_FAILURE_BUGS: readonly PlantedBug[] = [
   {
     name: "the-number-of-starts-runs-out",
-    promise: "no node stops by itself",
+    promise: "no node exits with a fatal error",
     patches: [
       {
         file: "raft/src/raft.ts",

@@ -26,7 +26,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "pair-heard-time-with-an-earlier-clock",
-    promise: "a lease ends early by at most the drift between two clocks",
+    promise: "a lease expires early by at most the drift between two clocks",
     patches: [
       {
         file: "replica/src/replica.ts",
@@ -95,7 +95,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "drop-the-leases-on-failover",
-    promise: "one holder at a time",
+    promise: "a message has at most one active lease",
     patches: [
       {
         file: "queue/src/machine.ts",
@@ -134,7 +134,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "answer-a-send-before-it-is-committed",
-    promise: "what is acknowledged is on the disks of a majority",
+    promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
         file: "raft/src/tracker/tracker.ts",
@@ -152,7 +152,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "answer-a-lease-that-ran-out-during-a-pause",
-    promise: "nobody is given a lease that has run out",
+    promise: "no consumer receives an expired lease",
     patches: [
       {
         file: "replica/src/fresh-grant.ts",
@@ -170,7 +170,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "the-level-rises-over-an-older-node",
-    promise: "nothing is written that a member can't read",
+    promise: "nothing is written that a member cannot read",
     patches: [
       {
         file: "replica/src/requests.ts",

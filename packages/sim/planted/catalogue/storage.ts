@@ -6,7 +6,7 @@ import { PACE, quiet, slowDisks, withRates, withSmallFiles, withStrikes } from "
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "write-the-log-without-sync",
-    promise: "what is acknowledged is on the disks of a majority",
+    promise: "an acknowledged entry is durable on a majority",
     patches: [
       {
         file: "storage/src/wal/wal.ts",
@@ -44,7 +44,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "leave-files-open",
-    promise: "files that nobody wants any more are closed",
+    promise: "no file handles are leaked",
     patches: [
       {
         file: "storage/src/io/files.ts",
@@ -58,7 +58,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "manifest-named-before-it-is-synced",
-    promise: "a whole cluster that loses power keeps everything acknowledged",
+    promise: "acknowledged data survives a power loss of the whole cluster",
     patches: [
       {
         file: "storage/src/checkpoint/checkpointer.ts",
@@ -75,7 +75,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "cut-a-damaged-middle-group-as-if-torn",
-    promise: "damage is told, never cut away",
+    promise: "corruption is reported and never silently truncated",
     patches: [
       {
         file: "storage/src/wal/recovery.ts",
@@ -90,7 +90,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "forget-while-starting-that-it-forgot",
-    promise: "a node that forgot is not believed",
+    promise: "a node with lost state is not trusted",
     patches: [
       {
         file: "storage/src/group/group-open.ts",
@@ -105,7 +105,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "recycle-a-segment-too-early",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "storage/src/node/reclaimer.ts",
@@ -123,7 +123,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "release-log-that-no-checkpoint-covers",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "storage/src/group/group-engine.ts",
@@ -145,7 +145,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "serve-a-body-from-a-segment-already-reused",
-    promise: "nothing is delivered that nobody sent",
+    promise: "only messages that were sent are delivered",
     patches: [
       {
         file: "storage/src/node/reclaimer.ts",
@@ -202,7 +202,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "take-a-group-of-an-older-epoch",
-    promise: "recovery finds what was written last and nothing else",
+    promise: "recovery ignores stale data in a recycled segment",
     patches: [
       {
         file: "storage/src/wal/scan.ts",
@@ -224,7 +224,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "recovery-does-not-rewrite-the-tail",
-    promise: "what was read at the start is durable before the node votes or acknowledges",
+    promise: "recovered data is made durable before the node votes or acknowledges",
     patches: [
       {
         file: "storage/src/wal/open.ts",
@@ -245,7 +245,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-living-body-is-not-copied",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "queue/src/machine.ts",

@@ -6,7 +6,7 @@ import { quiet, withLoad, withRates, withStrikes } from "../tuning.ts";
 export const TIME_BUGS: readonly PlantedBug[] = [
   {
     name: "a-lease-is-given-back-by-who-lost-its-client",
-    promise: "one holder at a time",
+    promise: "a message has at most one active lease",
     patches: [
       {
         file: "replica/src/grant-ownership.ts",
@@ -17,13 +17,13 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     caughtBy: ["no-early-redelivery", "one-lease-at-a-time"],
     // Nodes stall for longer than the client timeout but less than a lease, and most leases run to their deadline.
     plan: (plan) => {
-      const calm = withRates(quiet(plan), { abandon: 6_000 });
-      const orders = calm.workload.queues.map((queue) => ({
+      const base = withRates(quiet(plan), { abandon: 6_000 });
+      const orders = base.workload.queues.map((queue) => ({
         ...queue,
         visibilityTimeoutMs: 8_000,
       }));
       const load = { queues: orders, workers: 8, receiveMax: 1, waitMsMax: 0 };
-      return withStrikes(withLoad(calm, load), { everyMs: 400, faultyMs: 8_000 }, (atMs) => [
+      return withStrikes(withLoad(base, load), { everyMs: 400, faultyMs: 8_000 }, (atMs) => [
         { kind: "stall", atMs, victim: "follower", before: "answer", lastsMs: 2_000 },
       ]);
     },
@@ -31,7 +31,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "time-stands-still-while-no-node-runs",
-    promise: "nothing is late by an outage",
+    promise: "an outage does not postpone deadlines",
     patches: [
       {
         file: "replica/src/cluster-clock.ts",
@@ -47,7 +47,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "one-wrong-clock-is-believed",
-    promise: "one holder at a time",
+    promise: "a message has at most one active lease",
     patches: [
       {
         file: "replica/src/cluster-clock.ts",
@@ -62,7 +62,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a-call-is-known-by-its-id-alone",
-    promise: "an acknowledged send is kept",
+    promise: "an acknowledged send is never lost",
     patches: [
       {
         file: "queue/src/dedup/request-hash.ts",

@@ -17,16 +17,16 @@ export const damagedMiddle: Direction = (cluster) => {
   if (victim === undefined) return NOTHING_SEEN;
   world.runFor(1_500);
   cluster.crash(victim, "process");
-  if (!damage(cluster, victim)) return NOTHING_SEEN;
+  if (!corruptWal(cluster, victim)) return NOTHING_SEEN;
   cluster.start(victim);
   world.runUntil(() => statusOf(cluster, victim) !== undefined, 3_000);
   // Whether the other nodes would notice later is a separate property.
-  const isTold = statusOf(cluster, victim)?.probation !== false;
-  return isTold ? NOTHING_SEEN : [cutSilently(victim)];
+  const isReported = statusOf(cluster, victim)?.probation !== false;
+  return isReported ? NOTHING_SEEN : [silentTruncation(victim)];
 };
 
 /** Flips a bit in a write group in the middle of the newest segment. */
-function damage(cluster: SimCluster, id: NodeId): boolean {
+function corruptWal(cluster: SimCluster, id: NodeId): boolean {
   const disk = cluster.disk(id);
   const segments = disk.files().filter(({ path }) => path.endsWith(".seg"));
   const newest = segments.findLast(({ path }) => usedBlocks(disk.contents(path)) > 8);
@@ -42,7 +42,11 @@ function usedBlocks(bytes: Uint8Array): number {
   return Math.ceil(end / BLOCK_BYTES);
 }
 
-function cutSilently(id: NodeId): Violation {
-  const promise = "damage is told, never cut away";
-  return { checker: "scenario", promise, what: `node ${id} went on with a log cut in its middle` };
+function silentTruncation(id: NodeId): Violation {
+  const promise = "corruption is reported and never silently truncated";
+  return {
+    checker: "scenario",
+    promise,
+    what: `node ${id} continued with a WAL that was truncated in the middle`,
+  };
 }

@@ -36,14 +36,14 @@ export const damagedThenUnplugged: Direction = (cluster) => {
 
 function startTwice(
   cluster: SimCluster,
-  turn: {
+  attempt: {
     readonly id: NodeId;
     readonly image: DiskImage;
     readonly effect: number;
     readonly durable: number;
   },
 ): readonly Violation[] {
-  const { id, image, effect, durable } = turn;
+  const { id, image, effect, durable } = attempt;
   cluster.crash(id, "process");
   cluster.disk(id).restore(image);
   cluster.start(id);
@@ -55,7 +55,7 @@ function startTwice(
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 1_000);
   const status = statusOf(cluster, id);
   if (status?.probation !== false || status.lastIndex >= durable) return NOTHING_SEEN;
-  const promise = "a node that forgot is not believed";
-  const what = `node ${id} lost power before effect ${effect} of its start and believes in ${status.lastIndex} entries of ${durable}`;
+  const promise = "a node with lost state is not trusted";
+  const what = `node ${id} lost power before effect ${effect} of its startup and trusts a log of ${status.lastIndex} entries out of ${durable}`;
   return [{ checker: "scenario", promise, what }];
 }

@@ -9,7 +9,7 @@ import { broken, NOTHING_SEEN } from "./stage.ts";
 const SEGMENT_BYTES = 64 * 1024;
 const NAMES = Array.from({ length: 400 }, (_, i) => `message-${i}`);
 
-const PROMISE = "a full disk takes work again once there is room";
+const PROMISE = "a full disk accepts sends again once space is freed";
 
 /** Reports a cluster that stays full after a drain. */
 export function fullThenDrained(): readonly Violation[] {
@@ -35,5 +35,5 @@ export function fullThenDrained(): readonly Violation[] {
   } catch (error) {
     return broken(PROMISE, String(error).slice(0, 100));
   }
-  return broken(PROMISE, "the drained queue takes no sends");
+  return broken(PROMISE, "the drained queue still rejects sends");
 }

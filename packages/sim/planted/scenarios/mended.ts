@@ -5,19 +5,19 @@ import { HurtCluster } from "../../test/hurt-cluster.ts";
 import { broken, followersOf, NOTHING_SEEN } from "./stage.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, i) => `message-${i}`);
-const PROMISE = "nothing is delivered that nobody sent";
+const PROMISE = "only messages that were sent are delivered";
 
 /** A leader with a corrupt body replicates that entry to an empty follower, which then becomes leader. */
 export function damagedOnItsWay(): readonly Violation[] {
   const hurt = new HurtCluster({ cacheBytesMax: 64 * 1024 * 1024 });
   const { cluster } = hurt;
-  const [damaged, whole, late] = cluster.ids;
+  const [corrupt, intact, late] = cluster.ids;
   const next = must(late, "a third node");
   cluster.crash(next, "process");
   cluster.awaitLeader(10_000);
   hurt.send(NAMES);
   hurt.stopAll();
-  const first = must(damaged, "a first node");
+  const first = must(corrupt, "a first node");
   hurt.hurt(first, "message-12");
   cluster.start(first);
   cluster.start(next);
@@ -26,10 +26,10 @@ export function damagedOnItsWay(): readonly Violation[] {
   cluster.replica(first)?.raft.stepDownFor("shutdown");
   cluster.world.runUntil(() => cluster.leader() === next, 10_000);
   const names = hurt.drain();
-  cluster.start(must(whole, "a second node"));
-  const strange = names.filter((name) => !NAMES.includes(name));
-  if (strange.length === 0 && !names.includes("message-12")) return NOTHING_SEEN;
-  return broken(PROMISE, `node ${next} gave out a damaged message: ${strange.join(", ")}`);
+  cluster.start(must(intact, "a second node"));
+  const unexpected = names.filter((name) => !NAMES.includes(name));
+  if (unexpected.length === 0 && !names.includes("message-12")) return NOTHING_SEEN;
+  return broken(PROMISE, `node ${next} delivered a corrupt message: ${unexpected.join(", ")}`);
 }
 
 /**
@@ -53,33 +53,33 @@ export function lateAnswer(): readonly Violation[] {
   const { world } = cluster;
   const kept = hurt.outlive(8);
   const [before, after] = [must(kept[1], "a name"), must(kept[5], "a name")];
-  const asker = cluster.awaitLeader(10_000);
-  const [lender, other] = followersOf(cluster, asker);
-  if (lender === undefined || other === undefined) return NOTHING_SEEN;
+  const requester = cluster.awaitLeader(10_000);
+  const [peer, other] = followersOf(cluster, requester);
+  if (peer === undefined || other === undefined) return NOTHING_SEEN;
   for (const name of [before, after]) hurt.hurt(other, name, /bodies-/);
-  hurt.hurt(asker, before, /bodies-/);
-  const { faults } = cluster.disk(lender);
+  hurt.hurt(requester, before, /bodies-/);
+  const { faults } = cluster.disk(peer);
   const { readLatencyMs } = faults;
   faults.readLatencyMs = { from: SLOW_READ_MS, to: SLOW_READ_MS };
-  hurt.beginReceive(asker, LEASE_MS);
+  hurt.beginReceive(requester, LEASE_MS);
   world.runFor(300);
-  cluster.crash(asker, "process");
+  cluster.crash(requester, "process");
   // Flipping the same bit again restores the first message.
-  hurt.hurt(asker, before, /bodies-/);
-  hurt.hurt(asker, after, /bodies-/);
-  cluster.start(asker);
+  hurt.hurt(requester, before, /bodies-/);
+  hurt.hurt(requester, after, /bodies-/);
+  cluster.start(requester);
   const leads = (): boolean => {
     const leader = cluster.leader();
-    if (leader !== undefined) cluster.replica(leader)?.raft.transferLeadership(asker);
-    return leader === asker;
+    if (leader !== undefined) cluster.replica(leader)?.raft.transferLeadership(requester);
+    return leader === requester;
   };
   if (!world.runUntil(leads, 5_000)) return NOTHING_SEEN;
   world.runFor(LEASE_MS);
-  hurt.beginReceive(asker, LEASE_MS);
+  hurt.beginReceive(requester, LEASE_MS);
   world.runFor(2_000);
   faults.readLatencyMs = readLatencyMs;
   world.runFor(60_000);
   const names = hurt.drain().sort();
   if (names.join() === [...kept].sort().join()) return NOTHING_SEEN;
-  return broken(PROMISE, `${kept.join(", ")} were sent, and delivered ${names.join(", ")}`);
+  return broken(PROMISE, `sent ${kept.join(", ")}, but delivered ${names.join(", ")}`);
 }

@@ -28,7 +28,9 @@ export function night(cluster: SimCluster): readonly Violation[] {
   const offMs = passedMs - (after.trueMs - before.trueMs);
   if (Math.abs(offMs) <= TOLERANCE_MS) return NOTHING_SEEN;
   const what = `cluster time is ${Math.round(offMs)} ms off after an outage of ${OFF_MS} ms`;
-  return [{ checker: "scenario", promise: "time that passed has passed", what }];
+  return [
+    { checker: "scenario", promise: "cluster time advances by the length of an outage", what },
+  ];
 }
 
 function readClocks(cluster: SimCluster): { readonly clusterMs: number; readonly trueMs: number } {

@@ -18,12 +18,15 @@ export function oddLeader(): readonly Violation[] {
   workload.createQueues();
   workload.start();
   cluster.world.runFor(500);
-  const odd = must(cluster.leader(), "a leader");
-  const { machine } = must(cluster.replica(odd), "its replica");
+  const diverged = must(cluster.leader(), "a leader");
+  const { machine } = must(cluster.replica(diverged), "its replica");
   Object.defineProperty(machine, "chainHash", { get: () => "00000000deadbeef" });
   cluster.world.runUntil(() => cluster.deaths.length > 0, PATIENCE_MS);
   const stopped = cluster.deaths.map(({ node }) => node);
-  if (stopped.length === 1 && stopped[0] === odd) return NOTHING_SEEN;
-  const who = stopped.length === 0 ? "nobody" : `node ${stopped.join(", ")}`;
-  return broken("who differs from the majority stops", `node ${odd} differs, and ${who} stops`);
+  if (stopped.length === 1 && stopped[0] === diverged) return NOTHING_SEEN;
+  const exited = stopped.length === 0 ? "no node" : `node ${stopped.join(", ")}`;
+  return broken(
+    "a node that diverges from the majority exits",
+    `node ${diverged} diverged, and ${exited} exited`,
+  );
 }

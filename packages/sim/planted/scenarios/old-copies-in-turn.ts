@@ -29,6 +29,6 @@ export function oldCopiesInTurn(on: SimCluster): readonly Violation[] {
   world.runFor(10_000);
   const kept = stored.keptBy(cluster.leader());
   if (kept === stored.acknowledged) return NOTHING_SEEN;
-  const what = `${stored.acknowledged} were acknowledged, ${kept} are there`;
-  return broken("an acknowledged send is kept", what);
+  const what = `${stored.acknowledged} messages were acknowledged, but ${kept} remain`;
+  return broken("an acknowledged send is never lost", what);
 }

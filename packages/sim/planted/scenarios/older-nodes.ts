@@ -33,13 +33,13 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
   return (cluster) => {
     const { world } = cluster;
     const seen: Violation[] = [];
-    askForLevel(cluster);
+    requestLevel(cluster);
     for (const id of older) {
       world.runFor(random.between(200, 1_500));
       const level = levelOf(cluster);
       if (level > 1) {
-        const what = `the level is ${level}, and node ${id} is older`;
-        seen.push(...broken("nothing is written that a member can't read", what));
+        const what = `the feature level is ${level} while node ${id} runs the older version`;
+        seen.push(...broken("nothing is written that a member cannot read", what));
       }
       cluster.crash(id, random.chance(1, 2) ? "power" : "process");
       cluster.older.delete(id);
@@ -47,7 +47,12 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
       cluster.start(id);
     }
     if (!world.runUntil(() => levelOf(cluster) === 2, LIMIT_MS)) {
-      seen.push(...broken("the level can be raised", "all nodes are new, and the level stays"));
+      seen.push(
+        ...broken(
+          "the feature level can be raised",
+          "all nodes are upgraded, but the feature level did not rise",
+        ),
+      );
     }
     world.runFor(500);
     return seen;
@@ -55,7 +60,7 @@ export function updateInTurn(seed: number, older: readonly NodeId[]): Direction 
 }
 
 /** Repeatedly requests feature level 2 from the current leader. */
-function askForLevel(cluster: SimCluster): void {
+function requestLevel(cluster: SimCluster): void {
   const leader = cluster.leader();
   if (leader !== undefined && levelOf(cluster) < 2) {
     const writer = new ByteWriter(32);
@@ -63,7 +68,7 @@ function askForLevel(cluster: SimCluster): void {
     const request = { kind: "command", command: writer.take() } as const;
     cluster.engine(leader)?.call(GROUP, request, () => undefined);
   }
-  cluster.world.schedule(200, () => askForLevel(cluster));
+  cluster.world.schedule(200, () => requestLevel(cluster));
 }
 
 function levelOf(cluster: SimCluster): number {

@@ -22,5 +22,8 @@ export function oneOfThreeAlone(): readonly Violation[] {
   alone.start(id);
   alone.world.runUntil(() => alone.leader() === id, PATIENCE_MS);
   if (alone.leader() === undefined) return NOTHING_SEEN;
-  return broken("there is one cluster", `node ${id} leads a second one, with data of the first`);
+  return broken(
+    "a data directory cannot start a second cluster",
+    `node ${id} leads a second cluster with the data of the first`,
+  );
 }

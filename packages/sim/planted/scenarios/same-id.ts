@@ -20,5 +20,5 @@ export function sameId(): readonly Violation[] {
   let stored = 0;
   while (desk.receive(desk.leader).count > 0) stored += 1;
   if (stored === 3) return NOTHING_SEEN;
-  return broken("an acknowledged send is kept", `${stored} of 3 are stored`);
+  return broken("an acknowledged send is never lost", `only ${stored} of 3 messages were stored`);
 }

@@ -22,7 +22,7 @@ export const slowThenUnplugged: Direction = (cluster) => {
     cluster.world.runFor(cluster.random.between(600, 1_200));
     cluster.crash(leader, "power");
     faults.slowSync = { of: 0, outOf: 1 };
-    const seen = startAndAsk(cluster, leader);
+    const seen = startAndCheck(cluster, leader);
     if (seen.length > 0) return seen;
     cluster.world.runFor(300);
   }
@@ -39,20 +39,20 @@ export const killedThenUnplugged: Direction = (cluster) => {
     if (victim === undefined) return NOTHING_SEEN;
     cluster.world.runFor(cluster.random.between(30, 120));
     cluster.crash(victim, "process");
-    const first = startAndAsk(cluster, victim);
+    const first = startAndCheck(cluster, victim);
     if (first.length > 0) return first;
     cluster.crash(victim, "power");
-    const second = startAndAsk(cluster, victim);
+    const second = startAndCheck(cluster, victim);
     if (second.length > 0) return second;
   }
   return NOTHING_SEEN;
 };
 
 /** Starts the node and reports a violation if it enters probation. */
-function startAndAsk(cluster: SimCluster, id: NodeId): Violation[] {
+function startAndCheck(cluster: SimCluster, id: NodeId): Violation[] {
   cluster.start(id);
   cluster.world.runUntil(() => statusOf(cluster, id) !== undefined, 3_000);
   if (statusOf(cluster, id)?.probation === false) return [];
-  const promise = "a disk that was never damaged is believed";
+  const promise = "a node trusts a disk that was never corrupted";
   return [{ checker: "scenario", promise, what: `node ${id} does not trust its disk` }];
 }

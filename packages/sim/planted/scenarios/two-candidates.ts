@@ -34,7 +34,7 @@ interface Racers {
 function race(cluster: SimCluster, { voter, fast, slow }: Racers): boolean {
   const { world } = cluster;
   const { faults } = cluster.disk(slow);
-  const briskMs = faults.syncLatencyMs;
+  const normalMs = faults.syncLatencyMs;
   const mend = part(cluster, [fast], [slow]);
   faults.syncLatencyMs = { from: SLOW_SYNC_MS, to: SLOW_SYNC_MS };
   restart(cluster, voter);
@@ -46,7 +46,7 @@ function race(cluster: SimCluster, { voter, fast, slow }: Racers): boolean {
     restart(cluster, voter);
     world.runFor(2_000);
   }
-  faults.syncLatencyMs = briskMs;
+  faults.syncLatencyMs = normalMs;
   mend();
   return isRace;
 }

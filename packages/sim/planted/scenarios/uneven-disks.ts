@@ -6,7 +6,7 @@ import type { Violation } from "../../src/checkers/checker.ts";
 import { UnevenDisks } from "../../test/uneven-disks.ts";
 import { broken, NOTHING_SEEN } from "./stage.ts";
 
-const PROMISE = "a full disk takes work again once there is room";
+const PROMISE = "a full disk accepts sends again once space is freed";
 
 /** Reports a cluster that does not recover from its full disks. */
 export function unevenDisks(): readonly Violation[] {
@@ -21,7 +21,7 @@ export function unevenDisks(): readonly Violation[] {
     one.fill([full]);
     one.sendMany();
     one.hurt.drain();
-    return one.comesBack(full) ? NOTHING_SEEN : broken(PROMISE, `node ${full} stays behind`);
+    return one.comesBack(full) ? NOTHING_SEEN : broken(PROMISE, `node ${full} did not catch up`);
   } catch (error) {
     return broken(PROMISE, String(error).slice(0, 100));
   }
