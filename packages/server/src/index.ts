@@ -2,10 +2,15 @@
 
 export type { InspectedQueue } from "@kqueuey/replica";
 export { type BackupHead, BackupReader } from "./backup/backup-file.ts";
-export { checkDirectory, lastWriteOf, refusalText, salvageCopy } from "./backup/directory-check.ts";
+export {
+  checkDirectory,
+  lastWriteOf,
+  rejectionText,
+  salvageBackup,
+} from "./backup/directory-check.ts";
 export type { BackupSummary } from "./backup/place-format.ts";
-export { type KeepRule, type Removal, removeOld } from "./backup/place-keeper.ts";
-export { checkPlace, findBackup, listBackups, readBackup } from "./backup/place-reader.ts";
+export { type PruneResult, pruneBackups, type RetentionRule } from "./backup/place-keeper.ts";
+export { checkRepository, findBackup, listBackups, readBackup } from "./backup/place-reader.ts";
 export { backUpTo } from "./backup/place-writer.ts";
 export { restoreBackup } from "./backup/restore.ts";
 export type { BackupStore, StoredFile } from "./backup/store.ts";

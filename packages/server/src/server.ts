@@ -38,7 +38,7 @@ import { clearRestoredMemberRecords } from "./members/after-restore.ts";
 import { DrainController } from "./members/drain-controller.ts";
 import { NodeInfoReporter } from "./members/node-info.ts";
 import { isMarkedRemoved, markRemoved, REMOVED_TEXT } from "./members/removed-marker.ts";
-import { OwnZone } from "./members/zones.ts";
+import { ZoneRegistrar } from "./members/zones.ts";
 import { CallLog } from "./observe/call-log.ts";
 import {
   Conditions,
@@ -167,7 +167,7 @@ class ServerNode implements RunningServer {
       driver: this.#driver,
       conditions: this.#conditions,
       draining: this.#draining,
-      zone: new OwnZone(
+      zone: new ZoneRegistrar(
         { id: config.nodeId, zone: config.zone },
         { engine: this.#engine, settings: this.#settings, logger },
       ),

@@ -70,7 +70,7 @@ export async function verifyBackupStream(
   const reader = new BackupReader(source);
   const head = await reader.head();
   let bytes = 0;
-  for await (const chunk of reader.pieces(head)) {
+  for await (const chunk of reader.chunks(head)) {
     bytes += chunk.bytes.length;
     progress.show(bytes, head.bytes);
   }

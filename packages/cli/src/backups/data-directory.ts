@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { KQueueyError } from "@kqueuey/contract";
-import { checkDirectory, type InspectedQueue, refusalText } from "@kqueuey/server";
+import { checkDirectory, type InspectedQueue, rejectionText } from "@kqueuey/server";
 import { CommandExit, print } from "../cluster/cluster-command.ts";
 import { whenAborted } from "../commands/node/serve.ts";
 import type { CliContext } from "../environment.ts";
@@ -51,7 +51,7 @@ export async function verifyDataDirectory(
     if (damaged.length === 0) return;
   } else {
     const problem =
-      result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
+      result.kind === "refused" ? rejectionText(result.refusal) : result.failure.message;
     const isNewer = result.kind === "failed" && result.failure.code === "newer-format";
     const advice = result.kind === "refused" || isNewer ? [] : LOST_STATE_ADVICE;
     const lines = [`${path} cannot be used: ${problem}`, ...advice];

@@ -18,7 +18,7 @@ import {
 import { KQueueyError } from "@kqueuey/contract";
 import { DIGEST_BYTES, decodeRoot, PieceList, SNAPSHOT_CHUNK_BYTES_MAX } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { isSound, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-keys.ts";
+import { isValidKeyFrame, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-keys.ts";
 
 const MAGIC = 0x4b42_514b;
 const VERSION = 1;
@@ -39,7 +39,7 @@ export interface BackupHead {
 }
 
 /** One verified snapshot chunk of a backup. */
-export interface BackupPiece {
+export interface BackupChunk {
   readonly number: number;
   readonly bytes: Uint8Array;
 }
@@ -57,7 +57,7 @@ export function encodeBackupHead(manifest: Uint8Array, madeAtMs: WallTimeMs): Ui
 }
 
 /** Encodes the length prefix of a snapshot chunk. */
-export function encodePieceLength(length: number): Uint8Array {
+export function encodeChunkLength(length: number): Uint8Array {
   const writer = new ByteWriter(4);
   writer.u32(length);
   return writer.take();
@@ -95,7 +95,7 @@ export class BackupReader {
   }
 
   /** Yields the snapshot chunks. Call it after `head`. */
-  async *pieces({ list }: BackupHead): AsyncGenerator<BackupPiece, void> {
+  async *chunks({ list }: BackupHead): AsyncGenerator<BackupChunk, void> {
     for (let number = 0; number < list.count; number++) {
       const length = new ByteReader(await this.#take(4, TRUNCATED)).u32();
       if (length > SNAPSHOT_CHUNK_BYTES_MAX) throw invalidBackup(`chunk ${number + 1} is corrupt`);
@@ -118,7 +118,8 @@ export class BackupReader {
       const length = keysLength(head);
       if (length > KEYS_BYTES_MAX) throw invalidBackup("its deduplication keys are corrupt");
       const frame = Buffer.concat([head, await this.#take(length, TRUNCATED)]);
-      if (length > 0 && !isSound(frame)) throw invalidBackup("its deduplication keys are corrupt");
+      if (length > 0 && !isValidKeyFrame(frame))
+        throw invalidBackup("its deduplication keys are corrupt");
       yield frame;
       if (length === 0) return;
     }

@@ -3,14 +3,14 @@ import { hasQueueCounts, type QueueCounts, readQueueCounts, SETTING_PREFIX } fro
 import { PassingUnits, type PiecePlace } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
 
-export class Census {
+export class QueueCounter {
   readonly queues: QueueCounts[] = [];
   readonly #units = new PassingUnits(nodeCrc32, hasQueueCounts, ({ key, bytes }) => {
     const counts = readQueueCounts(key, bytes);
     if (counts !== undefined && !counts.name.startsWith(SETTING_PREFIX)) this.queues.push(counts);
   });
 
-  take(location: PiecePlace, bytes: Uint8Array): void {
+  add(location: PiecePlace, bytes: Uint8Array): void {
     this.#units.pass(location, bytes);
   }
 

@@ -5,10 +5,10 @@
 import { beforeEach, expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { BackupSummary } from "./place-format.ts";
-import { type KeepRule, removeOld } from "./place-keeper.ts";
+import { pruneBackups, type RetentionRule } from "./place-keeper.ts";
 import { findBackup, listBackups } from "./place-reader.ts";
 import { backUpTo } from "./place-writer.ts";
-import { copyOf } from "./testing/cluster-copy.ts";
+import { backupStreamOf } from "./testing/cluster-copy.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 
 const HOUR_MS = 3_600_000;
@@ -34,7 +34,7 @@ async function backUp(
   store.nowMs = nowMs + 60_000 + repository;
   return backUpTo(store, {
     clusterId: "a",
-    copy: (run) => run({ node: 1, source: copyOf(cluster, nowMs + node) }),
+    copy: (run) => run({ node: 1, source: backupStreamOf(cluster, nowMs + node) }),
     signal: new AbortController().signal,
     progress: () => undefined,
   });
@@ -55,7 +55,7 @@ test("a backup written while the repository's clock was behind is still found as
   expect(await findBackup(store, undefined)).toEqual(last);
 });
 
-test.each<[string, KeepRule]>([
+test.each<[string, RetentionRule]>([
   ["by age", { ageMs: 30 * DAY_MS }],
   ["by count", { count: 3 }],
 ])(
@@ -64,9 +64,9 @@ test.each<[string, KeepRule]>([
     await backUp(1);
     await backUp(2);
     const ahead = await backUp(3, { node: 40 * DAY_MS });
-    expect(await removeOld(store, rule, ahead)).toMatchObject({ backups: [] });
+    expect(await pruneBackups(store, rule, ahead)).toMatchObject({ backups: [] });
     const after = [await backUp(4), await backUp(5)];
-    await removeOld(store, rule, await backUp(6));
+    await pruneBackups(store, rule, await backUp(6));
     const kept = (await listBackups(store)).map(({ id }) => id);
     expect(kept).toEqual(expect.arrayContaining(after.map(({ id }) => id)));
   },
@@ -79,7 +79,7 @@ test("a backup whose lock expires just before it completes fails and is not list
     await write(name, bytes);
     if (!/^backups\/.*recipe$/.test(name)) return;
     store.nowMs += HOUR_MS;
-    await removeOld(store, { count: 5 }, first);
+    await pruneBackups(store, { count: 5 }, first);
   };
   await expect(backUp(2)).rejects.toThrow("lock expired");
   expect(await listBackups(store)).toEqual([first]);

@@ -3,7 +3,7 @@ import { ByteWriter } from "@kqueuey/base";
 import type { PiecePlace } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { Cutter } from "./cutter.ts";
+import { Chunker } from "./cutter.ts";
 
 const CHUNK_BYTES = 100_000;
 
@@ -20,14 +20,14 @@ function record(number: number, length: number): Uint8Array {
 async function cut(records: readonly Uint8Array[]): Promise<readonly Buffer[]> {
   const bytes = Buffer.concat([new Uint8Array(16), ...records]);
   const parts: Buffer[] = [];
-  const chunker = new Cutter(async (part) => {
+  const chunker = new Chunker(async (part) => {
     parts.push(Buffer.from(part));
   });
   const file = { kind: "bodies", number: 1, length: bytes.length } as const;
   for (let position = 0; position < bytes.length; position += CHUNK_BYTES) {
     const chunk = bytes.subarray(position, position + CHUNK_BYTES);
     const location: PiecePlace = { file, position, length: chunk.length };
-    await chunker.take(location, chunk);
+    await chunker.add(location, chunk);
   }
   expect(Buffer.concat(parts).equals(bytes)).toBe(true);
   return parts;

@@ -18,7 +18,7 @@ const RECORD_HEAD_BYTES = 8;
 const SPREAD = 0x9e37_79b1;
 
 /** Consumes snapshot chunks and emits content-defined parts. */
-export class Cutter {
+export class Chunker {
   readonly #emit: (part: Uint8Array) => Promise<void>;
   /** The buffered bytes, starting with the current part. */
   #open: Uint8Array = new Uint8Array(0);
@@ -30,7 +30,7 @@ export class Cutter {
   }
 
   /** Consumes the next snapshot chunk. The chunks of all files must be passed in order. */
-  async take({ file, position, length }: PiecePlace, bytes: Uint8Array): Promise<void> {
+  async add({ file, position, length }: PiecePlace, bytes: Uint8Array): Promise<void> {
     if (position === 0) this.#next = file.kind === "manifest" ? file.length : FILE_HEADER_BYTES;
     this.#open = joined(this.#open, bytes);
     await this.#cut();

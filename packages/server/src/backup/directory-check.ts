@@ -9,7 +9,7 @@ import { nodeCrc32 } from "../host/crc32.ts";
 import { findLockHolder } from "../host/directory-lock.ts";
 import { OverlayDisk } from "../host/overlay-disk.ts";
 import { nodeRandom } from "../host/random.ts";
-import { encodeBackupHead, encodePieceLength } from "./backup-file.ts";
+import { encodeBackupHead, encodeChunkLength } from "./backup-file.ts";
 
 const TICK_MS = 5;
 
@@ -43,7 +43,7 @@ export function lastWriteOf(salvage: Salvage): Promise<WallTimeMs | undefined> {
 }
 
 /** Streams a backup of everything in the directory, in the same format that a running cluster produces. */
-export async function* salvageCopy(salvage: Salvage): AsyncGenerator<Uint8Array, void> {
+export async function* salvageBackup(salvage: Salvage): AsyncGenerator<Uint8Array, void> {
   const ticking = setInterval(() => salvage.tick(nodeClock.monotonicMs()), TICK_MS);
   try {
     // If the time of the last write is unknown, assume that no time has passed since.
@@ -52,7 +52,7 @@ export async function* salvageCopy(salvage: Salvage): AsyncGenerator<Uint8Array,
     yield encodeBackupHead(snapshot.manifest, madeAtMs);
     for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await promised<Uint8Array>((done) => snapshot.readChunk(number, done));
-      yield encodePieceLength(chunk.length);
+      yield encodeChunkLength(chunk.length);
       yield chunk;
     }
   } finally {
@@ -77,7 +77,7 @@ async function assertUnused(directory: string, what: string): Promise<void> {
 }
 
 /** Describes why the directory cannot be read. */
-export function refusalText(rejection: OpenRejection): string {
+export function rejectionText(rejection: OpenRejection): string {
   switch (rejection.kind) {
     case "newer-format":
       return describeNewer(rejection);

@@ -64,13 +64,13 @@ export function keysLength(head: Uint8Array): number {
 }
 
 /** Returns whether a frame's checksum is valid. */
-export function isSound(frame: Uint8Array): boolean {
+export function isValidKeyFrame(frame: Uint8Array): boolean {
   const body = frame.subarray(KEYS_HEAD_BYTES);
   return body.length > TIMES_BYTES && new ByteReader(frame, 4).u32() === nodeCrc32(body);
 }
 
 /** Reassembles the frames of a backup into archived generations. */
-export class KeyGatherer {
+export class KeyFrameCollector {
   readonly #generations = new Map<number, ArchivedGeneration & { readonly chunks: Uint8Array[] }>();
 
   add(frame: Uint8Array): void {
@@ -87,7 +87,7 @@ export class KeyGatherer {
     this.#generations.set(startedAt, generation);
   }
 
-  get ages(): Iterable<ArchivedGeneration> {
+  get generations(): Iterable<ArchivedGeneration> {
     return this.#generations.values();
   }
 }

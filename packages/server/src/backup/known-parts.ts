@@ -3,11 +3,11 @@
  * instead of writing them again.
  */
 import { ByteReader, equalBytes } from "@kqueuey/base";
-import type { Part, PieceRow, Recipe } from "./place-format.ts";
+import type { ChunkFile, Part, Recipe } from "./place-format.ts";
 
 /** A stored part and the chunk file that contains it. */
 export interface KnownPart extends Omit<Part, "piece"> {
-  readonly piece: PieceRow;
+  readonly piece: ChunkFile;
 }
 
 const ROWS_MAX = 2 ** 32;
@@ -23,7 +23,7 @@ export class KnownParts {
    * than half used are skipped, so their live parts are rewritten and the files are pruned with the backups that need
    * them.
    */
-  add(recipe: Recipe, isStored: (piece: PieceRow) => boolean): void {
+  add(recipe: Recipe, isStored: (piece: ChunkFile) => boolean): void {
     const first = this.#recipes.length * ROWS_MAX;
     this.#recipes.push(recipe);
     const { pieces, parts } = recipe;

@@ -27,7 +27,7 @@ export function lastBackup(settings: Pick<ClusterSettings, "get">): LastBackup |
  * Records a backup. One older than the recorded backup is ignored, unless the recorded time is in the future because a
  * clock was ahead.
  */
-export async function rememberBackup(
+export async function recordBackup(
   settings: ClusterSettings,
   query: URLSearchParams,
 ): Promise<void> {

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { ByteWriter } from "@kqueuey/base";
 import { DIGEST_BYTES } from "@kqueuey/storage";
 import type { KnownParts } from "./known-parts.ts";
-import { digestOf, encodePart, PartList, type PieceRow, type Recipe } from "./place-format.ts";
+import { type ChunkFile, digestOf, encodePart, PartList, type Recipe } from "./place-format.ts";
 import type { BackupStore } from "./store.ts";
 
 /** A chunk file is closed once it reaches this size. */
@@ -14,7 +14,7 @@ const CHUNK_FILE_BYTES = 4 * 1_048_576;
 const WRITES_MAX = 4;
 
 /** Packs new parts into chunk files and builds the backup's recipe. */
-export class PieceWriter {
+export class ChunkWriter {
   readonly #store: BackupStore;
   readonly #known: KnownParts;
   readonly #parts = new ByteWriter(64 * 1_024);
@@ -65,7 +65,7 @@ export class PieceWriter {
     this.#known.add(recipe, ({ digest }) => this.#written.has(digest));
   }
 
-  #rowOf(piece: PieceRow): number {
+  #rowOf(piece: ChunkFile): number {
     const found = this.#rows.get(piece.digest);
     if (found !== undefined) return found;
     const row = this.#chunkFiles.length;

@@ -31,13 +31,13 @@ export interface BackupSummary {
 export interface DatedBackup {
   readonly summary: BackupSummary;
   /** The time according to the node. */
-  readonly saidMs: number;
+  readonly nodeMs: number;
   /** The earlier of `nodeMs` and the time at which the store finished writing the backup. */
   readonly storedMs: number;
 }
 
 /** A chunk file, identified by its digest, and its size. */
-export interface PieceRow {
+export interface ChunkFile {
   readonly digest: string;
   readonly length: number;
 }
@@ -80,7 +80,7 @@ export function encodePart(writer: ByteWriter, { piece, offset, length, digest }
 
 /** Describes how to reassemble a backup from parts of chunk files. */
 export interface Recipe {
-  readonly pieces: readonly PieceRow[];
+  readonly pieces: readonly ChunkFile[];
   readonly parts: PartList;
 }
 
@@ -92,7 +92,7 @@ export function digestOf(bytes: Uint8Array): string {
 /**
  * Verifies that the store is a backup repository of a supported format. With `create`, an empty store is initialised.
  */
-export async function openPlace(store: BackupStore, create: boolean): Promise<void> {
+export async function openRepository(store: BackupStore, create: boolean): Promise<void> {
   const found = await store.read(MARKER_FILE);
   if (found !== undefined) {
     const { format } = parseObject(found);
@@ -128,7 +128,7 @@ export async function writeBackup(
 }
 
 /** Returns the ids of all backups in the repository, including corrupt ones. */
-export async function idsIn(store: BackupStore): Promise<ReadonlySet<string>> {
+export async function listBackupIds(store: BackupStore): Promise<ReadonlySet<string>> {
   const files = await store.list("backups");
   return new Set(files.flatMap(({ name }) => idOf(name) ?? []));
 }
@@ -139,7 +139,7 @@ export function idOf(name: string): string | undefined {
 }
 
 /** Returns the backups with a valid summary, ordered by id. `onCorrupt` receives the ids of the others. */
-export async function readDated(
+export async function readSummaries(
   store: BackupStore,
   onCorrupt: (id: string) => void = () => undefined,
 ): Promise<readonly DatedBackup[]> {
@@ -157,20 +157,20 @@ export async function readDated(
       continue;
     }
     const nodeMs = Date.parse(summary.madeAt);
-    backups.push({ summary, saidMs: nodeMs, storedMs: Math.min(nodeMs, changedAtMs) });
+    backups.push({ summary, nodeMs, storedMs: Math.min(nodeMs, changedAtMs) });
   }
   return backups.sort((a, b) => (a.summary.id < b.summary.id ? -1 : 1));
 }
 
 /** Returns the chunk files that a backup needs, or undefined if its chunk list is missing or corrupt. */
-export async function readPieces(
+export async function readChunkList(
   store: BackupStore,
   id: string,
-): Promise<readonly PieceRow[] | undefined> {
+): Promise<readonly ChunkFile[] | undefined> {
   const bytes = await readVerified(store, id, "pieces");
   if (bytes === undefined) return undefined;
   const reader = new ByteReader(bytes);
-  const rows: PieceRow[] = [];
+  const rows: ChunkFile[] = [];
   while (reader.remaining >= CHUNK_ROW_BYTES) {
     const digest = Buffer.from(reader.raw(32)).toString("hex");
     rows.push({ digest, length: reader.u32() });
@@ -180,7 +180,7 @@ export async function readPieces(
 
 /** Returns a backup's recipe, or undefined if it is missing or corrupt. */
 export async function readRecipe(store: BackupStore, id: string): Promise<Recipe | undefined> {
-  const pieces = await readPieces(store, id);
+  const pieces = await readChunkList(store, id);
   const parts = await readVerified(store, id, "recipe");
   return pieces === undefined || parts === undefined
     ? undefined
@@ -198,7 +198,7 @@ async function readVerified(
   return parseObject(summary)[`${kind}Digest`] === digestOf(bytes) ? bytes : undefined;
 }
 
-function encodeChunkList(rows: readonly PieceRow[]): Uint8Array {
+function encodeChunkList(rows: readonly ChunkFile[]): Uint8Array {
   const writer = new ByteWriter(rows.length * CHUNK_ROW_BYTES);
   for (const { digest, length } of rows) {
     writer.raw(Buffer.from(digest, "hex"));

@@ -6,17 +6,17 @@ import {
   type BackupSummary,
   type DatedBackup,
   idOf,
-  readDated,
-  readPieces,
+  readChunkList,
+  readSummaries,
 } from "./place-format.ts";
-import { RunningMark } from "./running.ts";
+import { RepositoryLock } from "./running.ts";
 import type { BackupStore } from "./store.ts";
 
 /** Which backups of a cluster are retained. The newest one is always kept. */
-export type KeepRule = { readonly count: number } | { readonly ageMs: number };
+export type RetentionRule = { readonly count: number } | { readonly ageMs: number };
 
 /** What a prune removed. `pieces` and `bytes` count chunk files. */
-export interface Removal {
+export interface PruneResult {
   /** Ids of the backups removed. */
   readonly backups: readonly string[];
   readonly pieces: number;
@@ -26,22 +26,24 @@ export interface Removal {
 }
 
 /** Applies the retention rule to the backups of `newest`'s cluster. */
-export async function removeOld(
+export async function pruneBackups(
   store: BackupStore,
-  rule: KeepRule,
+  rule: RetentionRule,
   newest: BackupSummary,
-): Promise<Removal> {
-  const lock = await RunningMark.set(store, "removal");
+): Promise<PruneResult> {
+  const lock = await RepositoryLock.acquire(store, "removal");
   try {
     const { clusterId, id: newestId } = newest;
-    const own = (await readDated(store)).filter(({ summary }) => summary.clusterId === clusterId);
+    const own = (await readSummaries(store)).filter(
+      ({ summary }) => summary.clusterId === clusterId,
+    );
     const backups = selectExpired(own, rule, newestId).map(({ summary }) => summary.id);
     for (const id of backups) await store.remove(`backups/${id}.json`);
-    if (await lock.othersRun()) return { backups, pieces: 0, bytes: 0, isPartial: true };
-    await lock.removeGone();
+    if (await lock.hasOthers()) return { backups, pieces: 0, bytes: 0, isPartial: true };
+    await lock.removeExpired();
     return { backups, ...(await removeUnreferenced(store, lock)) };
   } finally {
-    await lock.clear().catch(() => undefined);
+    await lock.release().catch(() => undefined);
   }
 }
 
@@ -50,7 +52,7 @@ export async function removeOld(
  */
 function selectExpired(
   own: readonly DatedBackup[],
-  rule: KeepRule,
+  rule: RetentionRule,
   newestId: string,
 ): readonly DatedBackup[] {
   const newest = own.find(({ summary }) => summary.id === newestId);
@@ -72,8 +74,8 @@ function selectExpired(
  */
 async function removeUnreferenced(
   store: BackupStore,
-  lock: RunningMark,
-): Promise<Omit<Removal, "backups">> {
+  lock: RepositoryLock,
+): Promise<Omit<PruneResult, "backups">> {
   const needed = new Set<string>();
   const ids = new Set<string>();
   const files = await store.list("backups");
@@ -81,21 +83,21 @@ async function removeUnreferenced(
     const id = idOf(name);
     if (id === undefined) continue;
     ids.add(id);
-    const pieces = await readPieces(store, id);
+    const pieces = await readChunkList(store, id);
     // The chunks that a corrupt backup needs are unknown, so all chunk files are kept until that backup is removed.
     if (pieces === undefined) return { pieces: 0, bytes: 0, isPartial: false };
     for (const { digest } of pieces) needed.add(digest);
   }
   for (const { name } of files) {
     if (ids.has(name.replace(/\.\w+$/, ""))) continue;
-    if (!(await lock.isThere())) return { pieces: 0, bytes: 0, isPartial: true };
+    if (!(await lock.isHeld())) return { pieces: 0, bytes: 0, isPartial: true };
     await store.remove(`backups/${name}`);
   }
   let pieces = 0;
   let bytes = 0;
   for (const file of await store.list("pieces")) {
     if (needed.has(file.name)) continue;
-    if (!(await lock.isThere())) return { pieces, bytes, isPartial: true };
+    if (!(await lock.isHeld())) return { pieces, bytes, isPartial: true };
     await store.remove(`pieces/${file.name}`);
     pieces += 1;
     bytes += file.bytes;

@@ -4,17 +4,17 @@
  */
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { BackupReader, encodePieceLength } from "./backup-file.ts";
+import { BackupReader, encodeChunkLength } from "./backup-file.ts";
 import {
   type BackupSummary,
+  type ChunkFile,
   type DatedBackup,
   digestOf,
-  idsIn,
-  openPlace,
-  type PieceRow,
+  listBackupIds,
+  openRepository,
   type Recipe,
-  readDated,
   readRecipe,
+  readSummaries,
 } from "./place-format.ts";
 import type { BackupStore } from "./store.ts";
 
@@ -26,8 +26,8 @@ const CACHED_CHUNKS_MAX = 16;
 
 /** Returns all backups in the repository, oldest first. */
 export async function listBackups(store: BackupStore): Promise<readonly BackupSummary[]> {
-  await openPlace(store, false);
-  return (await readDated(store)).map(({ summary }) => summary);
+  await openRepository(store, false);
+  return (await readSummaries(store)).map(({ summary }) => summary);
 }
 
 /**
@@ -38,8 +38,10 @@ export async function findBackup(
   store: BackupStore,
   at: string | undefined,
 ): Promise<BackupSummary> {
-  await openPlace(store, false);
-  const backups = (await readDated(store)).filter(({ summary }) => summary.id.startsWith(at ?? ""));
+  await openRepository(store, false);
+  const backups = (await readSummaries(store)).filter(({ summary }) =>
+    summary.id.startsWith(at ?? ""),
+  );
   const clusters = new Set(backups.map(({ summary }) => summary.clusterId));
   if (clusters.size > 1) {
     const which = at === undefined ? "" : ` whose ids begin with ${at}`;
@@ -105,7 +107,7 @@ export async function* readBackup(
       missing -= taken.length;
       rest = rest.subarray(taken.length);
       if (missing > 0) continue;
-      yield encodePieceLength(list.place(number).length);
+      yield encodeChunkLength(list.place(number).length);
       yield* open;
       open = [];
       number += 1;
@@ -131,7 +133,10 @@ async function* partsOf(
   }
 }
 
-async function readChunkFile(store: BackupStore, piece: PieceRow | undefined): Promise<Uint8Array> {
+async function readChunkFile(
+  store: BackupStore,
+  piece: ChunkFile | undefined,
+): Promise<Uint8Array> {
   const bytes = piece === undefined ? undefined : await store.read(`pieces/${piece.digest}`);
   if (piece !== undefined && bytes !== undefined && digestOf(bytes) === piece.digest) return bytes;
   throw corruptError(store, `chunk ${piece?.digest ?? "?"}`);
@@ -143,7 +148,7 @@ function corruptError(store: BackupStore, what: string): KQueueyError {
 }
 
 /** The result of verifying a repository. `whole` lists the intact backups. */
-export interface PlaceCheck {
+export interface RepositoryCheck {
   readonly whole: readonly BackupSummary[];
   /** The ids of the backups that cannot be restored. */
   readonly damaged: readonly string[];
@@ -155,14 +160,14 @@ export interface PlaceCheck {
  * Reads and verifies every referenced chunk file once. Backups that are pruned meanwhile are reported neither as intact
  * nor as corrupt.
  */
-export async function checkPlace(
+export async function checkRepository(
   store: BackupStore,
   progress: (bytes: number, all: number) => void,
-): Promise<PlaceCheck> {
-  await openPlace(store, false);
+): Promise<RepositoryCheck> {
+  await openRepository(store, false);
   const lost = new Set<string>();
-  const backups = await readDated(store, (id) => lost.add(id));
-  const users = new Map<string, { readonly piece: PieceRow; readonly ids: string[] }>();
+  const backups = await readSummaries(store, (id) => lost.add(id));
+  const users = new Map<string, { readonly piece: ChunkFile; readonly ids: string[] }>();
   for (const { summary } of backups) {
     const { id } = summary;
     const recipe = await readRecipe(store, id);
@@ -185,7 +190,7 @@ export async function checkPlace(
     read += piece.length;
     progress(read, all);
   }
-  const existing = await idsIn(store);
+  const existing = await listBackupIds(store);
   const isIntact = ({ id }: BackupSummary): boolean => existing.has(id) && !lost.has(id);
   return {
     whole: backups.map(({ summary }) => summary).filter(isIntact),

@@ -2,24 +2,24 @@
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader, encodeBackupHead } from "./backup-file.ts";
-import { Census } from "./census.ts";
-import { Cutter } from "./cutter.ts";
+import { QueueCounter } from "./census.ts";
+import { Chunker } from "./cutter.ts";
 import { KnownParts } from "./known-parts.ts";
-import { PieceWriter } from "./piece-writer.ts";
+import { ChunkWriter } from "./piece-writer.ts";
 import {
   type BackupSummary,
-  openPlace,
+  openRepository,
   type Recipe,
-  readDated,
   readRecipe,
+  readSummaries,
   writeBackup,
 } from "./place-format.ts";
 import { newestOf } from "./place-reader.ts";
-import { RunningMark } from "./running.ts";
+import { RepositoryLock } from "./running.ts";
 import type { BackupStore } from "./store.ts";
 
 /** A backup stream and the id of the node that produces it. */
-export interface ClusterCopy {
+export interface BackupSource {
   readonly node: number;
   readonly source: AsyncIterable<Uint8Array>;
 }
@@ -29,7 +29,7 @@ export interface BackupPlan {
   readonly clusterId: string;
   /** Calls `run` with a backup stream, preferably from node `preferred`, and calls it again if the stream fails. */
   readonly copy: <T>(
-    run: (copy: ClusterCopy) => Promise<T>,
+    run: (copy: BackupSource) => Promise<T>,
     preferred: number | undefined,
   ) => Promise<T>;
   readonly signal: AbortSignal;
@@ -40,7 +40,7 @@ export interface BackupPlan {
 interface Written {
   readonly head: BackupHead;
   readonly node: number;
-  readonly census: Census;
+  readonly counter: QueueCounter;
   readonly recipe: Recipe;
 }
 
@@ -55,10 +55,10 @@ interface RepositoryState {
 
 /** Takes a backup into the repository, which is initialised if it is empty. */
 export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<BackupSummary> {
-  await openPlace(store, true);
-  const lock = await RunningMark.set(store, "backup");
+  await openRepository(store, true);
+  const lock = await RepositoryLock.acquire(store, "backup");
   try {
-    await lock.waitForRemovals(plan.signal);
+    await lock.waitForPrunes(plan.signal);
     const before = await scanRepository(store, plan.clusterId);
     const { known, node } = before;
     const written = await plan.copy((copy) => writeChunks(store, { plan, known, copy }), node);
@@ -66,40 +66,40 @@ export async function backUpTo(store: BackupStore, plan: BackupPlan): Promise<Ba
     await lock.check();
     throwIfAborted(plan.signal);
     await writeBackup(store, summary, written.recipe);
-    if (await lock.isThere()) return summary;
+    if (await lock.isHeld()) return summary;
     // The lock expired just now, so a concurrent prune may have removed chunk files that this backup needs.
     await store.remove(`backups/${summary.id}.json`);
-    throw lock.loss;
+    throw lock.expiredError;
   } finally {
     // If this fails, the lock expires by itself.
-    await lock.clear().catch(() => undefined);
+    await lock.release().catch(() => undefined);
   }
 }
 
 async function writeChunks(
   store: BackupStore,
-  parts: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: ClusterCopy },
+  parts: { readonly plan: BackupPlan; readonly known: KnownParts; readonly copy: BackupSource },
 ): Promise<Written> {
   const { plan, known, copy } = parts;
   const reader = new BackupReader(copy.source);
-  const pieces = new PieceWriter(store, known);
-  const chunker = new Cutter((part) => pieces.add(part));
-  const counter = new Census();
+  const pieces = new ChunkWriter(store, known);
+  const chunker = new Chunker((part) => pieces.add(part));
+  const counter = new QueueCounter();
   try {
     const head = await reader.head();
     await pieces.add(encodeBackupHead(head.manifest, head.madeAtMs));
     let bytes = 0;
-    for await (const chunk of reader.pieces(head)) {
+    for await (const chunk of reader.chunks(head)) {
       const location = head.list.place(chunk.number);
-      counter.take(location, chunk.bytes);
-      await chunker.take(location, chunk.bytes);
+      counter.add(location, chunk.bytes);
+      await chunker.add(location, chunk.bytes);
       bytes += chunk.bytes.length;
       plan.progress(bytes, head.bytes);
       throwIfAborted(plan.signal);
     }
     for await (const frame of reader.keys()) await pieces.add(frame);
     const recipe = await pieces.finish();
-    return { head, node: copy.node, census: counter, recipe };
+    return { head, node: copy.node, counter, recipe };
   } catch (error) {
     await pieces.stop();
     throw error;
@@ -107,7 +107,7 @@ async function writeChunks(
 }
 
 function summaryOf(written: Written, before: RepositoryState, clusterId: string): BackupSummary {
-  const { head, node, census: counter, recipe } = written;
+  const { head, node, counter, recipe } = written;
   const added = recipe.pieces.filter(({ digest }) => !before.pieces.has(digest));
   const madeAt = new Date(head.madeAtMs).toISOString();
   return {
@@ -126,7 +126,7 @@ async function scanRepository(store: BackupStore, clusterId: string): Promise<Re
   const files = await store.list("pieces");
   const pieces = new Map(files.map(({ name, bytes }) => [name, bytes]));
   const known = new KnownParts();
-  const own = (await readDated(store)).filter(({ summary }) => summary.clusterId === clusterId);
+  const own = (await readSummaries(store)).filter(({ summary }) => summary.clusterId === clusterId);
   const last = await newestOf(store, own);
   const recipe = last === undefined ? undefined : await readRecipe(store, last.id);
   if (recipe !== undefined) known.add(recipe, (chunk) => pieces.get(chunk.digest) === chunk.length);

@@ -2,24 +2,24 @@
 import { ByteWriter } from "@kqueuey/base";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { KnownParts } from "./known-parts.ts";
-import { PieceWriter } from "./piece-writer.ts";
+import { ChunkWriter } from "./piece-writer.ts";
 import {
   type BackupSummary,
   digestOf,
   encodePart,
-  openPlace,
+  openRepository,
   PartList,
   writeBackup,
 } from "./place-format.ts";
-import { removeOld } from "./place-keeper.ts";
-import { checkPlace, findBackup, listBackups } from "./place-reader.ts";
-import { RunningMark } from "./running.ts";
+import { pruneBackups } from "./place-keeper.ts";
+import { checkRepository, findBackup, listBackups } from "./place-reader.ts";
+import { RepositoryLock } from "./running.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 
 let store: MemoryStore;
 beforeEach(async () => {
   store = new MemoryStore();
-  await openPlace(store, true);
+  await openRepository(store, true);
 });
 
 /** Adds a backup made at the given hour, with one chunk file per text. */
@@ -58,17 +58,17 @@ test("pruning by count removes old backups and the chunk files that only they ne
   await add(1, ["of another cluster"], "b");
   await add(2, ["second", "shared"]);
   const newest = await add(3, ["third", "shared"]);
-  const removed = await removeOld(store, { count: 2 }, newest);
+  const removed = await pruneBackups(store, { count: 2 }, newest);
   expect(removed).toEqual({ backups: ["2026-01-31T01-a"], pieces: 1, bytes: 5, isPartial: false });
   expect(await ids()).toEqual(["2026-01-31T01-b", "2026-01-31T02-a", "2026-01-31T03-a"]);
-  expect((await checkPlace(store, () => undefined)).whole).toHaveLength(3);
+  expect((await checkRepository(store, () => undefined)).whole).toHaveLength(3);
   expect(await store.list("running")).toEqual([]);
 });
 
 test("pruning by age never removes the newest backup", async () => {
   for (const hour of [1, 2, 3]) await add(hour, [String(hour)]);
   const newest = await add(9, ["9"]);
-  await removeOld(store, { ageMs: 0 }, newest);
+  await pruneBackups(store, { ageMs: 0 }, newest);
   expect(await ids()).toEqual(["2026-01-31T09-a"]);
   expect(store.pieces).toBe(1);
 });
@@ -76,35 +76,35 @@ test("pruning by age never removes the newest backup", async () => {
 test("no chunk file is pruned while a backup is running, until its lock expires", async () => {
   await add(1, ["old"]);
   const newest = await add(2, ["new"]);
-  const running = await RunningMark.set(store, "backup");
-  expect(await removeOld(store, { count: 1 }, newest)).toMatchObject({
+  const running = await RepositoryLock.acquire(store, "backup");
+  expect(await pruneBackups(store, { count: 1 }, newest)).toMatchObject({
     pieces: 0,
     isPartial: true,
   });
   await running.check();
   expect(store.pieces).toBe(2);
   store.nowMs += 3_600_000;
-  expect(await removeOld(store, { count: 1 }, newest)).toMatchObject({
+  expect(await pruneBackups(store, { count: 1 }, newest)).toMatchObject({
     pieces: 1,
     isPartial: false,
   });
   // The stalled backup resumes.
   await expect(running.check()).rejects.toThrow("lock expired");
-  await running.clear();
+  await running.release();
 });
 
 test("a prune does not remove the lock of a backup that has just started", async () => {
-  const removal = await RunningMark.set(store, "removal");
-  const begun = await RunningMark.set(store, "backup");
-  await removal.removeGone();
+  const removal = await RepositoryLock.acquire(store, "removal");
+  const begun = await RepositoryLock.acquire(store, "backup");
+  await removal.removeExpired();
   await begun.check();
-  for (const lock of [removal, begun]) await lock.clear();
+  for (const lock of [removal, begun]) await lock.release();
 });
 
 test("a slow lock renewal does not recreate a released lock", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  const lock = await RunningMark.set(store, "backup");
+  const lock = await RepositoryLock.acquire(store, "backup");
   const write = store.write.bind(store);
   let resume = (): void => undefined;
   store.write = async (...file) => {
@@ -115,7 +115,7 @@ test("a slow lock renewal does not recreate a released lock", async () => {
     await write(...file);
   };
   await vi.advanceTimersByTimeAsync(60_000);
-  const cleared = lock.clear();
+  const cleared = lock.release();
   await vi.advanceTimersByTimeAsync(0);
   resume();
   await cleared;
@@ -131,19 +131,19 @@ test("a stalled prune does not remove chunk files of a backup made in the meanti
     if (!name.startsWith("pieces/")) return;
     store.remove = remove;
     store.nowMs += 3_600_000;
-    const backup = await RunningMark.set(store, "backup");
-    await backup.waitForRemovals(new AbortController().signal);
+    const backup = await RepositoryLock.acquire(store, "backup");
+    await backup.waitForPrunes(new AbortController().signal);
     await add(3, ["again"]);
-    await backup.clear();
+    await backup.release();
   };
-  const removed = await removeOld(store, { count: 1 }, newest);
+  const removed = await pruneBackups(store, { count: 1 }, newest);
   expect(removed).toMatchObject({ pieces: 1, isPartial: true });
-  const { whole, damaged } = await checkPlace(store, () => undefined);
+  const { whole, damaged } = await checkRepository(store, () => undefined);
   expect([whole.length, damaged]).toEqual([2, []]);
 });
 
 test("a buffered part does not reference the memory that it came from", async () => {
-  const writer = new PieceWriter(store, new KnownParts());
+  const writer = new ChunkWriter(store, new KnownParts());
   const memory = Buffer.from("one and much else");
   await writer.add(memory.subarray(0, 3));
   memory.fill(0);
@@ -155,7 +155,7 @@ test("a prune removes the files left by an interrupted backup", async () => {
   const newest = await add(1, ["kept"]);
   await store.write("pieces/unfinished", Buffer.from("x"));
   await store.write("backups/2026-01-31T00-x.pieces", Buffer.from("x"));
-  await removeOld(store, { count: 5 }, newest);
+  await pruneBackups(store, { count: 5 }, newest);
   expect(store.pieces).toBe(1);
   expect(await store.list("backups")).toHaveLength(3);
 });
@@ -165,18 +165,18 @@ test("verification reports the backups that need a corrupt chunk, and a corrupt 
   const newest = await add(2, ["two", "shared"]);
   const one = digestOf(Buffer.from("one"));
   await store.write(`pieces/${one}`, Buffer.from("eno"));
-  const checked = await checkPlace(store, () => undefined);
+  const checked = await checkRepository(store, () => undefined);
   expect(checked).toMatchObject({ damaged: ["2026-01-31T01-a"], pieces: [one] });
   await store.write("backups/2026-01-31T01-a.pieces", Buffer.from("x"));
-  expect((await checkPlace(store, () => undefined)).damaged).toEqual(["2026-01-31T01-a"]);
-  expect(await removeOld(store, { count: 5 }, newest)).toMatchObject({ pieces: 0 });
+  expect((await checkRepository(store, () => undefined)).damaged).toEqual(["2026-01-31T01-a"]);
+  expect(await pruneBackups(store, { count: 5 }, newest)).toMatchObject({ pieces: 0 });
 });
 
 test("a backup pruned during verification is not reported as corrupt", async () => {
   const { id } = await add(1, ["first", "later"]);
   const newest = await add(2, ["new"]);
   const later = digestOf(Buffer.from("later"));
-  const checked = await checkPlace(store, () => {
+  const checked = await checkRepository(store, () => {
     for (const name of [`backups/${id}.json`, `pieces/${later}`]) store.files.delete(name);
   });
   expect(checked).toEqual({ whole: [newest], damaged: [], pieces: [] });
@@ -198,11 +198,13 @@ test("a backup is found by an id prefix, which must select a single cluster", as
 
 test("a store with unrelated files or a newer format is rejected", async () => {
   const other = new MemoryStore();
-  await expect(openPlace(other, false)).rejects.toThrow("is not a backup repository");
+  await expect(openRepository(other, false)).rejects.toThrow("is not a backup repository");
   await other.write("photo.jpg", Buffer.from("x"));
-  await expect(openPlace(other, true)).rejects.toThrow("is neither empty nor a backup repository");
+  await expect(openRepository(other, true)).rejects.toThrow(
+    "is neither empty nor a backup repository",
+  );
   await other.write("kqueuey-backups.json", Buffer.from('{"format":2}'));
-  await expect(openPlace(other, true)).rejects.toThrow(
+  await expect(openRepository(other, true)).rejects.toThrow(
     "has format 2, but this version reads only 1",
   );
 });

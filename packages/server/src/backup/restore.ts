@@ -14,7 +14,7 @@ import { nodeRandom } from "../host/random.ts";
 import { StagedDirectory } from "../host/staged-directory.ts";
 import { markRestored } from "../members/after-restore.ts";
 import { type BackupHead, BackupReader } from "./backup-file.ts";
-import { KeyGatherer } from "./kept-keys.ts";
+import { KeyFrameCollector } from "./kept-keys.ts";
 
 const TICK_MS = 5;
 
@@ -76,7 +76,7 @@ async function fill(
   try {
     await settled((done) => restoration.begin(done));
     let bytes = 0;
-    for await (const chunk of reader.pieces(head)) {
+    for await (const chunk of reader.chunks(head)) {
       await new Promise<void>((resolve, reject) => {
         restoration.accept(chunk.number, chunk.bytes, (result) => {
           if (result.ok && result.value.accepted) resolve();
@@ -86,10 +86,10 @@ async function fill(
       bytes += chunk.bytes.length;
       progress(bytes, head);
     }
-    const keys = new KeyGatherer();
+    const keys = new KeyFrameCollector();
     for await (const frame of reader.keys()) keys.add(frame);
     await settled((done) => restoration.finish(done));
-    for (const generation of keys.ages) {
+    for (const generation of keys.generations) {
       const bytes = Buffer.concat(encodeAge(generation, nodeCrc32));
       const path = pathOfAge(groupId(0), generation);
       await settled((done) => writeWholeFile(disk, { path, bytes }, done));

@@ -13,10 +13,10 @@ const EXPIRY_MS = 15 * 60_000;
 const POLL_INTERVAL_MS = 500;
 
 /** The operation that holds a lock. It is the prefix of the lock's file name, and "removal" means a prune. */
-export type Running = "backup" | "removal";
+export type LockKind = "backup" | "removal";
 
 /** One operation's lock file, renewed periodically until it is released. */
-export class RunningMark {
+export class RepositoryLock {
   readonly #store: BackupStore;
   readonly #name: string;
   readonly #renewTimer: NodeJS.Timeout;
@@ -33,8 +33,8 @@ export class RunningMark {
     this.#renewTimer.unref();
   }
 
-  static async set(store: BackupStore, what: Running): Promise<RunningMark> {
-    const lock = new RunningMark(store, `${what}-${randomBytes(8).toString("hex")}`);
+  static async acquire(store: BackupStore, what: LockKind): Promise<RepositoryLock> {
+    const lock = new RepositoryLock(store, `${what}-${randomBytes(8).toString("hex")}`);
     await lock.#write();
     return lock;
   }
@@ -45,28 +45,28 @@ export class RunningMark {
 
   /** Renews the lock, but throws if its file was removed, because rewriting it would hide that it had expired. */
   async #renew(): Promise<void> {
-    await this.othersRun();
+    await this.hasOthers();
     await this.#write();
   }
 
   /** Returns whether another live lock of the given kind, or of any kind, exists. */
-  async othersRun(kind?: Running): Promise<boolean> {
+  async hasOthers(kind?: LockKind): Promise<boolean> {
     const others = await this.#others();
-    return others.some(({ name, isGone: isExpired }) => !isExpired && name.startsWith(kind ?? ""));
+    return others.some(({ name, isExpired }) => !isExpired && name.startsWith(kind ?? ""));
   }
 
   /** Removes the expired locks of the given kind, or of any kind. Their owners notice that if they resume. */
-  async removeGone(kind?: Running): Promise<void> {
-    for (const { name, isGone: isExpired } of await this.#others()) {
+  async removeExpired(kind?: LockKind): Promise<void> {
+    for (const { name, isExpired } of await this.#others()) {
       if (isExpired && name.startsWith(kind ?? "")) await this.#store.remove(`running/${name}`);
     }
   }
 
-  async #others(): Promise<readonly { readonly name: string; readonly isGone: boolean }[]> {
+  async #others(): Promise<readonly { readonly name: string; readonly isExpired: boolean }[]> {
     const files = await this.#store.list("running");
     const own = files.find(({ name }) => name === this.#name);
     this.#isExpired ||= own === undefined;
-    if (own === undefined || this.#isExpired) throw this.loss;
+    if (own === undefined || this.#isExpired) throw this.expiredError;
     return files
       .filter((file) => file !== own)
       .map(({ name, changedAtMs }) => {
@@ -74,34 +74,34 @@ export class RunningMark {
       });
   }
 
-  async waitForRemovals(signal: AbortSignal): Promise<void> {
-    while (await this.othersRun("removal")) {
+  async waitForPrunes(signal: AbortSignal): Promise<void> {
+    while (await this.hasOthers("removal")) {
       await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
       if (signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     }
-    await this.removeGone("removal");
+    await this.removeExpired("removal");
   }
 
   /** Throws if this lock has expired, because chunk files that its owner relies on may have been pruned. */
   async check(): Promise<void> {
-    if (!(await this.isThere())) throw this.loss;
+    if (!(await this.isHeld())) throw this.expiredError;
   }
 
   /** Returns whether this lock is still held. */
-  async isThere(): Promise<boolean> {
+  async isHeld(): Promise<boolean> {
     const files = await this.#store.list("running");
     this.#isExpired ||= files.every(({ name }) => name !== this.#name);
     return !this.#isExpired;
   }
 
-  async clear(): Promise<void> {
+  async release(): Promise<void> {
     clearInterval(this.#renewTimer);
     await this.#writing;
     await this.#store.remove(`running/${this.#name}`);
   }
 
   /** The error to throw when this lock has expired. */
-  get loss(): KQueueyError {
+  get expiredError(): KQueueyError {
     const text = `${this.#store.where}: the backup's lock expired after 15 minutes without renewal: try again`;
     return new KQueueyError("UNAVAILABLE", text);
   }

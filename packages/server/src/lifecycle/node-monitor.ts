@@ -8,7 +8,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { nodeClock } from "../host/clock.ts";
 import type { StartReserve } from "../host/start-reserve.ts";
 import type { DrainController } from "../members/drain-controller.ts";
-import type { OwnZone } from "../members/zones.ts";
+import type { ZoneRegistrar } from "../members/zones.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import type { Logger } from "../observe/log.ts";
 import type { Driver } from "./driver.ts";
@@ -30,7 +30,7 @@ export interface NodeMonitorDeps {
   readonly driver: Driver;
   readonly conditions: Conditions;
   readonly draining: DrainController;
-  readonly zone: OwnZone;
+  readonly zone: ZoneRegistrar;
   readonly startReserve: StartReserve;
   readonly encryption: NodeTls;
   readonly access: NodeAccess;
@@ -64,7 +64,7 @@ export class NodeMonitor {
     const count = engine.replica(CATALOGUE)?.lost.count ?? 0;
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
     draining.check();
-    zone.look();
+    zone.check();
     encryption.tick();
     access.tick();
     conditions.tick();

@@ -13,7 +13,7 @@ import { CATALOGUE } from "../broker/queue-directory.ts";
 import { DRAINED } from "./drain-controller.ts";
 import { type Invitation, Invitations } from "./invitations.ts";
 import { MemberChanges } from "./member-changes.ts";
-import { forgetZone, zoneOf, zoneRisk } from "./zones.ts";
+import { deleteZone, zoneOf, zoneRisk } from "./zones.ts";
 
 /** A member as the leader sees it. */
 export interface MemberView {
@@ -290,7 +290,7 @@ export class Members {
   async #clearSettings(id: number): Promise<void> {
     const { settings } = this.#deps;
     await settings.delete(DRAINED + id);
-    await forgetZone(settings, id);
+    await deleteZone(settings, id);
   }
 
   async #admit(id: NodeId, { replaces }: Invitation): Promise<void> {

@@ -24,7 +24,7 @@ export function zoneOf(settings: Pick<ClusterSettings, "get">, id: number): stri
 }
 
 /** Deletes the registered zone of a node. */
-export function forgetZone(settings: ClusterSettings, id: number): Promise<boolean> {
+export function deleteZone(settings: ClusterSettings, id: number): Promise<boolean> {
   return settings.delete(ZONES + id);
 }
 
@@ -42,25 +42,28 @@ export function zoneRisk(voters: readonly NodeZone[]): string | undefined {
 }
 
 /** Dependencies of `ZoneRegistrar`. */
-export interface OwnZoneParts {
+export interface ZoneRegistrarDeps {
   readonly engine: Pick<NodeEngine, "phase" | "replica">;
   readonly settings: ClusterSettings;
   readonly logger: Logger;
 }
 
 /** Keeps this node's registered zone equal to its configured zone. */
-export class OwnZone {
+export class ZoneRegistrar {
   readonly #own: NodeZone;
-  readonly #deps: OwnZoneParts;
+  readonly #deps: ZoneRegistrarDeps;
   #isRegistering = false;
 
-  constructor(own: { readonly id: number; readonly zone: string | undefined }, deps: OwnZoneParts) {
+  constructor(
+    own: { readonly id: number; readonly zone: string | undefined },
+    deps: ZoneRegistrarDeps,
+  ) {
     this.#own = { id: own.id, zone: own.zone ?? "" };
     this.#deps = deps;
   }
 
   /** Registers the zone if it differs and the cluster can accept it. Call it periodically. */
-  look(): void {
+  check(): void {
     const { engine, settings } = this.#deps;
     const replica = engine.replica(CATALOGUE);
     if (this.#isRegistering || engine.phase !== "running" || replica === undefined) return;
@@ -78,7 +81,7 @@ export class OwnZone {
     const { engine, logger, settings } = this.#deps;
     const { id, zone } = this.#own;
     try {
-      if (zone === "") await forgetZone(settings, id);
+      if (zone === "") await deleteZone(settings, id);
       else await settings.put(ZONES + id, zone);
     } catch {
       // There is no leader. The next check retries.

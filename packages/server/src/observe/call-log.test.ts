@@ -17,7 +17,7 @@ function setUp() {
   const log = new CallLog({ logger, all: false, monotonicMs: () => performance.now() });
   const answer = (operation: string, tookMs: number, code?: string): void => {
     const context = { principal: "shop", from: "10.0.0.1", signal: new CallAborter() };
-    log.answered({ operation, asked: [context, "orders"], tookMs, ...(code && { code }) });
+    log.completed({ operation, args: [context, "orders"], tookMs, ...(code && { code }) });
   };
   return { answer, lines };
 }

@@ -25,10 +25,10 @@ export interface CallLogOptions {
 }
 
 /** A completed broker call. */
-export interface AnsweredCall {
+export interface CompletedCall {
   readonly operation: string;
   /** The arguments of the broker call. */
-  readonly asked: readonly [CallContext, ...unknown[]];
+  readonly args: readonly [CallContext, ...unknown[]];
   readonly tookMs: number;
   /** The error code, if the call failed. */
   readonly code?: string;
@@ -48,12 +48,12 @@ export class CallLog {
   }
 
   /** Returns whether a successful call would be logged. It runs for every call, so it must be cheap. */
-  tells(operation: string, tookMs: number): boolean {
+  shouldLog(operation: string, tookMs: number): boolean {
     return this.#options.all || (tookMs >= SLOW_MS && operation !== "receive");
   }
 
-  answered({ operation, asked, tookMs, code }: AnsweredCall): void {
-    const [{ signal, principal, from }, queue] = asked;
+  completed({ operation, args, tookMs, code }: CompletedCall): void {
+    const [{ signal, principal, from }, queue] = args;
     const isSlow = code === undefined && tookMs >= SLOW_MS && operation !== "receive";
     const isProblem = isSlow || hasFailed(code);
     if (!isProblem && !this.#options.all) return;

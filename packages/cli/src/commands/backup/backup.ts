@@ -5,9 +5,9 @@ import { KQueueyError } from "@kqueuey/contract";
 import {
   type BackupStore,
   backUpTo,
-  type KeepRule,
-  type Removal,
-  removeOld,
+  type PruneResult,
+  pruneBackups,
+  type RetentionRule,
 } from "@kqueuey/server";
 import type { Command } from "commander";
 import { InvalidArgumentError } from "commander";
@@ -31,7 +31,7 @@ import { addClusterOptions, type ClusterOptions, print } from "../../cluster/clu
 import type { CliContext } from "../../environment.ts";
 
 interface Options extends ClusterOptions, RepositoryOptions {
-  readonly retain?: KeepRule;
+  readonly retain?: RetentionRule;
 }
 
 /** Registers `kqueuey backup`. */
@@ -81,7 +81,7 @@ function lowerPriority(): void {
 }
 
 /** Parses `--retain`: a number of backups (`24`) or a maximum age (`30d`). */
-function parseRetain(text: string): KeepRule {
+function parseRetain(text: string): RetentionRule {
   if (/^[1-9]\d{0,5}$/.test(text)) return { count: Number(text) };
   if (/^\d/.test(text) && /[a-z]$/.test(text)) return { ageMs: parseDuration(text) };
   throw new InvalidArgumentError(
@@ -119,7 +119,8 @@ async function backUpToRepository(
   }).finally(() => progress.end());
   await cluster.recordBackup(repository.where, Date.parse(summary.madeAt));
   const { retain } = options;
-  const removed = retain === undefined ? undefined : await removeOld(repository, retain, summary);
+  const removed =
+    retain === undefined ? undefined : await pruneBackups(repository, retain, summary);
   const summaryLine = `backup ${summary.id}: ${describeSummary(summary)}\n`;
   const text = `${summaryLine}${removed === undefined ? "" : describeRemoval(removed)}`;
   const json = {
@@ -130,7 +131,7 @@ async function backUpToRepository(
   print(context, options, { json, text });
 }
 
-function describeRemoval({ backups, pieces, bytes, isPartial }: Removal): string {
+function describeRemoval({ backups, pieces, bytes, isPartial }: PruneResult): string {
   if (backups.length === 0 && pieces === 0) return "";
   const later = isPartial
     ? "; their space will be freed later because another backup is running"

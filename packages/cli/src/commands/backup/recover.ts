@@ -1,6 +1,6 @@
 /** `kqueuey recover`: disaster recovery. Exports a stopped node's data as a backup after quorum is permanently lost. */
 import { KQueueyError } from "@kqueuey/contract";
-import { lastWriteOf, refusalText, salvageCopy } from "@kqueuey/server";
+import { lastWriteOf, rejectionText, salvageBackup } from "@kqueuey/server";
 import type { Command } from "commander";
 import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
 import { isDataDirectory, readDataDirectory } from "../../backups/data-directory.ts";
@@ -57,7 +57,7 @@ async function recover(context: CliContext, directory: string, options: Options)
   if (to === undefined) lines.push(...COMPARE_ADVICE);
   else {
     const progress = new TransferProgress(context, "copied", json);
-    const source = abortable(salvageCopy(salvage), context.signal);
+    const source = abortable(salvageBackup(salvage), context.signal);
     const head = await saveBackupFile(source, to, progress).finally(() => progress.end());
     lines.push(`copied ${describeHead(head)} to ${to}`, ...RESTORE_ADVICE);
   }
@@ -73,7 +73,8 @@ async function inspect(context: CliContext, directory: string) {
   }
   const result = await readDataDirectory(context, directory, "read");
   if (result.kind === "read") return result;
-  const problem = result.kind === "refused" ? refusalText(result.refusal) : result.failure.message;
+  const problem =
+    result.kind === "refused" ? rejectionText(result.refusal) : result.failure.message;
   const text = `${directory} cannot be read: ${problem}; use another node's directory or the latest backup`;
   throw new KQueueyError("CONFIG_INVALID", text);
 }

@@ -1,6 +1,6 @@
 /** `kqueuey verify`: checks backups or a stopped node's data directory for corruption. */
 import { KQueueyError } from "@kqueuey/contract";
-import { type BackupStore, checkPlace } from "@kqueuey/server";
+import { type BackupStore, checkRepository } from "@kqueuey/server";
 import type { Command } from "commander";
 import { abortable, openBackupFile, verifyBackupStream } from "../../backups/backup-file.ts";
 import { isDataDirectory, verifyDataDirectory } from "../../backups/data-directory.ts";
@@ -65,7 +65,7 @@ async function verifyPlace(
   options: Options,
 ): Promise<void> {
   const progress = new TransferProgress(context, "checked", options.json);
-  const { whole, damaged, pieces } = await checkPlace(repository, (bytes, all) => {
+  const { whole, damaged, pieces } = await checkRepository(repository, (bytes, all) => {
     if (context.signal.aborted) throw new KQueueyError("CANCELLED", "interrupted");
     progress.show(bytes, all);
   }).finally(() => progress.end());

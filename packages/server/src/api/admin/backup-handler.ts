@@ -12,9 +12,9 @@ import { logIndex } from "@kqueuey/base";
 import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
-import { encodeBackupHead, encodePieceLength } from "../../backup/backup-file.ts";
+import { encodeBackupHead, encodeChunkLength } from "../../backup/backup-file.ts";
 import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/kept-keys.ts";
-import { rememberBackup } from "../../backup/last-backup.ts";
+import { recordBackup } from "../../backup/last-backup.ts";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import { nodeClock } from "../../host/clock.ts";
@@ -93,7 +93,7 @@ async function handleRecordRequest(
         `the cluster's feature level is too low to record backups: ${advice}`,
       );
     }
-    await rememberBackup(settings, parameters);
+    await recordBackup(settings, parameters);
     response.writeHead(204);
     response.end();
   } catch (error) {
@@ -134,7 +134,7 @@ async function writeBackup(
     const limiter = new RateLimiter();
     for (let number = 0; number < snapshot.chunkCount; number++) {
       const chunk = await read(number);
-      await write(response, encodePieceLength(chunk.length));
+      await write(response, encodeChunkLength(chunk.length));
       await write(response, chunk);
       await limiter.after(chunk.length);
     }

@@ -3,13 +3,13 @@ import { must, wallTime } from "@kqueuey/base";
 import type { SnapshotSender, StoreDone } from "@kqueuey/storage";
 import { CATALOGUE } from "../../broker/queue-directory.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
-import { encodeBackupHead, encodePieceLength } from "../backup-file.ts";
+import { encodeBackupHead, encodeChunkLength } from "../backup-file.ts";
 
 /** Longer than a checkpoint takes. */
 const CHECKPOINT_MS = 5_000;
 
 /** Streams a backup of the cluster's current state, as taken by a node whose clock shows `madeAtMs`. */
-export async function* copyOf(
+export async function* backupStreamOf(
   cluster: MemoryCluster,
   madeAtMs: number,
 ): AsyncGenerator<Uint8Array, void> {
@@ -18,7 +18,7 @@ export async function* copyOf(
   yield encodeBackupHead(snapshot.manifest, wallTime(madeAtMs));
   for (let number = 0; number < snapshot.chunkCount; number++) {
     const chunk = taken<Uint8Array>(cluster, (done) => snapshot.readChunk(number, done));
-    yield encodePieceLength(chunk.length);
+    yield encodeChunkLength(chunk.length);
     yield chunk;
   }
   snapshot.release();

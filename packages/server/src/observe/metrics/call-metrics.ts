@@ -7,7 +7,7 @@ import type {
   ReceiptResult,
   SendResult,
 } from "../../broker/broker.ts";
-import type { AnsweredCall, CallLog } from "../call-log.ts";
+import type { CallLog, CompletedCall } from "../call-log.ts";
 import type { Exposition } from "./exposition.ts";
 import { Histogram } from "./histogram.ts";
 
@@ -32,7 +32,7 @@ const OPERATIONS = [
   "look",
 ] as const;
 
-type Asked = AnsweredCall["asked"];
+type Asked = CompletedCall["args"];
 type OperationName = (typeof OPERATIONS)[number];
 
 export class CallMetrics {
@@ -107,14 +107,14 @@ export class CallMetrics {
       (result) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.note(tookMs);
-        if (log?.tells(about.operation, tookMs) === true) log.answered({ ...about, tookMs });
+        if (log?.shouldLog(about.operation, tookMs) === true) log.completed({ ...about, tookMs });
         if (operation !== undefined) operation.messages += messages?.(result) ?? 0;
       },
       (error: unknown) => {
         const tookMs = this.#monotonicMs() - beganMs;
         operation?.times.note(tookMs);
         const { code } = KQueueyError.from(error);
-        log?.answered({ ...about, tookMs, code });
+        log?.completed({ ...about, tookMs, code });
         operation?.failures.set(code, (operation.failures.get(code) ?? 0) + 1);
       },
     );
