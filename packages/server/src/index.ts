@@ -2,18 +2,23 @@
 
 export type { InspectedQueue } from "@kqueuey/replica";
 export { type BackupHead, BackupReader } from "./backup/backup-file.ts";
+export type { BackupStore, StoredFile } from "./backup/backup-store.ts";
 export {
   checkDirectory,
   lastWriteOf,
   rejectionText,
   salvageBackup,
 } from "./backup/directory-check.ts";
-export type { BackupSummary } from "./backup/place-format.ts";
-export { type PruneResult, pruneBackups, type RetentionRule } from "./backup/place-keeper.ts";
-export { checkRepository, findBackup, listBackups, readBackup } from "./backup/place-reader.ts";
-export { backUpTo } from "./backup/place-writer.ts";
+export { type PruneResult, pruneBackups, type RetentionRule } from "./backup/prune.ts";
+export type { BackupSummary } from "./backup/repository-format.ts";
+export {
+  checkRepository,
+  findBackup,
+  listBackups,
+  readBackup,
+} from "./backup/repository-reader.ts";
+export { backUpTo } from "./backup/repository-writer.ts";
 export { restoreBackup } from "./backup/restore.ts";
-export type { BackupStore, StoredFile } from "./backup/store.ts";
 export type { ConfigOrigin, ConfigSources, LoadedConfig } from "./config/load.ts";
 export { checkSharedHost, loadConfig } from "./config/load.ts";
 export type { Address, PeerConfig } from "./config/parse.ts";

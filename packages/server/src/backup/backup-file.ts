@@ -18,7 +18,7 @@ import {
 import { KQueueyError } from "@kqueuey/contract";
 import { DIGEST_BYTES, decodeRoot, PieceList, SNAPSHOT_CHUNK_BYTES_MAX } from "@kqueuey/storage";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { isValidKeyFrame, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./kept-keys.ts";
+import { isValidKeyFrame, KEYS_BYTES_MAX, KEYS_HEAD_BYTES, keysLength } from "./dedup-frames.ts";
 
 const MAGIC = 0x4b42_514b;
 const VERSION = 1;

@@ -3,7 +3,7 @@
  * instead of writing them again.
  */
 import { ByteReader, equalBytes } from "@kqueuey/base";
-import type { ChunkFile, Part, Recipe } from "./place-format.ts";
+import type { ChunkFile, Part, Recipe } from "./repository-format.ts";
 
 /** A stored part and the chunk file that contains it. */
 export interface KnownPart extends Omit<Part, "piece"> {

@@ -14,7 +14,7 @@ import { nodeRandom } from "../host/random.ts";
 import { StagedDirectory } from "../host/staged-directory.ts";
 import { markRestored } from "../members/after-restore.ts";
 import { type BackupHead, BackupReader } from "./backup-file.ts";
-import { KeyFrameCollector } from "./kept-keys.ts";
+import { KeyFrameCollector } from "./dedup-frames.ts";
 
 const TICK_MS = 5;
 

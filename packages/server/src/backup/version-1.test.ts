@@ -6,10 +6,10 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { bytesOfKeys, encodeKeys, keysKnownAt } from "./dedup-frames.ts";
 import { checkDirectory } from "./directory-check.ts";
-import { bytesOfKeys, encodeKeys, keysKnownAt } from "./kept-keys.ts";
-import { readBackup } from "./place-reader.ts";
-import { backUpTo } from "./place-writer.ts";
+import { readBackup } from "./repository-reader.ts";
+import { backUpTo } from "./repository-writer.ts";
 import { restoreBackup } from "./restore.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 

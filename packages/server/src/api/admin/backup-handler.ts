@@ -13,7 +13,7 @@ import { ERRORS, KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { SnapshotSender, StoreDone, StoreResult } from "@kqueuey/storage";
 import { encodeBackupHead, encodeChunkLength } from "../../backup/backup-file.ts";
-import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/kept-keys.ts";
+import { bytesOfKeys, encodeKeys, keysKnownAt } from "../../backup/dedup-frames.ts";
 import { recordBackup } from "../../backup/last-backup.ts";
 import type { ClusterSettings } from "../../broker/cluster-settings.ts";
 import { CATALOGUE } from "../../broker/queue-directory.ts";

@@ -1,5 +1,5 @@
 /** An in-memory `BackupStore` for tests. Its clock advances only when the test sets it. */
-import type { BackupStore, StoredFile, StoreFolder } from "../store.ts";
+import type { BackupStore, StoredFile, StoreFolder } from "../backup-store.ts";
 
 interface StoredBytes {
   readonly bytes: Uint8Array;

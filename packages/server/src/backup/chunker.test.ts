@@ -3,7 +3,7 @@ import { ByteWriter } from "@kqueuey/base";
 import type { PiecePlace } from "@kqueuey/storage";
 import { expect, test } from "vitest";
 import { nodeCrc32 } from "../host/crc32.ts";
-import { Chunker } from "./cutter.ts";
+import { Chunker } from "./chunker.ts";
 
 const CHUNK_BYTES = 100_000;
 

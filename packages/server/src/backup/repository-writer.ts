@@ -2,10 +2,11 @@
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
 import { type BackupHead, BackupReader, encodeBackupHead } from "./backup-file.ts";
-import { QueueCounter } from "./census.ts";
-import { Chunker } from "./cutter.ts";
+import type { BackupStore } from "./backup-store.ts";
+import { ChunkWriter } from "./chunk-writer.ts";
+import { Chunker } from "./chunker.ts";
 import { KnownParts } from "./known-parts.ts";
-import { ChunkWriter } from "./piece-writer.ts";
+import { QueueCounter } from "./queue-counter.ts";
 import {
   type BackupSummary,
   openRepository,
@@ -13,10 +14,9 @@ import {
   readRecipe,
   readSummaries,
   writeBackup,
-} from "./place-format.ts";
-import { newestOf } from "./place-reader.ts";
-import { RepositoryLock } from "./running.ts";
-import type { BackupStore } from "./store.ts";
+} from "./repository-format.ts";
+import { RepositoryLock } from "./repository-lock.ts";
+import { newestOf } from "./repository-reader.ts";
 
 /** A backup stream and the id of the node that produces it. */
 export interface BackupSource {

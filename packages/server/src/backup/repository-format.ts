@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { DIGEST_BYTES } from "@kqueuey/storage";
-import type { BackupStore } from "./store.ts";
+import type { BackupStore } from "./backup-store.ts";
 
 const FORMAT = 1;
 const MARKER_FILE = "kqueuey-backups.json";

@@ -2,15 +2,16 @@
  * Prunes a backup repository: removes the backups that the retention rule does not keep, and then the chunk files that
  * no backup needs.
  */
+
+import type { BackupStore } from "./backup-store.ts";
 import {
   type BackupSummary,
   type DatedBackup,
   idOf,
   readChunkList,
   readSummaries,
-} from "./place-format.ts";
-import { RepositoryLock } from "./running.ts";
-import type { BackupStore } from "./store.ts";
+} from "./repository-format.ts";
+import { RepositoryLock } from "./repository-lock.ts";
 
 /** Which backups of a cluster are retained. The newest one is always kept. */
 export type RetentionRule = { readonly count: number } | { readonly ageMs: number };

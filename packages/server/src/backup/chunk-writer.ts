@@ -4,9 +4,15 @@
 import { createHash } from "node:crypto";
 import { ByteWriter } from "@kqueuey/base";
 import { DIGEST_BYTES } from "@kqueuey/storage";
+import type { BackupStore } from "./backup-store.ts";
 import type { KnownParts } from "./known-parts.ts";
-import { type ChunkFile, digestOf, encodePart, PartList, type Recipe } from "./place-format.ts";
-import type { BackupStore } from "./store.ts";
+import {
+  type ChunkFile,
+  digestOf,
+  encodePart,
+  PartList,
+  type Recipe,
+} from "./repository-format.ts";
 
 /** A chunk file is closed once it reaches this size. */
 const CHUNK_FILE_BYTES = 4 * 1_048_576;

@@ -6,7 +6,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { KQueueyError } from "@kqueuey/contract";
-import type { BackupStore } from "./store.ts";
+import type { BackupStore } from "./backup-store.ts";
 
 const RENEW_INTERVAL_MS = 30_000;
 const EXPIRY_MS = 15 * 60_000;

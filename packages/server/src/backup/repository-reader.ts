@@ -5,6 +5,7 @@
 import { RecentMap } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { BackupReader, encodeChunkLength } from "./backup-file.ts";
+import type { BackupStore } from "./backup-store.ts";
 import {
   type BackupSummary,
   type ChunkFile,
@@ -15,8 +16,7 @@ import {
   type Recipe,
   readRecipe,
   readSummaries,
-} from "./place-format.ts";
-import type { BackupStore } from "./store.ts";
+} from "./repository-format.ts";
 
 /**
  * The number of chunk files cached in memory. Consecutive parts that were written at different times are in different

@@ -4,11 +4,11 @@
  */
 import { beforeEach, expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
-import type { BackupSummary } from "./place-format.ts";
-import { pruneBackups, type RetentionRule } from "./place-keeper.ts";
-import { findBackup, listBackups } from "./place-reader.ts";
-import { backUpTo } from "./place-writer.ts";
-import { backupStreamOf } from "./testing/cluster-copy.ts";
+import { pruneBackups, type RetentionRule } from "./prune.ts";
+import type { BackupSummary } from "./repository-format.ts";
+import { findBackup, listBackups } from "./repository-reader.ts";
+import { backUpTo } from "./repository-writer.ts";
+import { backupStreamOf } from "./testing/backup-stream.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 
 const HOUR_MS = 3_600_000;

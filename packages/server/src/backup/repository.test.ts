@@ -1,8 +1,9 @@
 /** Tests backup repositories: pruning, locking, verification and lookup. */
 import { ByteWriter } from "@kqueuey/base";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { ChunkWriter } from "./chunk-writer.ts";
 import { KnownParts } from "./known-parts.ts";
-import { ChunkWriter } from "./piece-writer.ts";
+import { pruneBackups } from "./prune.ts";
 import {
   type BackupSummary,
   digestOf,
@@ -10,10 +11,9 @@ import {
   openRepository,
   PartList,
   writeBackup,
-} from "./place-format.ts";
-import { pruneBackups } from "./place-keeper.ts";
-import { checkRepository, findBackup, listBackups } from "./place-reader.ts";
-import { RepositoryLock } from "./running.ts";
+} from "./repository-format.ts";
+import { RepositoryLock } from "./repository-lock.ts";
+import { checkRepository, findBackup, listBackups } from "./repository-reader.ts";
 import { MemoryStore } from "./testing/memory-store.ts";
 
 let store: MemoryStore;
