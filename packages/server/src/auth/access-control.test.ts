@@ -20,7 +20,7 @@ test("before a node has caught up, monitoring is allowed and administration is t
     catchUp: new CatchUpGate(() => isCaughtUp, 0),
     wallMs,
   });
-  const credentials = { authorization: undefined, from: undefined, what: "GET /" };
+  const credentials = { authorization: undefined, from: undefined, operation: "GET /" };
   expect(() => access.guardFor("watch")(credentials)).not.toThrow();
   expect(() => access.guardFor("admin")(credentials)).toThrow(
     "has not caught up with its cluster yet",

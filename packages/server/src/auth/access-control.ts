@@ -58,7 +58,7 @@ export const ANONYMOUS = "anonymous";
 export class AccessControl implements Authorizer {
   readonly #deps: AccessControlDeps;
   readonly audit: AuditLog;
-  readonly #throttle = new RateLimiter(() => performance.now());
+  readonly #rateLimiter = new RateLimiter(() => performance.now());
   readonly #connections = new ConnectionLimiter();
   #authenticate: Promise<Authenticate> | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
@@ -178,7 +178,7 @@ export class AccessControl implements Authorizer {
     };
   }
 
-  refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
+  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined {
     const { principal } = context;
     const rights = this.#rightsOf(principal);
     const required = CALL_PERMISSIONS[call];
@@ -192,19 +192,19 @@ export class AccessControl implements Authorizer {
       const text = `The access key ${principal} is denied ${actions[0]} by the policy of queue ${queue}.`;
       return new KQueueyError("ACCESS_DENIED", text, { details: { right: required, queue } });
     }
-    const refusal = checkPermission(principal, rights, { required, queue });
-    if (refusal === undefined || policy === undefined) return refusal;
+    const rejection = checkPermission(principal, rights, { required, queue });
+    if (rejection === undefined || policy === undefined) return rejection;
     // A policy that allows any action on a queue also makes the queue visible.
     const granted =
       required === "see" ? GRANTABLE : actions.filter((each) => GRANTABLE.includes(each));
-    return policy.allows(context, granted) ? undefined : refusal;
+    return policy.allows(context, granted) ? undefined : rejection;
   }
 
   consumeRateLimit({ principal }: CallContext, bytes: number): KQueueyError | undefined {
     if (principal === ANONYMOUS || this.auth === "off") return undefined;
     const lookup = this.#lastLookup?.id === principal ? this.#lastLookup : this.#keyOf(principal);
     const limits = lookup.key?.limits;
-    return limits === undefined ? undefined : this.#throttle.take(principal, limits, bytes);
+    return limits === undefined ? undefined : this.#rateLimiter.take(principal, limits, bytes);
   }
 
   recordAudit(
@@ -214,9 +214,9 @@ export class AccessControl implements Authorizer {
     error?: unknown,
   ): void {
     const answer = error === undefined ? "done" : KQueueyError.from(error).code;
-    const act = { who, from, what, on, answer };
-    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.recordRejection(act);
-    else this.audit.recordAction(act);
+    const event = { who, from, what, on, answer };
+    if (answer === "ACCESS_DENIED" || answer === "UNAUTHENTICATED") this.audit.recordRejection(event);
+    else this.audit.recordAction(event);
   }
 
   visibilityFilter(context: CallContext): ((queue: string) => boolean) | undefined {
@@ -239,8 +239,8 @@ export class AccessControl implements Authorizer {
   #countConnection(id: string, connection: Connection | undefined): void {
     if (connection === undefined || this.auth === "off") return;
     const max = this.#deps.keys.get(id)?.limits?.connections;
-    const refusal = max === undefined ? undefined : this.#connections.admit(id, max, connection);
-    if (refusal !== undefined) throw refusal;
+    const rejection = max === undefined ? undefined : this.#connections.admit(id, max, connection);
+    if (rejection !== undefined) throw rejection;
   }
 
   /** The principal's rights, or undefined if a key is required and the principal has no valid one. */

@@ -1,53 +1,82 @@
 /**
- * A node that starts does not know yet whether its cluster asks for access keys, and which. What needs to know it waits
- * until there is a leader, as the calls themselves do.
+ * Delays authentication at startup. A node that has just started may have a stale replica, so it does not know yet
+ * whether its cluster requires access keys, or which keys exist. Calls that depend on that wait here until the node has
+ * caught up with its cluster.
  */
+import type { MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
+import type { NodeEngine } from "@kqueuey/replica";
+import { CATALOGUE } from "../broker/queue-directory.ts";
 
-const LOOK_EVERY_MS = 10;
+const POLL_INTERVAL_MS = 10;
 
+/** Lets calls wait, for a limited time, until `check` first returns true. The gate then stays open. */
 export class CatchUpGate {
-  readonly #hasHeard: () => boolean;
+  readonly #check: () => boolean;
   readonly #timeoutMs: number;
-  #isOver = false;
+  #isCaughtUp = false;
   #wait: Promise<void> | undefined;
 
-  constructor(hasHeard: () => boolean, timeoutMs: number) {
-    this.#hasHeard = hasHeard;
+  constructor(check: () => boolean, timeoutMs: number) {
+    this.#check = check;
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Whether the node knows. */
+  /** Whether the node has caught up. Reading this periodically opens the gate of an idle node before its first call. */
   get isCaughtUp(): boolean {
-    this.look();
-    return this.#isOver;
+    this.#isCaughtUp ||= this.#check();
+    return this.#isCaughtUp;
   }
 
-  /** For a node that nobody asks anything: it knows by itself, and the first who asks does not wait. */
-  look(): void {
-    this.#isOver ||= this.#hasHeard();
-  }
-
-  /** Undefined once the node knows; else settles when it does, or fails with UNAVAILABLE. */
+  /** Undefined once the node has caught up. Until then, a promise that resolves when it has or rejects on timeout. */
   get pending(): Promise<void> | undefined {
     if (this.isCaughtUp) return undefined;
-    this.#wait ??= this.#listen().finally(() => {
+    this.#wait ??= this.#poll().finally(() => {
       this.#wait = undefined;
     });
     return this.#wait;
   }
 
-  async #listen(): Promise<void> {
+  async #poll(): Promise<void> {
     const endMs = performance.now() + this.#timeoutMs;
-    while (!this.#hasHeard()) {
+    while (!this.#check()) {
       if (performance.now() >= endMs) throw notCaughtUpError();
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
   }
 }
 
+/** The retryable error for a call that cannot be authenticated because the node has not caught up. */
 export function notCaughtUpError(): KQueueyError {
   const text =
-    "this node has not heard from its cluster yet, so it can't say who may come in: try again";
+    "this node has not caught up with its cluster yet, so it cannot authenticate callers: retry later";
   return new KQueueyError("UNAVAILABLE", text);
+}
+
+/**
+ * Creates the check for whether a starting node has caught up. A node applies Raft log entries only as it learns from
+ * the leader that they are committed, so the check fixes a target index once. For a follower, the target is the highest
+ * applied index that its peers report when the leader is first among them. For a leader, it is the end of its own log.
+ */
+export function createCatchUpCheck(
+  engine: Pick<NodeEngine, "replica" | "reports">,
+  monotonicMs: () => MonotonicMs,
+): () => boolean {
+  let target: number | undefined;
+  let hasReachedTarget = false;
+  return () => {
+    const replica = engine.replica(CATALOGUE);
+    if (replica?.machine.secret === undefined || replica.role.leader === 0) return false;
+    if (hasReachedTarget) return true;
+    const { id, leader, lastIndex, applied } = replica.raft.status();
+    if (target === undefined) {
+      const others = engine.reports(monotonicMs()).filter((node) => node.healthy && node.id !== id);
+      if (leader === id) target = lastIndex;
+      else if (others.some((node) => node.id === leader)) {
+        target = Math.max(...others.map((node) => node.applied));
+      }
+    }
+    hasReachedTarget = target !== undefined && applied >= target;
+    return hasReachedTarget;
+  };
 }

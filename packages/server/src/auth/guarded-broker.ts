@@ -13,7 +13,7 @@ export interface Authorizer {
   /** Set while the node has not yet caught up with its cluster. Calls wait for it before they are authorized. */
   readonly pending: Promise<void> | undefined;
   /** Returns the error if the caller may not make the call, and undefined if it may. */
-  refusal(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
+  authorize(context: CallContext, call: keyof Broker, queue?: string): KQueueyError | undefined;
   /** Charges one call and `bytes` of messages to the caller's rate limits. Returns THROTTLED if a limit is exceeded. */
   consumeRateLimit(context: CallContext, bytes: number): KQueueyError | undefined;
   /** Records the outcome of an administrative call, or a rejection, in the audit log. */
@@ -53,7 +53,7 @@ function createCallGuard(authorizer: Authorizer): GuardCall {
   return (name, call, targetsOf, sizeOf) => {
     const required = CALL_PERMISSIONS[name];
     const checked: typeof call = (context, queue, ...rest) => {
-      let rejection = authorizer.refusal(context, name, queue);
+      let rejection = authorizer.authorize(context, name, queue);
       if (targetsOf !== undefined) {
         for (const other of targetsOf(...rest)) {
           if (other !== undefined) rejection ??= authorizeTarget(authorizer, context, other);
@@ -109,7 +109,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     peekMessages: guarded("peekMessages", async (context, queue, query) => {
       const page = await broker.peekMessages(context, queue, query);
       // Dead-lettered messages are in another queue, whose name is known only now.
-      const rejection = authorizer.refusal(context, "peekMessages", page.queue);
+      const rejection = authorizer.authorize(context, "peekMessages", page.queue);
       if (rejection === undefined) return page;
       authorizer.recordAudit(context, "peekMessages", page.queue, rejection);
       throw rejection;
@@ -179,7 +179,7 @@ function authorizeOrThrow(
   context: CallContext,
   name: Exclude<keyof Broker, QueueCall>,
 ): void {
-  const rejection = authorizer.refusal(context, name);
+  const rejection = authorizer.authorize(context, name);
   if (rejection === undefined) return;
   authorizer.recordAudit(context, name, undefined, rejection);
   throw rejection;
@@ -200,10 +200,10 @@ function authorizeTarget(
   context: CallContext,
   queue: string,
 ): KQueueyError | undefined {
-  const rejection = authorizer.refusal(context, "send", queue);
+  const rejection = authorizer.authorize(context, "send", queue);
   if (
     rejection === undefined ||
-    authorizer.refusal(context, "setQueueAttributes", queue) === undefined
+    authorizer.authorize(context, "setQueueAttributes", queue) === undefined
   ) {
     return undefined;
   }

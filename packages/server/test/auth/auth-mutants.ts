@@ -19,7 +19,7 @@ export interface Mutant {
 
 type Checks = typeof import("./access-checks.ts");
 
-export interface MutatedChecks extends Pick<Checks, "CHECKS" | "Doors">, AsyncDisposable {
+export interface MutatedChecks extends Pick<Checks, "CHECKS" | "AccessFixture">, AsyncDisposable {
   /** Activates `mutant` and deactivates the previous one. */
   activate(mutant: Mutant | undefined): void;
 }
@@ -46,10 +46,10 @@ export async function bundleMutants(mutants: readonly Mutant[]): Promise<Mutated
     logLevel: "silent",
     plugins: [mutationPlugin(mutants)],
   });
-  const { CHECKS, Doors }: Checks = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
+  const { CHECKS, AccessFixture }: Checks = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
   return {
     CHECKS,
-    Doors,
+    AccessFixture,
     activate: (mutant) =>
       Reflect.set(globalThis, ACTIVE_MUTANT, mutant === undefined ? -1 : mutants.indexOf(mutant)),
     [Symbol.asyncDispose]: () => rm(folder, { recursive: true }),

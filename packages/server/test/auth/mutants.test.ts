@@ -16,14 +16,14 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "rights are not checked",
     file: "auth/access-control.ts",
-    guard: "isMet(rights, need, queue)",
+    guard: "hasPermission(rights, required, queue)",
     replacement: "true",
     detectedBy: CREDENTIALS_CHECK,
   },
   {
     name: "any secret is accepted",
     file: "auth/keys/loaded-key.ts",
-    guard: "timingSafeEqual(shown, digest)",
+    guard: "timingSafeEqual(presented, digest)",
     replacement: "true",
     detectedBy: CREDENTIALS_CHECK,
   },
@@ -37,7 +37,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "HTTP paths do not check rights",
     file: "auth/access-control.ts",
-    guard: "refusalTo(who, this.#rightsOf(who), { need })",
+    guard: "checkPermission(principal, this.#rightsOf(principal), { required })",
     replacement: "undefined",
     detectedBy: CREDENTIALS_CHECK,
   },
@@ -51,21 +51,21 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "signatures from the future are accepted",
     file: "auth/sigv4/authenticator.ts",
-    guard: "madeMs > nowMs + SKEW_MS",
+    guard: "signedAtMs > nowMs + SKEW_MS",
     replacement: "false",
     detectedBy: "a signature is valid for fifteen minutes either way",
   },
   {
     name: "cached keys are never invalidated",
     file: "auth/keys/cluster-keys.ts",
-    guard: "known?.at === at",
-    replacement: "known !== undefined",
+    guard: "cached?.at === at",
+    replacement: "cached !== undefined",
     detectedBy: "a revoked key is rejected, even on a stream that it opened",
   },
   {
     name: "a stream outlives the secret that opened it",
     file: "auth/access-control.ts",
-    guard: "!isGood",
+    guard: "!isValid",
     replacement: "false",
     detectedBy: "an expired secret is rejected, even on a stream that it opened",
   },
@@ -86,7 +86,7 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "dead-letter targets are not authorized",
     file: "auth/guarded-broker.ts",
-    guard: "refusalToFeed(judge, context, other)",
+    guard: "authorizeTarget(authorizer, context, other)",
     replacement: "undefined",
     detectedBy: "a key may set only a dead-letter queue that it may send to",
   },
@@ -107,14 +107,14 @@ const MUTANTS: readonly NamedMutant[] = [
   {
     name: "the connection limit is not enforced",
     file: "auth/limits/connection-limiter.ts",
-    guard: "open >= most",
+    guard: "open >= max",
     replacement: "false",
     detectedBy: "a key's connections are limited",
   },
   {
     name: "the queue quota is not enforced",
     file: "auth/limits/queue-quota.ts",
-    guard: "count < most",
+    guard: "count < max",
     replacement: "true",
     detectedBy: "a key's queues are limited",
   },
@@ -131,11 +131,11 @@ const MUTANTS: readonly NamedMutant[] = [
 const BUNDLE_TIMEOUT_MS = 120_000;
 
 let mutated: MutatedChecks;
-let fixture: Awaited<ReturnType<MutatedChecks["Doors"]["open"]>>;
+let fixture: Awaited<ReturnType<MutatedChecks["AccessFixture"]["open"]>>;
 
 beforeAll(async () => {
   mutated = await bundleMutants(MUTANTS);
-  fixture = await mutated.Doors.open();
+  fixture = await mutated.AccessFixture.open();
 }, BUNDLE_TIMEOUT_MS);
 afterAll(async () => {
   await fixture[Symbol.asyncDispose]();

@@ -126,7 +126,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
   });
   const guarded = guardBroker(broker, {
     pending: undefined,
-    refusal: () => undefined,
+    authorize: () => undefined,
     consumeRateLimit: () => undefined,
     recordAudit: () => undefined,
     visibilityFilter: () => undefined,
