@@ -1,6 +1,6 @@
 /**
- * Nodes die, stand still, lose answers and change leaders at random; the client must neither lose a message nor
- * store one twice, and a worker must handle each, as long as one node is well.
+ * A property test in which nodes crash, stall, lose responses and change leaders at random. Once the cluster recovers,
+ * every message must be stored exactly once and handled by a worker.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import fc from "fast-check";
@@ -79,7 +79,7 @@ test("every message is stored once and handled, whatever fails on the way", asyn
         await client.close();
       },
     ),
-    // A run takes milliseconds: one that hangs is a failure, with its faults for the report.
+    // A run is short, so a hang is a failure, and its report lists the faults.
     { numRuns: 60, timeout: 20_000 },
   );
 });

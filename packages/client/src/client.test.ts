@@ -1,3 +1,4 @@
+/** Tests the client's basic operations: send, receive, acknowledge, administration and close. */
 import { inspect } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
@@ -6,7 +7,7 @@ import type { Transport } from "./api/transport.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, type TestClusterOptions } from "./testing/index.ts";
 
-/** A cluster with time in the test's hand, a client of it and a queue. */
+/** Creates a cluster with a manual clock, a client and a queue. */
 async function start(
   clusterOptions: TestClusterOptions = {},
   clientOptions: Partial<ClientOptions> = {},

@@ -1,3 +1,4 @@
+/** Tests how calls survive lost responses, leader changes, broken connections, overload and cancellation. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { ClientOptions } from "./api/client-types.ts";
@@ -10,7 +11,7 @@ import {
   type Verdict,
 } from "./testing/index.ts";
 
-/** Three nodes whose requests are recorded and judged by the test. */
+/** Starts three nodes. Requests are recorded, and `rules.verdict` decides what happens to each. */
 async function start(clientOptions: Partial<ClientOptions> = {}) {
   const requests: TestRequest[] = [];
   const rules = { judge: (_request: TestRequest): Verdict => "answer" };
@@ -43,7 +44,7 @@ function codeOf(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-/** Judges the first request as given and answers the others. */
+/** Applies `verdict` to the first request and serves all later ones. */
 function once(verdict: Verdict): () => Verdict {
   let first = true;
   return () => {
@@ -274,7 +275,7 @@ describe("bounds and cancellation", () => {
   test("calls beyond the limit wait their turn; waiting receives take none of it", async () => {
     const { cluster, client, queue, requests, rules } = await start({ maxCallsInFlight: 2 });
     rules.judge = ({ method }) => (method === "describeQueue" ? "ignore" : "answer");
-    // Under different terms: those under the same ones share a call.
+    // Use different visibility timeouts, because otherwise the polls would share one call.
     const polls = [1_000, 2_000].map((visibilityTimeoutMs) =>
       queue.receive({ waitMs: 20_000, visibilityTimeoutMs }),
     );
@@ -312,7 +313,7 @@ describe("bounds and cancellation", () => {
     await queue.send("kept");
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 0 });
 
-    // The node stands still while request and cancel arrive: the answer is made before the cancel is read.
+    // The node is paused while the request and the cancellation arrive, so it reads both at once.
     const crossing = new AbortController();
     node(cluster, 1).pause();
     const crossed = codeOf(queue.receive({ waitMs: 0, signal: crossing.signal }));

@@ -1,9 +1,9 @@
-/** What workers and loops promise on a FIFO queue: with the real engine, whose order it is. */
+/** Tests that workers and `messages()` preserve the order of each group on a FIFO queue. */
 import { expect, test } from "vitest";
 import type { Message } from "./api/types.ts";
 import { startTestCluster, type TestFaults } from "./testing/index.ts";
 
-/** Of each group so many messages, such as a0, a1 and b0. */
+/** Creates a FIFO queue with the given number of messages per group, named a0, a1, b0 and so on. */
 async function start(groups: Readonly<Record<string, number>>, faults?: TestFaults) {
   const kq = await startTestCluster(faults === undefined ? {} : { nodes: 3, faults });
   const client = kq.client();
@@ -18,7 +18,7 @@ async function start(groups: Readonly<Record<string, number>>, faults?: TestFaul
   return { kq, client, accounts, pass };
 }
 
-/** Numbers from 0 to below `end`, the same for each seed. */
+/** Returns a seeded generator of integers in [0, end). */
 function draws(seed: number): (end: number) => number {
   let state = seed + 1;
   return (end) => {
@@ -104,7 +104,7 @@ test("messages of three groups are fetched together, and each group's run one by
 
 type Pass = (ms: number) => Promise<void>;
 
-/** How the first try of a message may end that others of its group in hand wait for. */
+/** The ways in which the first attempt at a message can end while others of its group are prefetched. */
 const ENDS: readonly (readonly [string, (message: Message, pass: Pass) => Promise<unknown>])[] = [
   ["fails", () => Promise.reject(new Error("not yet"))],
   ["is released", (message) => message.release()],

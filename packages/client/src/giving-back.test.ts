@@ -1,4 +1,4 @@
-/** What no handler began counts as never received: with the real engine, whose counts these are. */
+/** Tests that messages which no handler started are released without increasing their receive counts. */
 import { expect, test } from "vitest";
 import type { Transport } from "./api/transport.ts";
 import type { Message } from "./api/types.ts";
@@ -48,7 +48,7 @@ test("a worker that stops after its leader died gives back what no handler began
     stopTimeoutMs: 0,
   });
   await kq.until(() => worker.stats().waiting === 2);
-  // The next leader leads since a later time than that of the grants.
+  // Make sure that the next leader's term starts later than the grants.
   await kq.advance("1s");
   await client.createQueue("later");
   await kq.killLeader();
@@ -105,7 +105,7 @@ test("what a loop's last poll was granted is given back before the client closes
   const client = createClient({ endpoints, transport: farFrom(transport) });
   const loop = async (): Promise<void> => {
     for await (const _ of client.queue("jobs").messages({ prefetch: 1 })) {
-      // The next poll is under way by then.
+      // Wait until the next poll is in flight.
       await new Promise<void>((resolve) => void transport.timers.schedule(1, resolve));
       break;
     }
@@ -130,7 +130,7 @@ test("no handler begins a message whose lease ended while the process stood stil
   });
   await cluster.advance(5_000);
   await near.queue("jobs").send("x");
-  // Granted, and on its way.
+  // The message has been granted, and the response is in transit.
   cluster.jump(40_000);
   await cluster.advance(5_000);
   expect(counts).toEqual([2]);
@@ -138,7 +138,7 @@ test("no handler begins a message whose lease ended while the process stood stil
   expect(worker.stats()).toMatchObject({ completed: 1, lost: 0 });
 });
 
-/** A network on which answers take 5 ms. */
+/** Wraps a transport so that responses take 5 ms. */
 function farFrom(transport: Transport): Transport {
   const { timers } = transport;
   return {
@@ -175,7 +175,7 @@ test("a message that waits for its handler to end after a time-out makes no trie
   expect(await client.describeQueue("dead")).toMatchObject({ available: 0 });
   const stopped = worker.stop();
   await kq.advance("10ms");
-  // Also what it held back until another worker may have it.
+  // Stopping also releases the message that was held back.
   expect(await client.describeQueue("jobs")).toMatchObject({ available: 1, inFlight: 0 });
   await kq.advance("2s");
   await stopped;

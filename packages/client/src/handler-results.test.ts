@@ -1,3 +1,7 @@
+/**
+ * Tests how a worker treats unusual handlers and callbacks: foreign promises, aborts, invalid results and manual
+ * settlement.
+ */
 import { runInNewContext } from "node:vm";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
@@ -5,7 +9,7 @@ import type { Message, Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, startTestCluster } from "./testing/index.ts";
 
-/** As a test runner has it that gives each file globals of its own, or a library that brings its own. */
+/** A Promise from another realm, as test runners with per-file globals and some libraries have. */
 const ForeignPromise: PromiseConstructor = runInNewContext("Promise");
 
 test("a message stays until its handler's promise is fulfilled, whosever promise that is", async () => {

@@ -1,4 +1,6 @@
-/** The thread is started from a text; `REWRITE=1` writes it anew from its source. */
+/**
+ * Checks that gen/lease-thread.ts matches the renewal thread's source. Run it with `REWRITE=1` to regenerate that file.
+ */
 import { readFileSync, writeFileSync } from "node:fs";
 import ts from "typescript";
 import { expect, test } from "vitest";

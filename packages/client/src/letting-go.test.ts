@@ -1,4 +1,4 @@
-/** Programs run for years: what a client is done with must not stay in memory, and no listener or timer of it. */
+/** Tests that a long-running client leaks no messages, listeners or workers. */
 import { getEventListeners } from "node:events";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -10,9 +10,9 @@ import { createTestCluster } from "./testing/index.ts";
 setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
 
-/** How many of them are still in memory. */
+/** Runs the garbage collector and returns how many of the objects are still alive. */
 async function left(things: readonly WeakRef<object>[]): Promise<number> {
-  // A reference that was made is good until the end of its turn.
+  // A WeakRef keeps its target alive until the end of the current job.
   await new Promise((resolve) => setImmediate(resolve));
   if (typeof collect === "function") collect();
   return things.filter((thing) => thing.deref() !== undefined).length;

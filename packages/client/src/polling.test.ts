@@ -1,3 +1,4 @@
+/** Tests how many polls a worker makes, and when. */
 import { expect, test } from "vitest";
 import type { Queue } from "./api/types.ts";
 import { createClient } from "./client.ts";
@@ -26,7 +27,7 @@ test("a few polls wait side by side while messages come singly, and one while ma
   expect(await after(5)).toBe(4);
   await queue.send("y");
   expect(await after(5)).toBe(5);
-  // Each of the three ends without a message: one goes on.
+  // All three polls end without a message, and only one is restarted.
   expect(await after(10_000)).toBe(6);
   await queue.sendBatch(Array.from({ length: 50 }, (_, at) => `${at}`));
   expect(await after(5)).toBe(7);

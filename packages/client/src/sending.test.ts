@@ -1,3 +1,4 @@
+/** Tests `send` and `sendBatch`: batching, backpressure, timeouts, failures and FIFO order. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import type { ClientOptions } from "./api/client-types.ts";
@@ -5,7 +6,7 @@ import type { NewMessage } from "./api/new-message.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "./testing/index.ts";
 
-/** A cluster whose requests are recorded and judged by the test. */
+/** Starts a cluster. Requests are recorded, and `rules.verdict` decides what happens to each. */
 async function start(clientOptions: Partial<ClientOptions> = {}) {
   const requests: TestRequest[] = [];
   const rules = { judge: (_request: TestRequest): Verdict => "answer" };
@@ -217,7 +218,7 @@ describe("sendBatch", () => {
 });
 
 describe("wrong arguments", () => {
-  // What JavaScript lets through.
+  // Bypasses the type checker, as a JavaScript caller does.
   const anything = (value: unknown): never => value as never;
 
   test.each([

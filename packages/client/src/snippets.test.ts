@@ -1,4 +1,4 @@
-/** Every TypeScript snippet in this package's doc comments, README and guides compiles, as a user would write it. */
+/** Type-checks every TypeScript snippet in this package's doc comments, its README and the guides. */
 import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 
 const source = fileURLToPath(new URL(".", import.meta.url));
 
-/** Snippets by the name of a file that they are compiled as, beside the sources. */
+/** Returns the snippets, each under a virtual file name in the source folder. */
 function findSnippets(): Map<string, string> {
   const snippets = new Map<string, string>();
   for (const file of readdirSync(source, { recursive: true, encoding: "utf8" })) {
@@ -54,7 +54,7 @@ function compile(snippets: ReadonlyMap<string, string>): string[] {
     return ts.createSourceFile(name, code, languageVersion);
   };
   const program = ts.createProgram([...snippets.keys()], options, host);
-  // What the snippets import has its own type check.
+  // Check only the snippets. The modules that they import have their own type check.
   const files = [...snippets.keys()].flatMap((name) => program.getSourceFile(name) ?? []);
   const diagnostics = files.flatMap((file) => ts.getPreEmitDiagnostics(program, file));
   return diagnostics.map(({ messageText, file }) => {
@@ -68,7 +68,7 @@ test("the snippets compile, and one that is wrong is found", { timeout: 60_000 }
   expect(snippets.size).toBeGreaterThanOrEqual(6);
   const wrong =
     'import { createClient } from "@kqueuey/client";\ncreateClient({ endpoint: "x" });\n';
-  // One program for both: most of the time goes into reading the types.
+  // Compile both in one program, because loading the types takes most of the time.
   const findings = compile(new Map([...snippets, [`${source}snippet-wrong.ts`, wrong]]));
   expect(findings.filter((finding) => !finding.startsWith("snippet-wrong.ts"))).toEqual([]);
   expect(findings.length).toBeGreaterThan(0);

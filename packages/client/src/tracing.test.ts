@@ -1,3 +1,4 @@
+/** Tests the OpenTelemetry spans of sends and handlers, and the propagation of their context. */
 import * as openTelemetry from "@opentelemetry/api";
 import {
   InMemorySpanExporter,

@@ -1,3 +1,4 @@
+/** Tests JSON data, schema validation and scheduled delivery. */
 import { describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
 import type { StandardSchema } from "./api/standard-schema.ts";
 import type { Message, Queue } from "./api/types.ts";
@@ -14,7 +15,7 @@ interface Order {
   readonly placedAt: Date;
 }
 
-/** What a library makes of `{ id: number, placedAt: date from a text }`. */
+/** A schema for `{ id: number, placedAt: string }` that converts `placedAt` to a Date. */
 function orderSchema(isAsync = false): StandardSchema<OrderInput, Order> {
   const validate = (value: unknown) => {
     const { id, placedAt } = value as { id: unknown; placedAt: unknown };
@@ -75,7 +76,7 @@ describe.each([false, true])("with a schema (one that answers later: %s)", (isAs
 
   test("what does not fit is not sent, and says where it is wrong", async () => {
     const client = await start();
-    // As a program in JavaScript has it.
+    // Drop the schema's types, as a JavaScript caller would.
     const orders: Queue = client.queue("orders", { schema: orderSchema(isAsync) });
     const error: unknown = await orders.send({ data: { id: "7" } }).catch((e: unknown) => e);
     expect(error).toBeInstanceOf(InvalidDataError);

@@ -1,4 +1,4 @@
-/** The handlers of docs/guides/effects-once.md write into a real PostgreSQL, where there is one. */
+/** Runs the handlers of docs/guides/effects-once.md against a real PostgreSQL server, if one is installed. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -20,15 +20,15 @@ interface Pool {
   end(): Promise<void>;
 }
 
-/** The driver comes with the benchmark's pg-boss. */
+/** Loads the `pg` driver, which is installed as a dependency of the benchmarks' pg-boss. */
 function loadDriver(): { readonly Pool: new () => Pool } {
   const bench = createRequire(new URL("../../../bench/package.json", import.meta.url));
   return createRequire(bench.resolve("pg-boss"))("pg");
 }
 
-/** A server that is reached by a socket in its folder; the driver finds it by its usual variables. */
+/** Starts a server on a Unix socket in `folder`, and points the driver at it through environment variables. */
 async function startPostgres(folder: string): Promise<void> {
-  // It refuses to be run by root.
+  // PostgreSQL does not run as root.
   const idOf = (flag: string) => Number(execFileSync("id", [flag, "postgres"]));
   const identity = process.getuid?.() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : {};
   if (identity.uid !== undefined) chownSync(folder, identity.uid, identity.gid);
@@ -90,7 +90,7 @@ test("an effect happens once, and the newest wins", async ({ skip }) => {
     }
   };
 
-  // The worker that held it died after its work and before its tombstone.
+  // Simulate a worker that died after its insert but before its acknowledgement.
   await database.query("INSERT INTO payments VALUES ($1, 7, 100)", [held?.id]);
   await kq.advance("1s");
   await done("payments");

@@ -1,10 +1,10 @@
-/** What the guides on FIFO queues and on coming from other queues show is run here, word for word. */
+/** Runs the snippets of the FIFO, migration and idempotency guides exactly as they are printed. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as library from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";
 import { runSnippet, snippetsOf } from "./run-snippet.ts";
 
-/** Runs a page's snippets against one cluster; gives what they printed once there are `lines` of it. */
+/** Runs a page's snippets against one cluster, and returns their output once it has `lines` lines. */
 async function printedBy(page: string, lines: number): Promise<string[]> {
   const kq = await startTestCluster();
   onTestFinished(() => kq.stop());

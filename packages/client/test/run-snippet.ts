@@ -1,17 +1,17 @@
-/** Runs the snippets of a page as they stand there. Their imports come from a table: no files, no processes. */
+/** Runs the code snippets of a Markdown page in this process. Their imports are resolved from a table. */
 import { readFileSync } from "node:fs";
 import ts from "typescript";
 
-/** What a snippet may import, by name. */
+/** The modules that a snippet may import, by name. */
 export type Modules = Readonly<Record<string, object>>;
 
-/** The `ts` blocks of a Markdown file, in their order. */
+/** Returns the `ts` code blocks of a Markdown file in order. */
 export function snippetsOf(file: URL): string[] {
   const blocks = readFileSync(file, "utf8").matchAll(/^```ts\n([\s\S]*?)^```$/gm);
   return Array.from(blocks, ([, code = ""]) => code);
 }
 
-/** Resolves when the snippet has run to its end. Type errors are the compiler's to find, not found here. */
+/** Runs a snippet to its end. It is not type-checked here; snippets.test.ts does that. */
 export async function runSnippet(code: string, modules: Modules): Promise<void> {
   const { outputText } = ts.transpileModule(code, {
     compilerOptions: {
@@ -25,7 +25,7 @@ export async function runSnippet(code: string, modules: Modules): Promise<void> 
     if (found === undefined) throw new Error(`the snippet imports ${name}: add it to the table`);
     return found;
   };
-  // A function in place of a file: a module's own `await` needs an asynchronous one.
+  // Wrap the code in an async function, so that its top-level `await` works.
   const run: unknown = new Function(
     "require",
     "exports",

@@ -1,4 +1,4 @@
-/** The tests that docs/guides/testing.md shows are run here, word for word. */
+/** Runs the tests in docs/guides/testing.md exactly as they are printed. */
 import assert from "node:assert/strict";
 import * as sdk from "@aws-sdk/client-sqs";
 import { test } from "vitest";
@@ -9,7 +9,7 @@ import { runSnippet, snippetsOf } from "./run-snippet.ts";
 const snippets = snippetsOf(new URL("../../../docs/guides/testing.md", import.meta.url));
 
 for (const snippet of snippets) {
-  // Each brings tests of its own.
+  // Each snippet registers its own tests.
   await runSnippet(snippet, {
     "node:assert/strict": assert,
     "node:test": { test },

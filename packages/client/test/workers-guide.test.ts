@@ -1,4 +1,4 @@
-/** The programs that docs/guides/workers.md shows run here, word for word, one after the other on one cluster. */
+/** Runs the programs in docs/guides/workers.md exactly as they are printed, in sequence on one cluster. */
 import { expect, test, vi } from "vitest";
 import * as client from "../src/index.ts";
 import { startTestCluster } from "../src/testing/index.ts";

@@ -1,3 +1,4 @@
+/** Tests that `ensureQueue` creates and updates queues idempotently. */
 import { expect, onTestFinished, test } from "vitest";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";

@@ -1,3 +1,4 @@
+/** Compile-time tests of the public types. */
 import { describe, expectTypeOf, test } from "vitest";
 import type {
   Client,

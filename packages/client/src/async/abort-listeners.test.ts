@@ -1,3 +1,4 @@
+/** Tests that calls with the same abort signal share one listener. */
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
 import { whenAborted } from "./abort-listeners.ts";

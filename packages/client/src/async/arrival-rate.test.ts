@@ -1,3 +1,4 @@
+/** Tests the distinction between sparse and dense arrivals. */
 import { expect, test } from "vitest";
 import { ArrivalRate } from "./arrival-rate.ts";
 

@@ -1,3 +1,4 @@
+/** Tests when the batcher sends full, partial and deferred batches. */
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { ManualTime } from "../testing/manual-time.ts";
@@ -11,7 +12,7 @@ const CONFIG: BatcherConfig = {
   maxPendingBytes: 10_000,
 };
 
-/** A batcher whose lingers end when it is told, and the batches that it started. */
+/** Creates a batcher on a manual clock and records the batches that it starts. */
 function batcher(changes: Partial<BatcherConfig> = {}) {
   const batches: { readonly entries: readonly string[]; readonly done: () => void }[] = [];
   const time = new ManualTime();
@@ -35,7 +36,7 @@ test("callers whose batch has ended share the next one with those that waited", 
   add("c1");
   await turn();
   expect(batches.map(({ entries }) => entries)).toEqual([["a1", "b1"]]);
-  // The callers hear of it and go on some promises later.
+  // The callers resume a few microtasks after the batch completes.
   batches[0]?.done();
   for (const next of ["a2", "b2"]) {
     void Promise.resolve()

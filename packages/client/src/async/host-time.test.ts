@@ -1,3 +1,4 @@
+/** Tests that the host clock and its timers count the time during which the machine was suspended. */
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { HostTime } from "./host-time.ts";
 
@@ -7,7 +8,7 @@ class Machine {
   monotonicMs = 5_000;
   wallMs = 1_700_000_000_000;
   uptimeMs = 80_000;
-  /** What happens while the uptime is asked for. */
+  /** Runs while the uptime is being read. */
   readonly meanwhile = vi.fn();
   readonly time = new HostTime({
     monotonicMs: () => this.monotonicMs,
@@ -80,7 +81,7 @@ describe("a timer", () => {
     const machine = new Machine();
     const ended = vi.fn();
     const cancel = machine.time.schedule(delayMs, ended);
-    /** How often it has ended after so much more time. */
+    /** Advances time and returns how often the timer has fired. */
     const after = (ms: number): number => {
       for (let passed = 0; passed < ms; passed++) {
         machine.run(1);

@@ -1,3 +1,4 @@
+/** Tests the semaphore that limits calls in flight. */
 import { expect, test } from "vitest";
 import { Semaphore } from "./semaphore.ts";
 

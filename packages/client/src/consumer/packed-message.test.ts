@@ -1,3 +1,4 @@
+/** Tests reading messages and receipts from a packed receive response. */
 import type { HotPackedMessages } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { receiptRunsOf, unpackMessages } from "./packed-message.ts";

@@ -1,4 +1,4 @@
-/** How long tombstones, extensions and releases wait for the cluster: each as long as its caller says. */
+/** Tests that tombstones, extensions and releases each wait for the cluster as long as their own timeout allows. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { Message } from "../api/types.ts";

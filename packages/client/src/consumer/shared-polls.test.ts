@@ -1,9 +1,10 @@
+/** Tests that concurrent long polls for one queue share calls. */
 import type { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
-/** A client whose receives are counted, and a queue. */
+/** Creates a client and a queue, and counts the receive requests. */
 async function start(name = "q") {
   const receives: number[] = [];
   const cluster = createTestCluster({

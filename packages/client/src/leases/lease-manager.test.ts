@@ -1,3 +1,4 @@
+/** Tests lease renewal when handlers change their own leases or the queue's visibility timeout is very short. */
 import { expect, test } from "vitest";
 import type { Message, Queue } from "../api/types.ts";
 import { createClient } from "../client.ts";
@@ -144,7 +145,7 @@ test("a lease that its handler made shorter while it was renewed is renewed agai
   keeper.track([message], 30_000);
   await cluster.advance(15_000);
   expect(renewals).toHaveLength(1);
-  // The node did this after the renewal, whose answer comes later.
+  // The node applied this extension after the renewal, but the renewal's response arrives later.
   const sentMs = timers.nowMs();
   message.extended(2_000, sentMs);
   renewals[0]?.settle({ outcome: "effective" }, sentMs);

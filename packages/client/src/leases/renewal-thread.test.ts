@@ -1,3 +1,4 @@
+/** Tests the main thread's handle on the renewal thread, against a stub HTTP server. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { STREAM_PATH } from "@kqueuey/contract";
@@ -13,7 +14,7 @@ function hold(guard: RenewalThread, nowMs: number): Leased {
     receipt: "handle",
     receiptHandle: "handle",
     receiveCount: 1,
-    // Soon enough that the thread renews it, late enough that a busy machine gets to that.
+    // The deadline is near enough for the thread to renew the lease, and far enough for a busy machine.
     deadlineMs: nowMs + 10_000,
     batch: undefined,
     batchIndex: 0,
@@ -44,7 +45,7 @@ test("a guard whose thread has failed says that it keeps no leases", async () =>
   });
   hold(guard, nowMs);
   await vi.waitFor(() => expect(guard.isConnected).toBe(true), 10_000);
-  // What the thread can't read ends it.
+  // An invalid URL crashes the thread.
   url = `nonsense${STREAM_PATH}`;
   nowMs += 5_000;
   hold(guard, nowMs);

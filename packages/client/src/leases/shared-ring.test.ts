@@ -1,10 +1,10 @@
-/** The ring on which the thread of leases reads: whatever comes is read whole and in order, or refused. */
+/** Tests the shared ring: each record is either read completely and in order, or rejected when written. */
 import { expect, test } from "vitest";
 import { BATCH_ID_MAX, batchIdAfter, SharedRing } from "./shared-ring.ts";
 
 const TIMES = { untilMs: 1_234.5, leaseMs: 30_000, blockedMaxMs: 600_000 };
 
-/** As the thread does it. */
+/** Reads the ring in the same way as the renewal thread. */
 class Reader {
   readonly #ends: Int32Array;
   readonly #ring: Buffer;
@@ -28,7 +28,7 @@ class Reader {
   }
 }
 
-/** Of many sizes and bytes, the same for an id. */
+/** Returns receipts whose size and content are derived from the id. */
 function runOf(id: number): Readonly<Record<"head" | "parts" | "tail", Uint8Array>> {
   const bytes = (count: number): Uint8Array =>
     Uint8Array.from({ length: count }, (_, at) => (id * 31 + at * 7) % 256);
@@ -46,7 +46,7 @@ test("what is written is read in order, round after round, and nothing is writte
       const texts = [run.head, run.parts, run.tail].map((part) => Buffer.from(part));
       expected.push(`${id} orders${Buffer.concat(texts).toString("latin1")}`);
     } else refused += 1;
-    // The reader naps, then catches up.
+    // The reader alternates between sleeping and catching up.
     for (let reads = id % 40 < 20 ? 0 : 2; reads > 0; reads--) {
       const record = reader.next();
       if (record === undefined) break;

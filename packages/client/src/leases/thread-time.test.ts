@@ -1,3 +1,4 @@
+/** Tests the conversion between the client's clock and the shared clock across suspensions. */
 import { expect, test } from "vitest";
 import { ThreadTime } from "./thread-time.ts";
 

@@ -1,3 +1,4 @@
+/** Tests line splitting across line endings, encodings and chunk boundaries. */
 import { describe, expect, test } from "vitest";
 import { LINE_BYTES_MAX, linesOf } from "./lines.ts";
 

@@ -1,3 +1,4 @@
+/** Tests the conversion of endpoints to stream URLs. */
 import { describe, expect, test } from "vitest";
 import { streamUrl, streamUrls } from "./endpoint.ts";
 

@@ -1,10 +1,11 @@
+/** Tests the rotation of long polls when a client has more of them than permits. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import type { Queue } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
-/** More queues than receives of one client wait at the nodes at a time. */
+/** Creates more queues than one client can poll concurrently. */
 async function start(ending = "") {
   const cluster = createTestCluster({ time: "manual" });
   const client = createClient({ endpoints: cluster.endpoints, transport: cluster.transport });
@@ -28,7 +29,7 @@ test("hundreds of idle workers of one client fail at nothing, and each gets its 
   );
   for (const round of ["at first", "later"]) {
     await cluster.advance(100);
-    // Those that began last had to stand in line.
+    // The workers that started last had to wait for a permit.
     const texts = queues.slice(-15).map((_, at) => `${at} ${round}`);
     await Promise.all(queues.slice(-15).map((queue, at) => queue.send(texts[at] ?? "")));
     await cluster.advance(3_000);

@@ -1,3 +1,4 @@
+/** Tests the connection pool: node aliases, leader hints, discovery and the feature level. */
 import { expect, test } from "vitest";
 import type { Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";

@@ -1,4 +1,4 @@
-/** The production transport over real sockets of this machine; what answers is the test cluster's node. */
+/** Tests the production transport over real loopback sockets, with a test cluster node as the server. */
 import { type AddressInfo, Socket } from "node:net";
 import os from "node:os";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -13,7 +13,7 @@ let server: WebSocketServer;
 let client: Client;
 const sockets = new Set<WebSocket>();
 
-/** Puts the test node behind a real WebSocket. */
+/** Connects a real WebSocket to the test node. */
 function bridge(socket: WebSocket): void {
   sockets.add(socket);
   const link = cluster.nodes[0]?.connect({

@@ -1,3 +1,4 @@
+/** Tests the warning for a test that waits on a virtual clock that nothing advances. */
 import { expect, test } from "vitest";
 import { HangDetector } from "./hang-detector.ts";
 import { ManualTime } from "./manual-time.ts";

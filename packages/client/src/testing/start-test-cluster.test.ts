@@ -1,4 +1,4 @@
-/** What a test can do with the real engine in its own process. */
+/** Tests `startTestCluster`: its virtual clock, failover, fault injection and AWS SDK configuration. */
 import {
   CreateQueueCommand,
   DeleteMessageCommand,
@@ -167,7 +167,7 @@ test("the AWS SDK needs no network", async () => {
   await kq.stop();
 });
 
-/** Sends a hundred jobs and works them off; gives what went wrong meanwhile. */
+/** Sends and processes a hundred jobs under faults, and returns the fault history. */
 async function workUnderFaults(seed: number): Promise<readonly string[]> {
   const now = new Date("2026-01-01T00:00:00Z");
   const kq = await startTestCluster({ nodes: 3, faults: { seed, deadLeaders: 20 }, now });

@@ -1,4 +1,4 @@
-/** Whatever is wrong with a call, the error names what the caller wrote and says what would be right. */
+/** Tests argument validation: every error names the argument, shows its value and says what is expected. */
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import type { Client } from "../api/client-types.ts";
@@ -24,8 +24,8 @@ beforeAll(async () => {
   return () => client.close();
 });
 
-/** What a program in JavaScript may pass anywhere. */
-// biome-ignore lint/suspicious/noExplicitAny: such a program has no types.
+/** Bypasses the type checker, as a JavaScript caller does. */
+// biome-ignore lint/suspicious/noExplicitAny: this imitates untyped JavaScript callers.
 const js = (value: unknown): any => value;
 
 const CASES: readonly (readonly [call: string, make: () => unknown, says: string])[] = [
@@ -147,7 +147,6 @@ const CASES: readonly (readonly [call: string, make: () => unknown, says: string
 test("options that exist are told by no warning", async () => {
   const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const all = { search: "", queues: ["q"], sort: "name", descending: true, offset: 0, limit: 1 };
-  // The cluster of these tests has no figures.
   await client.listQueueFigures(js(all)).catch(() => undefined);
   const warnings = emitted.mock.calls;
   emitted.mockRestore();

@@ -1,3 +1,4 @@
+/** Tests dead-lettering by a worker, on current clusters and on clusters without final releases. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
@@ -25,7 +26,7 @@ async function start({ maximumReceives = 5, isOld = false } = {}) {
   return { kq, client, jobs: client.queue("jobs"), dead: client.queue("dead") };
 }
 
-/** A network whose nodes say nothing of levels: the cluster was begun by an older version. */
+/** Wraps a transport so that nodes report feature level 0, like a cluster created by an older version. */
 function older(transport: Transport): Transport {
   const writer = new WireWriter();
   const withoutLevel = (bytes: Uint8Array): Uint8Array => {
@@ -79,7 +80,7 @@ test("a DeadLetter ends the tries at once, keeps its reason, and finds the way b
 
   await client.startMoveTask("dead");
   await kq.until(() => worker.stats().completed === 1);
-  // It counts as never received, so it failed once more.
+  // The redrive resets the receive count, so the handler failed once more.
   expect(counts).toEqual([1, 2, 1, 2]);
   await worker.stop();
   await kq.stop();
@@ -143,7 +144,7 @@ test("a message whose copy was stored and which came again all the same is one d
   const worker = jobs.work(
     async (message) => {
       receipts.push(message.receiptHandle);
-      // As if this worker had died after the copy was stored: the message is another's.
+      // Simulate a worker that died after storing the copy, so that the message is redelivered.
       if (message.receiveCount === 1) await jobs.release([message.receiptHandle]);
       throw new DeadLetter(`try ${message.receiveCount}`);
     },
@@ -183,7 +184,7 @@ test("without a dead-letter queue it is a failure like others, and the way out i
   await kq.stop();
 });
 
-/** What a library makes of "it has an id". */
+/** A minimal schema that requires an `id`. */
 const ORDER: StandardSchema<{ id: number }> = {
   "~standard": {
     version: 1,

@@ -1,4 +1,4 @@
-/** What is stored of an error: enough to know it by, nothing that others must not read. */
+/** Tests the text that is stored as `lastError`: it identifies the error and contains no secrets. */
 import { expect, test } from "vitest";
 import { startTestCluster } from "../testing/index.ts";
 import { FAILURE_BYTES_MAX, failureText } from "./failure-text.ts";

@@ -1,3 +1,4 @@
+/** Tests how a worker on a FIFO queue sizes its polls. */
 import { expect, test } from "vitest";
 import { GROUP_POLLS_MAX, GroupPrefetch, type WorkerLoad } from "./group-prefetch.ts";
 
@@ -11,7 +12,7 @@ const EMPTY: WorkerLoad = {
   requested: 0,
 };
 
-/** What polls ask for that are begun one after the other. */
+/** Returns the sizes of the polls that would be started one after another. */
 function askedBy(polls: GroupPrefetch, hand: Partial<WorkerLoad>): number[] {
   const all: number[] = [];
   while (all.length < GROUP_POLLS_MAX) {
@@ -50,7 +51,7 @@ test.each([0, 1, 7, 30])(
       const all = askedBy(polls, { prefetch: told, isPrefetchFixed: true, first });
       const sum = all.reduce((total, each) => total + each, first);
       expect(sum).toBeLessThanOrEqual(10 + told);
-      // Each may bring a single group, of which one message begins.
+      // Each poll may return a single group, of which only one message can start.
       expect(sum - all.length - first).toBeLessThanOrEqual(told);
     }
   },

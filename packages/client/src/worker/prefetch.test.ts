@@ -1,11 +1,11 @@
-/** How far ahead a worker fetches, over the real engine. */
+/** Tests the automatic tuning of a worker's prefetch count. */
 import { expect, test } from "vitest";
 import type { Queue, WorkOptions } from "../api/types.ts";
 import { type LocalCluster, startTestCluster } from "../testing/index.ts";
 
 const MESSAGES = 3_000;
 
-/** A worker whose handlers all end after each millisecond of `pass`. */
+/** Starts a worker. `pass` advances time and finishes all running handlers after each millisecond. */
 async function start(kq: LocalCluster, options: WorkOptions) {
   const client = kq.client();
   await client.createQueue("jobs");

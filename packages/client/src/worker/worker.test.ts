@@ -1,3 +1,4 @@
+/** Tests workers and `messages()`: concurrency, lease renewal, retries, timeouts and graceful shutdown. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import type { HandlerContext, Message } from "../api/types.ts";
@@ -21,7 +22,7 @@ async function start() {
   return { cluster, client, queue: client.queue("q"), rules, count };
 }
 
-/** A handler that runs until the test ends it. */
+/** Returns a handler that runs until the test finishes or fails it. */
 function gate() {
   const started: {
     message: Message;
@@ -82,7 +83,7 @@ describe("work", () => {
     expect(started[0]?.context.signal.aborted).toBe(false);
     expect(worker.stats()).toMatchObject({ running: 1, waiting: 1, lost: 0 });
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 2 });
-    // One request renews both, each time half of a lease is gone.
+    // One request renews both leases each time that half of their length has elapsed.
     expect(count("extend")).toBeGreaterThanOrEqual(119);
     expect(count("extend")).toBeLessThanOrEqual(130);
     started[0]?.finish();
@@ -237,7 +238,7 @@ describe("work", () => {
     const worker = queue.work(handler, options);
     await cluster.advance(0);
     expect(worker.stats()).toMatchObject({ running: 1, waiting: 5 });
-    // The last try of the first one begins when the others are through.
+    // The first message's last attempt starts after the other five have finished.
     for (let i = 0; i < 6; i++) {
       if (i === 0) started[i]?.fail(new Error("failed"));
       else started[i]?.finish();
@@ -424,10 +425,10 @@ describe("stopping", () => {
     expect(finished).toBe(false);
     await cluster.advance(500);
     expect(finished).toBe(true);
-    // A deployment is no fault.
+    // A graceful shutdown is not an error.
     expect(errors).toEqual([]);
     expect(worker.stats().failed).toBe(0);
-    // Nobody renews the lease of the one that was left behind: it comes back by its deadline.
+    // The abandoned handler's lease is no longer renewed, so its message is redelivered when it expires.
     await cluster.advance(30_000);
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 0 });
   });
